@@ -1,18 +1,20 @@
 //! The journal's files, and the writes in them that are not in the database yet.
 //!
-//! Writes are collected in segments of the size of one flush. While a broker is busy, full segments wait: a burst is
-//! acknowledged at the speed of the journal, and the database gets it later, or when more of them would slow down the
-//! next start. Under a load that no flush can keep up with, they wait until its end, or until the disk has no more
-//! space, and are synced meanwhile. Only the newest segments stay in memory; the flush reads the others back once.
+//! Writes are collected in segments of the size of one flush. Clients come first: a load is acknowledged at the speed of
+//! the journal, and flushes get the time that it leaves (`pace.rs`). In a flood full segments wait until its end, or until
+//! the journal has no more room, and are synced meanwhile. Segments whose batches are mostly deleted are flushed at once,
+//! because that costs little and frees their files: overwriting a file takes less than half the time of filling a new one.
 //!
 //! Invariants: segments are flushed and synced in the order of their writes. A sync for votes and metadata covers all
 //! of them, in any segment, and waits only for the records around them.
 //!
-//! Not here: the threads (`storage_thread.rs`).
+//! Not here: the threads (`storage_thread.rs`), and reading segments back (`waiting.rs`).
 
 use crate::cluster::store::faults::Shared;
-use crate::cluster::store::journal::{Encoder, Replay, Segment, SegmentFile};
-use crate::cluster::store::tail::{OpNumber, size_of};
+use crate::cluster::store::journal::{Encoder, Segment, SegmentFile};
+use crate::cluster::store::pace::{Load, PACE, Pace};
+use crate::cluster::store::tail::OpNumber;
+use crate::cluster::store::waiting::{Flush, Waiting, Writes, op_bytes};
 use crate::cluster::store::{StoreOptions, unpoisoned};
 use crate::engine::io::StorageOp;
 use crate::protocol::ids::LogId;
@@ -23,21 +25,17 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-/// Spare files kept for reuse.
+/// Spare files that a broker keeps for reuse without a load.
 const SPARE_SEGMENTS: usize = 3;
 /// Writes that are already synced in the journal wait so many times longer for their flush: nothing depends on it, and
 /// an idle broker rests.
 const SYNCED_FLUSH_FACTOR: u32 = 30;
-/// A broker is busy while it writes or reads more than `BUSY_BYTES` in this time, and flooded while it writes more than
-/// [`StoreOptions::flood_bytes`].
-const PACE: Duration = Duration::from_millis(250);
-const BUSY_BYTES: u64 = 4 * 1024 * 1024;
 /// Waiting segments can use one in so many free bytes of the disk, which all brokers share.
 const DISK_PART: u64 = 4;
 /// So many waiting segments are open for readers. A reader opens others itself.
 const OPEN_SEGMENTS: usize = 48;
-/// After a flush that no write waits for, the store rests so many times as long, to leave the machine to others.
-const REST_FACTOR: u32 = 2;
+/// The most segments in one flush.
+const FLUSH_SEGMENTS: usize = 32;
 
 /// What has to be synced before a write counts as safe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,30 +48,6 @@ pub enum Sync {
     Everything,
 }
 
-/// The writes of segments.
-#[derive(Debug)]
-pub enum Writes {
-    /// The writes.
-    InMemory(Vec<StorageOp>),
-    /// The files to read them from.
-    InFiles(Vec<PathBuf>),
-}
-
-/// Full segments of the journal, on their way to the database.
-#[derive(Debug)]
-pub struct Flush {
-    /// The files.
-    pub segments: Vec<Segment>,
-    /// What is in them.
-    pub writes: Writes,
-    /// The number of the last write.
-    pub last_op: OpNumber,
-    /// Bytes of batches.
-    pub bytes: u64,
-    /// When its first write was made, or read back after a restart.
-    pub since: Instant,
-}
-
 /// A task that follows writes to the journal.
 #[derive(Debug)]
 pub enum Task {
@@ -81,65 +55,17 @@ pub enum Task {
     Flush(Flush),
     /// Sync the full segment that begins with this write.
     Sync(OpNumber, Arc<SegmentFile>),
+    /// Delete spare files.
+    Remove(Vec<PathBuf>),
 }
 
 /// What is due next.
 enum Due {
     Flush,
     Sync,
+    Remove,
     /// To check again.
     Nothing,
-}
-
-impl Writes {
-    /// Those after `flushed`, in order.
-    ///
-    /// # Errors
-    /// If a file cannot be read, or is damaged.
-    pub fn read(self, flushed: OpNumber) -> io::Result<Vec<StorageOp>> {
-        let paths = match self {
-            Writes::InMemory(ops) => return Ok(ops),
-            Writes::InFiles(paths) => paths,
-        };
-        let mut ops = Vec::new();
-        for path in paths {
-            let replay = Replay::read_back(&path).map_err(io::Error::other)?;
-            let replay = replay.filter(|replay| replay.damage.is_empty());
-            let damaged = || io::Error::new(io::ErrorKind::InvalidData, format!("{} is damaged", path.display()));
-            let records = replay.ok_or_else(damaged)?.records.into_iter();
-            ops.extend(records.filter(|record| record.number > flushed).map(|record| record.op));
-        }
-        Ok(ops)
-    }
-}
-
-/// How fast a broker writes and reads.
-#[derive(Debug)]
-struct Pace {
-    since: Instant,
-    bytes: u64,
-    before: u64,
-}
-
-impl Pace {
-    fn begin() -> Pace {
-        Pace { since: Instant::now(), bytes: 0, before: 0 }
-    }
-
-    fn note(&mut self, now: Instant, bytes: u64) {
-        let passed = now - self.since;
-        if passed >= PACE {
-            let before = if passed < PACE * 2 { self.bytes } else { 0 };
-            *self = Pace { since: now, bytes: 0, before };
-        }
-        self.bytes += bytes;
-    }
-
-    /// Bytes written and read in [`PACE`].
-    fn bytes(&self, now: Instant) -> u64 {
-        let is_recent = now.saturating_duration_since(self.since) < PACE * 2;
-        if is_recent { self.bytes.max(self.before) } else { 0 }
-    }
 }
 
 /// See the module.
@@ -152,20 +78,21 @@ pub struct Journal {
     bytes: u64,
     since: Option<Instant>,
     /// Full segments, oldest first.
-    full: VecDeque<Flush>,
+    full: VecDeque<Waiting>,
     full_bytes: u64,
     /// Whether all waiting segments are being flushed, one after another.
     is_draining: bool,
-    /// Until then only urgent flushes begin.
-    rests_until: Instant,
-    /// The rate of writes and reads.
+    /// When the last flush ended, and how long it took.
+    flushed: (Instant, Duration),
     pace: Pace,
-    /// The rate of writes alone.
-    written: Pace,
     /// How many of the full segments, from the oldest on, are known to be synced.
     synced: usize,
     /// Unused files, for reuse.
     spare: Vec<PathBuf>,
+    /// How many of them the disk has room for.
+    spare_max: usize,
+    /// When the last segment became full: more than [`SPARE_SEGMENTS`] are kept for a while after that.
+    filled_at: Instant,
     encoder: Encoder,
     generation: u64,
     /// The number of the last write in the journal.
@@ -178,24 +105,26 @@ impl Journal {
         directory: PathBuf,
         current: Segment,
         generation: u64,
-        full: VecDeque<Flush>,
+        full: VecDeque<Waiting>,
         last_op: OpNumber,
         last_of_logs: HashMap<LogId, OpNumber>,
     ) -> Journal {
+        let now = Instant::now();
         Journal {
             directory,
             current,
             ops: Vec::new(),
             bytes: 0,
             since: None,
-            full_bytes: full.iter().map(|flush| flush.bytes).sum(),
+            full_bytes: full.iter().map(|waiting| waiting.bytes).sum(),
             full,
             is_draining: false,
-            rests_until: Instant::now(),
-            pace: Pace::begin(),
-            written: Pace::begin(),
+            flushed: (now, Duration::ZERO),
+            pace: Pace::begin(now),
             synced: 0,
             spare: Vec::new(),
+            spare_max: SPARE_SEGMENTS,
+            filled_at: now,
             encoder: Encoder::after(last_of_logs),
             generation,
             last_op,
@@ -225,13 +154,13 @@ impl Journal {
                 shared.room_bytes.store(room.max(least), Ordering::Release);
             }
             self.rotate()?;
+            self.filled_at = Instant::now();
         }
         self.current.append(&ops, &mut self.encoder)?;
         shared.places.add(self.current.first_op(), self.current.file(), self.encoder.payloads());
         self.last_op += ops.len() as u64;
         let (bytes, now) = (ops.iter().map(op_bytes).sum::<u64>(), Instant::now());
         self.pace.note(now, bytes);
-        self.written.note(now, bytes);
         self.bytes += bytes;
         self.ops.extend(ops);
         shared.journaled_bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -252,7 +181,7 @@ impl Journal {
     }
 
     fn is_synced(&self) -> bool {
-        self.current.is_synced() && self.full.iter().flat_map(|flush| &flush.segments).all(Segment::is_synced)
+        self.current.is_synced() && self.full.iter().skip(self.synced).all(|waiting| waiting.segment.is_synced())
     }
 
     /// Bytes of batches that wait for a flush.
@@ -288,29 +217,43 @@ impl Journal {
     }
 
     fn due(&mut self, options: &StoreOptions, shared: &Shared, now: Instant) -> Option<(Instant, Due)> {
-        let since = self.full.front().map(|flush| flush.since).or(self.since)?;
+        let removal = match self.spare.len() {
+            ..=SPARE_SEGMENTS => None,
+            spare if spare > self.spare_max => Some((now, Due::Remove)),
+            _ => Some((self.filled_at + options.busy_interval, Due::Remove)),
+        };
+        // Of two tasks that are due, the first one is returned.
+        removal.into_iter().chain(self.writes_due(options, shared, now)).min_by_key(|(at, _)| now.max(*at))
+    }
+
+    /// The next flush or sync.
+    fn writes_due(&mut self, options: &StoreOptions, shared: &Shared, now: Instant) -> Option<(Instant, Due)> {
+        let since = self.full.front().map(|waiting| waiting.since).or(self.since)?;
         self.pace.note(now, shared.read_bytes.swap(0, Ordering::Relaxed));
+        let load = self.pace.load(options.flood_bytes);
+        shared.starts.count_up_to(shared.synced_op.load(Ordering::Acquire));
         let wants_flush = shared.wants_flush.load(Ordering::Acquire);
-        if self.written.bytes(now) > options.flood_bytes && !wants_flush {
-            self.is_draining = false;
-            // Half the interval, so that the sync ends within it.
-            let at = self.first_unsynced().map(|flush| flush.since + options.busy_interval / 2);
-            return Some(match at {
-                Some(at) if at <= now + PACE => (at, Due::Sync),
-                _ => (now + PACE, Due::Nothing),
-            });
+        // Half the interval, so that the task ends within it.
+        let half = options.busy_interval / 2;
+        let is_old = load != Load::Idle && now >= since + half;
+        self.is_draining |= wants_flush || is_old || self.waiting_bytes() >= options.backlog_bytes;
+        if wants_flush || self.full.front_mut().is_some_and(|first| first.sparse_bytes(&shared.starts).is_some()) {
+            return Some((now, Due::Flush));
         }
-        let is_busy = self.pace.bytes(now) > BUSY_BYTES;
-        let is_much = self.waiting_bytes() >= options.backlog_bytes;
-        self.is_draining |= wants_flush || is_much || is_busy && now >= since + options.busy_interval;
-        Some(match is_busy {
-            _ if wants_flush => (now, Due::Flush),
-            true if self.is_draining => (now, Due::Flush),
-            true => ((since + options.busy_interval).min(now + PACE), Due::Nothing),
-            false if self.is_draining => (self.rests_until, Due::Flush),
-            false if self.is_synced() => (since + options.flush_interval * SYNCED_FLUSH_FACTOR, Due::Flush),
-            false => (since + options.flush_interval, Due::Flush),
-        })
+        let (ended, took) = self.flushed;
+        let rested = load.rest_after(took).and_then(|rest| ended.checked_add(rest));
+        let flush = rested.filter(|_| self.is_draining).map(|at| (at, Due::Flush));
+        let sync = match load {
+            Load::Idle => {
+                let factor = if flush.is_none() && self.is_synced() { SYNCED_FLUSH_FACTOR } else { 1 };
+                return flush.or(Some((since + options.flush_interval * factor, Due::Flush)));
+            }
+            // A flush usually comes first, and makes the sync unnecessary.
+            Load::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
+            Load::Flood => self.unsynced_since().map(|since| since + half),
+        };
+        let tasks = sync.map(|at| (at, Due::Sync)).into_iter().chain(flush).chain([(now + PACE, Due::Nothing)]);
+        tasks.min_by_key(|(at, _)| now.max(*at))
     }
 
     /// The next task, if one is due.
@@ -318,19 +261,33 @@ impl Journal {
     /// # Errors
     /// The disk's error.
     pub fn next_due(&mut self, options: &StoreOptions, shared: &Shared, now: Instant) -> io::Result<Option<Task>> {
-        match self.due(options, shared, now) {
-            Some((at, Due::Flush)) if at <= now => Ok(self.next_flush()?.map(Task::Flush)),
-            Some((at, Due::Sync)) if at <= now => Ok(self.first_unsynced().and_then(|flush| {
-                let segment = flush.segments.first()?;
-                Some(Task::Sync(segment.first_op(), Arc::clone(segment.file())))
-            })),
-            _ => Ok(None),
+        match self.due(options, shared, now).filter(|(at, _)| *at <= now).map(|(_, due)| due) {
+            Some(Due::Flush) => Ok(self.next_flush(options, shared)?.map(Task::Flush)),
+            Some(Due::Sync) => {
+                if self.first_unsynced().is_none() {
+                    // Clients read much and write little.
+                    self.rotate()?;
+                }
+                let segment = self.first_unsynced().map(|waiting| &waiting.segment);
+                Ok(segment.map(|segment| Task::Sync(segment.first_op(), Arc::clone(segment.file()))))
+            }
+            Some(Due::Remove) => {
+                let kept = if self.spare.len() > self.spare_max { self.spare_max } else { SPARE_SEGMENTS };
+                Ok(Some(Task::Remove(self.spare.split_off(kept))))
+            }
+            Some(Due::Nothing) | None => Ok(None),
         }
     }
 
+    /// When the oldest segment with unsynced writes got its first one.
+    fn unsynced_since(&mut self) -> Option<Instant> {
+        let current = self.since.filter(|_| !self.current.is_synced());
+        self.first_unsynced().map(|waiting| waiting.since).or(current)
+    }
+
     /// The oldest full segment that is not known to be synced.
-    fn first_unsynced(&mut self) -> Option<&Flush> {
-        while self.full.get(self.synced)?.segments.iter().all(Segment::is_synced) {
+    fn first_unsynced(&mut self) -> Option<&Waiting> {
+        while self.full.get(self.synced)?.segment.is_synced() {
             self.synced += 1;
         }
         self.full.get(self.synced)
@@ -338,32 +295,47 @@ impl Journal {
 
     /// The full segment that begins with a write is synced, and so is everything before it.
     pub fn note_synced(&mut self, first_op: OpNumber, shared: &Shared) {
-        let Some(flush) = self.full.iter_mut().find(|flush| flush.segments.iter().any(|of| of.first_op() == first_op))
-        else {
-            return;
-        };
-        flush.segments.iter_mut().for_each(Segment::note_synced);
-        shared.synced_op.fetch_max(flush.last_op, Ordering::AcqRel);
+        let Ok(at) = self.full.binary_search_by_key(&first_op, |waiting| waiting.segment.first_op()) else { return };
+        self.full[at].segment.note_synced();
+        shared.synced_op.fetch_max(self.full[at].last_op, Ordering::AcqRel);
     }
 
     /// Notes how long a flush took, for the rest after it.
-    pub fn rest_after(&mut self, flush: Duration) {
-        self.rests_until = Instant::now() + flush * REST_FACTOR;
+    pub fn note_flushed(&mut self, took: Duration) {
+        self.flushed = (Instant::now(), took);
     }
 
-    /// Takes the oldest waiting segment. Begins a new one if only the current one has writes.
+    /// Takes the oldest waiting segment, and further ones while all cost no more than a full one. Begins a new one if
+    /// only the current one has writes.
     ///
     /// # Errors
     /// The disk's error.
-    pub fn next_flush(&mut self) -> io::Result<Option<Flush>> {
+    pub fn next_flush(&mut self, options: &StoreOptions, shared: &Shared) -> io::Result<Option<Flush>> {
+        let first_unsynced_start = || shared.starts.count_up_to(shared.synced_op.load(Ordering::Acquire));
+        if first_unsynced_start().is_some_and(|op| op <= self.last_op) && self.full_bytes > options.flush_bytes * 2 {
+            // One sync costs less than flushing the deleted batches.
+            self.sync(Sync::Votes, shared)?;
+            first_unsynced_start();
+        }
         if self.full.is_empty() && self.since.is_some() {
             self.rotate()?;
         }
-        let next = self.full.pop_front();
-        self.synced = self.synced.saturating_sub(1);
-        self.full_bytes -= next.as_ref().map_or(0, |flush| flush.bytes);
+        let (mut flush, mut cost) = (Flush::default(), 0);
+        while flush.segments.len() < FLUSH_SEGMENTS
+            && let Some(mut next) = self.full.pop_front()
+        {
+            let sparse = next.sparse_bytes(&shared.starts);
+            cost += sparse.unwrap_or(next.bytes);
+            if cost > options.flush_bytes && !flush.segments.is_empty() {
+                self.full.push_front(next);
+                break;
+            }
+            flush.add(next, sparse.is_some());
+        }
+        self.synced = self.synced.saturating_sub(flush.segments.len());
+        self.full_bytes -= flush.bytes;
         self.is_draining &= !self.full.is_empty();
-        Ok(next)
+        Ok((!flush.segments.is_empty()).then_some(flush))
     }
 
     /// The current segment is full; a new one begins.
@@ -371,45 +343,45 @@ impl Journal {
         self.generation += 1;
         let reuse = self.spare.pop();
         let next = Segment::begin(&self.directory, self.generation, self.last_op + 1, reuse.as_deref())?;
-        let (ops, bytes) = (std::mem::take(&mut self.ops), std::mem::take(&mut self.bytes));
-        let segment = std::mem::replace(&mut self.current, next);
+        let (ops, since) = (std::mem::take(&mut self.ops), self.since.take().unwrap_or_else(Instant::now));
+        let mut waiting = Waiting::new(std::mem::replace(&mut self.current, next), &ops, self.last_op, since);
         // The next to be flushed is kept in memory; others would wait there for too long.
-        let is_next = self.full.is_empty();
-        self.full.push_back(Flush {
-            writes: if is_next { Writes::InMemory(ops) } else { Writes::InFiles(vec![segment.path().to_owned()]) },
-            segments: vec![segment],
-            last_op: self.last_op,
-            bytes,
-            since: self.since.take().unwrap_or_else(Instant::now),
-        });
-        self.full_bytes += bytes;
+        if self.full.is_empty() {
+            waiting.writes = Writes::InMemory(ops);
+        }
+        self.full_bytes += std::mem::take(&mut self.bytes);
+        self.full.push_back(waiting);
         close_older(&self.full);
         Ok(())
     }
 
     /// Frees segments whose writes are all in the database.
-    pub fn retire(&mut self, segments: Vec<Segment>, shared: &Shared) {
+    pub fn retire(&mut self, segments: Vec<Segment>, options: &StoreOptions, shared: &Shared) {
         for segment in segments {
             shared.places.forget(segment.first_op());
             let path = segment.path().to_owned();
-            // A file that cannot be retired or removed does no harm: its writes are flushed, replay skips them.
             match segment.retire() {
-                Ok(path) if self.spare.len() < SPARE_SEGMENTS => self.spare.push(path),
-                _ => drop(std::fs::remove_file(path)),
+                Ok(path) => self.spare.push(path),
+                // A file that cannot be retired or removed does no harm: its writes are flushed, replay skips them.
+                Err(_) => drop(std::fs::remove_file(path)),
             }
+        }
+        if self.spare.len() > SPARE_SEGMENTS {
+            let room = room_on_disk(&self.directory) / DISK_PART / u64::from(options.log_dirs);
+            let files = usize::try_from(room.min(options.spare_bytes) / options.flush_bytes).unwrap_or(usize::MAX);
+            self.spare_max = files.max(SPARE_SEGMENTS);
         }
     }
 
     /// The segments, oldest first.
     pub fn segments_mut(&mut self) -> impl Iterator<Item = &mut Segment> {
-        let full = self.full.iter_mut().flat_map(|flush| &mut flush.segments);
-        full.chain(std::iter::once(&mut self.current))
+        self.full.iter_mut().map(|waiting| &mut waiting.segment).chain(std::iter::once(&mut self.current))
     }
 
-    /// Removes all of its files: everything is in the database.
-    pub fn remove_files(&mut self) {
-        let paths = self.spare.drain(..).chain([self.current.path().to_owned()]).collect::<Vec<_>>();
-        for path in paths {
+    /// Removes the files that have no waiting writes, at a stop.
+    pub fn remove_unused_files(&mut self) {
+        let current = self.is_empty().then(|| self.current.path().to_owned());
+        for path in self.spare.drain(..).chain(current) {
             drop(std::fs::remove_file(path));
         }
     }
@@ -421,22 +393,14 @@ impl Journal {
 }
 
 /// Closes the oldest file if more than `OPEN_SEGMENTS` waiting segments are open.
-pub fn close_older(full: &VecDeque<Flush>) {
-    let oldest = full.len().checked_sub(OPEN_SEGMENTS + 1).and_then(|at| full.get(at));
-    oldest.into_iter().flat_map(|flush| &flush.segments).for_each(|segment| segment.file().close());
+pub fn close_older(full: &VecDeque<Waiting>) {
+    if let Some(at) = full.len().checked_sub(OPEN_SEGMENTS + 1) {
+        full[at].segment.file().close();
+    }
 }
 
 /// How many bytes may wait on the disk that holds a folder.
 fn room_on_disk(directory: &Path) -> u64 {
     // A disk that does not report its free space has enough.
     rustix::fs::statvfs(directory).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize) / DISK_PART)
-}
-
-/// Bytes of batches in a write: what the limits of a store count.
-pub fn op_bytes(op: &StorageOp) -> u64 {
-    match op {
-        StorageOp::Append { batch, .. } => size_of(batch),
-        StorageOp::Rewrite { batches, .. } => batches.iter().map(size_of).sum(),
-        _ => 0,
-    }
 }

@@ -6,7 +6,7 @@
 //!
 //! Not here: the threads (`storage_thread.rs`).
 
-use crate::cluster::store::backlog::{Journal, Sync, op_bytes};
+use crate::cluster::store::backlog::{Journal, Sync};
 use crate::cluster::store::faults::Shared;
 use crate::cluster::store::memory::no_such;
 use crate::cluster::store::recovery::{self, Recovered};
@@ -14,7 +14,7 @@ use crate::cluster::store::redb::{DatabaseError, Tables};
 use crate::cluster::store::rewritten::Piece;
 use crate::cluster::store::storage_thread::{FlushThread, Job, StorageThread};
 use crate::cluster::store::tail::{OpNumber, Spilled, Tail, TailLog, size_of, take_within, visit_headers};
-use crate::cluster::store::trimmed::Moved;
+use crate::cluster::store::waiting::op_bytes;
 use crate::cluster::store::{Crash, DiskControl, Durability, Notify, StoreError, StoreOptions};
 use crate::cluster::store::{panic_message, unpoisoned};
 use crate::engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp};
@@ -47,8 +47,6 @@ pub struct DiskStore {
     written_bytes: u64,
     /// Writes since the last persist.
     unpersisted: Vec<StorageOp>,
-    /// New log start offsets whose writes are not synced.
-    moved: Moved,
     was_clean: bool,
     tables: Arc<Tables>,
     shared: Arc<Shared>,
@@ -73,7 +71,7 @@ impl DiskStore {
         shared.synced_op.store(last_op, Ordering::Release);
         shared.journaled_op.store(last_op, Ordering::Release);
         let tables = Arc::new(tables);
-        let written_bytes = waiting.iter().map(|flush| flush.bytes).sum();
+        let written_bytes = waiting.iter().map(|waiting| waiting.bytes).sum();
         shared.journaled_bytes.store(written_bytes, Ordering::Release);
         let journal = Journal::new(directory.to_owned(), current, generation, waiting, last_op, last_of_logs);
         let journal = Arc::new(Mutex::new(journal));
@@ -117,7 +115,6 @@ impl DiskStore {
             last_op,
             written_bytes,
             unpersisted: Vec::new(),
-            moved: Moved::default(),
             was_clean,
             tables,
             shared,
@@ -134,7 +131,6 @@ impl DiskStore {
         let ops = std::mem::take(&mut self.unpersisted);
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
         self.tail.evict(self.options.hot_bytes, flushed, self.shared.journaled_op.load(Ordering::Acquire));
-        self.moved.count_up_to(self.shared.synced_op.load(Ordering::Acquire), &self.shared.starts);
         if self.tail.needs_flush() {
             self.shared.wants_flush.store(true, Ordering::Release);
         }
@@ -425,7 +421,7 @@ impl LogStore for DiskStore {
         self.written_bytes += op_bytes(&op);
         self.tail.apply(&op, self.last_op);
         if let Some(log) = op.log() {
-            self.moved.note(&op, self.last_op, self.tail.log(log), &self.shared.starts);
+            self.shared.starts.note(&op, self.last_op, self.tail.log(log));
         }
         self.unpersisted.push(op);
     }

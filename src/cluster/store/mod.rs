@@ -17,6 +17,7 @@ mod flush;
 mod journal;
 pub mod kept;
 mod memory;
+mod pace;
 mod pages;
 mod recovery;
 mod redb;
@@ -24,6 +25,7 @@ mod rewritten;
 mod storage_thread;
 mod tail;
 mod trimmed;
+mod waiting;
 
 pub use faults::{DamagedBatch, corrupt_flushed, corrupt_tail, wipe};
 pub use memory::MemoryStore;
@@ -71,13 +73,15 @@ pub struct StoreOptions {
     pub cache_bytes: usize,
     /// Bytes of batches in a segment of the journal, and so in a flush.
     pub flush_bytes: u64,
-    /// Bytes of batches that make a flush due, even on a busy broker: what a start after `kill -9` may have to read.
+    /// Bytes of batches that make a flush due, except in a flood: what a start after `kill -9` may have to read.
     pub backlog_bytes: u64,
-    /// Bytes that a broker writes in a quarter of a second while no flush can keep up: flushes wait for the end of that.
+    /// Bytes of flushed segments whose files are kept for reuse during a load, and for `busy_interval` after it.
+    pub spare_bytes: u64,
+    /// Bytes that a broker writes and reads in a quarter of a second when its clients leave no time for flushes.
     pub flood_bytes: u64,
     /// Age of a write that makes a flush due.
     pub flush_interval: Duration,
-    /// The same while the broker is busy; in a flood the journal is synced that often instead.
+    /// The time within which a busy broker flushes or syncs a write.
     pub busy_interval: Duration,
     /// Bytes of batches a store in memory may hold.
     pub memory_limit_bytes: Option<u64>,
@@ -94,6 +98,7 @@ impl Default for StoreOptions {
             cache_bytes: 16 * 1024 * 1024,
             flush_bytes: 6 * MIB,
             backlog_bytes: 448 * MIB,
+            spare_bytes: 512 * MIB,
             flood_bytes: 16 * MIB,
             flush_interval: Duration::from_secs(1),
             busy_interval: Duration::from_secs(10),

@@ -7,13 +7,14 @@
 //!
 //! Not here: when a flush is due (`backlog.rs`), recovery (`recovery.rs`), reads (`disk.rs`).
 
-use crate::cluster::store::backlog::{Flush, Journal, Sync, Task, Writes, op_bytes};
+use crate::cluster::store::backlog::{Journal, Sync, Task};
 use crate::cluster::store::faults::Shared;
 use crate::cluster::store::flush::Changes;
 use crate::cluster::store::journal::Segment;
 use crate::cluster::store::redb::{LogRow, Tables};
 use crate::cluster::store::tail::OpNumber;
 use crate::cluster::store::unpoisoned;
+use crate::cluster::store::waiting::{Flush, Writes, op_bytes};
 use crate::cluster::store::{Durability, Notify, StoreNote, StoreOptions};
 use crate::engine::io::StorageOp;
 use crate::protocol::ids::LogId;
@@ -47,6 +48,8 @@ pub enum Job {
     Flushed(Vec<Segment>),
     /// The full segment that begins with this write is synced.
     Synced(OpNumber),
+    /// Spare files are deleted.
+    Removed,
     /// Flip a byte of the last record.
     CorruptTail,
     /// Stop: after everything is flushed, or synced in the journal, or at once.
@@ -154,13 +157,14 @@ impl StorageThread {
             Job::Flushed(segments) => {
                 let took = self.busy_since.take().map(|since| since.elapsed());
                 let mut journal = self.lock();
-                journal.rest_after(took.unwrap_or_default());
-                journal.retire(segments, &self.shared);
+                journal.note_flushed(took.unwrap_or_default());
+                journal.retire(segments, &self.options, &self.shared);
             }
             Job::Synced(first_op) => {
                 self.busy_since = None;
                 self.lock().note_synced(first_op, &self.shared);
             }
+            Job::Removed => self.busy_since = None,
             Job::CorruptTail => {
                 let path = self.lock().tail_path();
                 drop(crate::cluster::store::faults::corrupt_segment(&path));
@@ -212,15 +216,15 @@ impl StorageThread {
             }
             let mut journal = self.lock();
             if journal.is_empty() {
-                return journal.remove_files();
+                return journal.remove_unused_files();
             }
             if journal.waiting_bytes() > self.options.flush_bytes / STOP_FLUSH_PART {
                 if let Err(error) = journal.sync(Sync::Everything, &self.shared) {
                     self.fail(&format!("journal: {error}"));
                 }
-                return;
+                return journal.remove_unused_files();
             }
-            let next = journal.next_flush();
+            let next = journal.next_flush(&self.options, &self.shared);
             drop(journal);
             self.start(next.map(|next| next.map(Task::Flush)));
         }
@@ -257,6 +261,11 @@ impl FlushThread {
                         Job::Flushed(Vec::new())
                     }
                 },
+                Task::Remove(paths) => {
+                    // A file that stays does no harm: the next start removes it.
+                    paths.into_iter().for_each(|path| drop(std::fs::remove_file(path)));
+                    Job::Removed
+                }
             };
             drop(self.jobs.send(job));
         }
@@ -279,12 +288,15 @@ impl FlushThread {
         }
     }
 
-    fn flush(&mut self, writes: Writes, last_op: OpNumber) -> Result<(), String> {
+    fn flush(&mut self, writes: Vec<Writes>, last_op: OpNumber) -> Result<(), String> {
         self.shared.check_room().map_err(|error| error.to_string())?;
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
-        let ops = writes.read(flushed).map_err(|error| error.to_string())?;
+        let (starts, mut ops) = (self.shared.starts.take(last_op), Vec::new());
+        for of_segment in writes {
+            ops.append(&mut of_segment.read(flushed, &starts).map_err(|error| error.to_string())?);
+        }
         let mut changes = Changes::fold(ops, last_op, &self.rows);
-        self.shared.starts.apply_to(&mut changes);
+        starts.apply_to(&mut changes);
         self.tables.commit(&changes, &mut self.rows).map_err(|error| error.to_string())
     }
 }

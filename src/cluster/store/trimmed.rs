@@ -1,59 +1,130 @@
-//! The start offsets of logs, and deleted logs, so that deleted records in the journal need not be written to the
-//! database.
+//! The start offsets of logs, and deleted logs, so that deleted records in the journal are neither read back nor
+//! written to the database.
 //!
 //! Invariants: a new start counts only after its write is on the disk, so after a crash or a power loss no record is
 //! missing without a reason. It counts until the log is truncated below it or starts again. The start of a deleted log
 //! is beyond every offset.
 
 use crate::cluster::store::flush::Changes;
-use crate::cluster::store::tail::{OpNumber, TailLog};
+use crate::cluster::store::tail::{OpNumber, TailLog, size_of};
 use crate::cluster::store::unpoisoned;
 use crate::engine::io::StorageOp;
+use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::LogId;
 use std::collections::HashMap;
 use std::sync::Mutex;
 
-/// The starts that count, each with the write that moved it, until the database has that write. The broker's thread passes them to the flush's thread.
-/// the flush.
+/// Log start offsets that the database does not have yet. The broker's thread notes them for the store's threads.
 #[derive(Debug, Default)]
-pub struct Starts(Mutex<HashMap<LogId, (OpNumber, i64)>>);
+pub struct Starts(Mutex<Moves>);
 
-impl Starts {
-    /// Removes batches before them from a flush.
-    pub fn apply_to(&self, changes: &mut Changes) {
-        let mut starts = unpoisoned(&self.0);
-        for (log, (_, start)) in starts.iter() {
-            if let Some(change) = changes.logs.get_mut(log) {
-                change.trim(*start);
-            }
-        }
-        starts.retain(|_, (moved, _)| *moved > changes.last_op);
-    }
+#[derive(Debug, Default)]
+struct Moves {
+    /// Starts that do not count yet, in the order of their writes.
+    unsynced: Vec<(OpNumber, LogId, i64)>,
+    counted: Counted,
+    /// Grows whenever more starts count.
+    version: u64,
 }
 
-/// Starts that have moved and do not count yet, in the order of their writes.
-#[derive(Debug, Default)]
-pub struct Moved(Vec<(OpNumber, LogId, i64)>);
+/// The starts that count, each with the write that moved it.
+#[derive(Debug, Default, Clone)]
+pub struct Counted(HashMap<LogId, (OpNumber, i64)>);
 
-impl Moved {
+impl Starts {
     /// Notes a write; `found` is its log after it.
-    pub fn note(&mut self, op: &StorageOp, number: OpNumber, found: Option<&TailLog>, starts: &Starts) {
+    pub fn note(&self, op: &StorageOp, number: OpNumber, found: Option<&TailLog>) {
         match op {
-            StorageOp::Trim { log, .. } => self.0.extend(found.map(|found| (number, *log, found.extent.start))),
-            StorageOp::DeleteLog { log } => self.0.push((number, *log, i64::MAX)),
+            StorageOp::Trim { log, .. } => {
+                unpoisoned(&self.0).unsynced.extend(found.map(|found| (number, *log, found.extent.start)));
+            }
+            StorageOp::DeleteLog { log } => unpoisoned(&self.0).unsynced.push((number, *log, i64::MAX)),
             StorageOp::Truncate { log, .. } | StorageOp::Reset { log, .. } | StorageOp::CreateLog { log, .. } => {
-                self.0.retain(|(_, moved, _)| moved != log);
-                unpoisoned(&starts.0).remove(log);
+                let mut moves = unpoisoned(&self.0);
+                moves.unsynced.retain(|(_, moved, _)| moved != log);
+                moves.counted.0.remove(log);
             }
             _ => {}
         }
     }
 
-    /// Counts starts whose writes are synced.
-    pub fn count_up_to(&mut self, synced: OpNumber, starts: &Starts) {
-        let count = self.0.partition_point(|(number, ..)| *number <= synced);
+    /// Counts the starts whose writes are synced. Returns the first write of another one.
+    pub fn count_up_to(&self, synced: OpNumber) -> Option<OpNumber> {
+        let Moves { unsynced, counted, version } = &mut *unpoisoned(&self.0);
+        let count = unsynced.partition_point(|(number, ..)| *number <= synced);
         if count > 0 {
-            unpoisoned(&starts.0).extend(self.0.drain(..count).map(|(number, log, start)| (log, (number, start))));
+            counted.0.extend(unsynced.drain(..count).map(|(number, log, start)| (log, (number, start))));
+            *version += 1;
+        }
+        unsynced.first().map(|(number, ..)| *number)
+    }
+
+    /// The starts for a flush that ends with a write. Those up to that write are forgotten: the database gets them.
+    pub fn take(&self, last_op: OpNumber) -> Counted {
+        let counted = &mut unpoisoned(&self.0).counted;
+        let taken = counted.clone();
+        counted.0.retain(|_, (moved, _)| *moved > last_op);
+        taken
+    }
+
+    /// Bytes of a segment's batches that are deleted, as an estimate: a log counts if all its batches there are.
+    pub fn deleted_bytes(&self, appended: &mut Appended) -> u64 {
+        let moves = unpoisoned(&self.0);
+        if appended.version != moves.version {
+            let deleted = appended.logs.iter().filter(|(log, end, _)| moves.counted.start(*log) >= *end);
+            (appended.deleted_bytes, appended.version) = (deleted.map(|(.., bytes)| bytes).sum(), moves.version);
+        }
+        appended.deleted_bytes
+    }
+}
+
+impl Counted {
+    fn start(&self, log: LogId) -> i64 {
+        self.0.get(&log).map_or(i64::MIN, |(_, start)| *start)
+    }
+
+    /// Whether [`Counted::apply_to`] may leave a batch in a flush.
+    pub fn keeps(&self, log: LogId, header: &BatchHeader) -> bool {
+        header.last_offset() >= self.start(log)
+    }
+
+    /// Removes the batches before the starts from a flush.
+    pub fn apply_to(&self, changes: &mut Changes) {
+        for (log, (_, start)) in &self.0 {
+            if let Some(change) = changes.logs.get_mut(log) {
+                change.trim(*start);
+            }
+        }
+    }
+}
+
+/// The batches that a segment has, by log.
+#[derive(Debug, Default)]
+pub struct Appended {
+    /// Each log with the highest end offset of its batches, and their bytes.
+    logs: Vec<(LogId, i64, u64)>,
+    /// The last result of [`Starts::deleted_bytes`], and the version of the starts then.
+    deleted_bytes: u64,
+    version: u64,
+}
+
+impl Appended {
+    /// Sums up a segment's writes. Nothing counts as deleted beside compacted batches: such a segment is read whole.
+    pub fn of(ops: &[StorageOp]) -> Appended {
+        let mut logs: HashMap<LogId, (i64, u64)> = HashMap::new();
+        for op in ops {
+            match op {
+                StorageOp::Append { log, batch } => {
+                    let (end, bytes) = logs.entry(*log).or_default();
+                    (*end, *bytes) = (batch.header.next_offset().max(*end), *bytes + size_of(batch));
+                }
+                StorageOp::Rewrite { .. } => return Appended::default(),
+                _ => {}
+            }
+        }
+        Appended {
+            logs: logs.into_iter().map(|(log, (end, bytes))| (log, end, bytes)).collect(),
+            ..Appended::default()
         }
     }
 }

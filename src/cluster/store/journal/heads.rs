@@ -3,10 +3,11 @@
 //! Invariants: if anything is unexpected, the whole segment is read instead ([`Replay::read`]), which finds the reason.
 
 use super::op::{self, APPEND};
+use super::places::read_exactly;
 use super::replay::{Format, parse_head};
 use super::{END_MARK, FIXED, PREFIX, Replay, Replayed, SEGMENT_HEADER};
 use crate::engine::io::StorageOp;
-use crate::protocol::batch::{Batch, HEADER_SIZE};
+use crate::protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use crate::protocol::ids::LogId;
 use bytes::{Buf, Bytes};
 use std::fs::File;
@@ -18,12 +19,12 @@ use std::path::Path;
 const HEAD: usize = PREFIX + FIXED + HEADER_SIZE;
 
 impl Replay {
-    /// Reads a segment, its batches without their bodies. `None` if all of it has to be read: something is missing or
-    /// damaged, or compaction has rewritten batches there.
+    /// Reads a segment, with the bodies of those batches only that `needs_body` selects; these are not checked. `None` if
+    /// all of it has to be read: something is missing or damaged, or compaction has rewritten batches there.
     ///
     /// # Errors
     /// The disk's error.
-    pub fn read_heads(path: &Path) -> io::Result<Option<Replay>> {
+    pub fn read_heads(path: &Path, needs_body: &dyn Fn(LogId, &BatchHeader) -> bool) -> io::Result<Option<Replay>> {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
         let mut head = [0; SEGMENT_HEADER];
@@ -57,22 +58,26 @@ impl Replay {
                 return Ok(None);
             }
             let (previous, log, kind) = (fields.get_u64_le(), LogId(fields.get_u64_le()), fields.get_u8());
+            let payload = at + (PREFIX + FIXED) as u64;
             let op = if kind == APPEND {
                 if there < HEAD || seed.crc(size, &start[PREFIX..]) != crc {
                     return Ok(None);
                 }
                 let head = start[PREFIX + FIXED..].first_chunk().expect("as long as a header");
                 let batch = Batch::without_body(head).ok().filter(|batch| batch.size() + FIXED == size as usize);
-                batch.map(|batch| StorageOp::Append { log, batch })
+                match batch {
+                    Some(batch) if needs_body(log, &batch.header) => {
+                        op::parse(log, kind, read_exactly(&file, payload, batch.size())?.into(), false)
+                    }
+                    batch => batch.map(|batch| StorageOp::Append { log, batch }),
+                }
             } else {
-                let mut payload = vec![0; size as usize];
-                file.read_exact_at(&mut payload, at + PREFIX as u64)?;
-                let is_whole = seed.crc(size, &payload) == crc;
-                let op = is_whole.then(|| op::parse(log, kind, Bytes::from(payload).slice(FIXED..), true)).flatten();
+                let covered = Bytes::from(read_exactly(&file, at + PREFIX as u64, size as usize)?);
+                let is_whole = seed.crc(size, &covered) == crc;
+                let op = is_whole.then(|| op::parse(log, kind, covered.slice(FIXED..), true)).flatten();
                 op.filter(|op| !matches!(op, StorageOp::Rewrite { .. }))
             };
             let Some(op) = op else { return Ok(None) };
-            let payload = at + (PREFIX + FIXED) as u64;
             records.push(Replayed { number, previous: Some(previous), log, op, payload });
             at = next;
         }

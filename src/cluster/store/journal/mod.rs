@@ -99,7 +99,7 @@ pub struct Segment {
     length: u64,
     /// The end of the synced records.
     synced: Synced,
-    /// Whether other records are votes or metadata.
+    /// Whether other records are votes, metadata or deletions of logs.
     has_votes: bool,
 }
 
@@ -117,7 +117,7 @@ pub struct Encoder {
     last: HashMap<LogId, OpNumber>,
     /// Where the payload of each write of the last group begins in its file.
     payloads: Vec<u64>,
-    /// The last group has votes or metadata.
+    /// The last group has votes, metadata or the deletion of a log.
     has_votes: bool,
 }
 
@@ -148,7 +148,8 @@ impl Encoder {
         for (number, op) in (first_op..).zip(ops) {
             let (from, log) = (self.arena.len(), op::log_of(op));
             self.payloads.push(position + (bytes - END_MARK + PREFIX + FIXED) as u64);
-            self.has_votes |= log == LogId::METADATA;
+            // A flush drops the batches of a deleted log after any sync, so that has to cover the deletion (`trimmed.rs`).
+            self.has_votes |= log == LogId::METADATA || matches!(op, StorageOp::DeleteLog { .. });
             self.arena.put_bytes(0, PREFIX);
             self.arena.put_u64_le(number);
             self.arena.put_u64_le(self.last.insert(log, number).unwrap_or(0));

@@ -62,7 +62,7 @@ impl Places {
 }
 
 /// Reads so many bytes of a file, without clearing the memory for them first.
-fn read_exactly(file: &File, mut at: u64, length: usize) -> io::Result<Vec<u8>> {
+pub(super) fn read_exactly(file: &File, mut at: u64, length: usize) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(length);
     while bytes.len() < length {
         match rustix::io::pread(file, spare_capacity(&mut bytes), at) {

@@ -70,7 +70,8 @@ fn every_operation_reads_back_and_names_the_one_before_it() {
 fn heads_say_the_same_as_the_whole_and_nothing_of_what_is_damaged() {
     let ops: Vec<StorageOp> = ops().into_iter().filter(|op| !matches!(op, StorageOp::Rewrite { .. })).collect();
     let (_directory, segment) = written(&ops);
-    let (whole, heads) = (read(segment.path()), Replay::read_heads(segment.path()).expect("readable").expect("sound"));
+    let (whole, heads) =
+        (read(segment.path()), Replay::read_heads(segment.path(), &|_, _| false).expect("readable").expect("sound"));
     assert_eq!((heads.first_op, heads.next_op(), heads.end), (whole.first_op, whole.next_op(), whole.end));
     for (head, whole) in heads.records.iter().zip(&whole.records) {
         assert_eq!(
@@ -99,7 +100,7 @@ fn heads_say_the_same_as_the_whole_and_nothing_of_what_is_damaged() {
         .collect();
     for at in 0..whole.end + END_MARK {
         file.write_all_at(&[bytes[at] ^ 0x10], at as u64).expect("written");
-        let is_taken = Replay::read_heads(segment.path()).expect("readable").is_some();
+        let is_taken = Replay::read_heads(segment.path(), &|_, _| false).expect("readable").is_some();
         file.write_all_at(&bytes[at..=at], at as u64).expect("written");
         // The checksum identifies the mark.
         assert_eq!(is_taken, at < MARK.len() || bodies.iter().any(|body| body.contains(&at)), "byte {at}");

@@ -11,12 +11,14 @@
 mod boot;
 mod mending;
 
-use crate::cluster::store::backlog::{Flush, Writes, close_older, op_bytes};
+use crate::cluster::store::backlog::close_older;
 use crate::cluster::store::faults::segment_paths;
 use crate::cluster::store::flush::Changes;
 use crate::cluster::store::journal::{Places, Replay, ReplayError, Segment, SegmentHead};
 use crate::cluster::store::redb::{self, Contents, DatabaseError, LogRow, Opened, Tables};
 use crate::cluster::store::tail::{OpNumber, Tail, TailLog};
+use crate::cluster::store::trimmed::Counted;
+use crate::cluster::store::waiting::Waiting;
 use crate::cluster::store::{Durability, StoreError, StoreOptions, kept};
 use crate::protocol::ids::LogId;
 use crate::sorted::LargeMap;
@@ -44,7 +46,7 @@ pub struct Recovered {
     /// Memory, with everything recovered in it.
     pub tail: Tail,
     /// The segments whose writes are not in the database, oldest first.
-    pub waiting: VecDeque<Flush>,
+    pub waiting: VecDeque<Waiting>,
     /// Where each of these writes lies.
     pub places: Places,
     /// The last of them to each log.
@@ -95,11 +97,11 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<Recovered, St
     let Replaying { mut waiting, places, damaged, doubtful, .. } = journal;
     let is_rewritten = is_damaged || !mending.unflushed.is_empty();
     if is_rewritten {
-        for flush in waiting.drain(..) {
-            let ops = flush.writes.read(flushed_op).map_err(at(directory))?;
-            tables.commit(&Changes::fold(ops, flush.last_op, &rows), &mut rows).map_err(in_database)?;
-            flushed_op = flush.last_op;
-            useless.extend(flush.segments.iter().map(|segment| segment.path().to_owned()));
+        for Waiting { segment, writes, last_op, .. } in waiting.drain(..) {
+            let ops = writes.read(flushed_op, &Counted::default()).map_err(at(directory))?;
+            tables.commit(&Changes::fold(ops, last_op, &rows), &mut rows).map_err(in_database)?;
+            flushed_op = last_op;
+            useless.push(segment.path().to_owned());
         }
         let ops = std::mem::take(&mut mending.unflushed);
         let changes = Changes::fold(ops, mending.last_op, &rows);
@@ -139,7 +141,7 @@ struct Replaying<'a> {
     /// The last write in the database.
     flushed: OpNumber,
     /// Complete segments without missing writes before them.
-    waiting: VecDeque<Flush>,
+    waiting: VecDeque<Waiting>,
     places: Places,
     /// The files in which something is missing.
     damaged: Vec<PathBuf>,
@@ -164,7 +166,8 @@ impl Replaying<'_> {
     ) -> Result<Option<(Mending, Replaying<'a>)>, StoreError> {
         let mut journal = Replaying::new(options, mending.last_op);
         for head in heads {
-            let Some(replay) = Replay::read_heads(&head.path).map_err(at(&head.path))? else { return Ok(None) };
+            let replay = Replay::read_heads(&head.path, &|_, _| false).map_err(at(&head.path))?;
+            let Some(replay) = replay else { return Ok(None) };
             let next = replay.next_op();
             journal.take(&mut mending, replay, Some(next))?;
             // Batches without bodies must not stay in memory for readers.
@@ -205,13 +208,7 @@ impl Replaying<'_> {
         } else if mending.is_sound() {
             self.places.add(segment.first_op(), segment.file(), &payloads);
             let ops = std::mem::take(&mut mending.unflushed);
-            self.waiting.push_back(Flush {
-                writes: Writes::InFiles(vec![path]),
-                segments: vec![segment],
-                last_op: mending.last_op,
-                bytes: ops.iter().map(op_bytes).sum(),
-                since: Instant::now(),
-            });
+            self.waiting.push_back(Waiting::new(segment, &ops, mending.last_op, Instant::now()));
             close_older(&self.waiting);
             mending.tail.evict(self.options.hot_bytes, self.flushed, mending.last_op);
         } else {

@@ -87,6 +87,7 @@ impl Writer<'_> {
         let mut position = row.end_position;
         let mut indexed_before = position;
         for batch in batches {
+            assert_eq!(HEADER_SIZE + batch.body().len(), batch.size(), "a batch that was read without its body");
             // The first batch that begins in each value, and the very first.
             if position >= indexed_before {
                 self.index.insert((log.0, batch.header.base_offset), position)?;

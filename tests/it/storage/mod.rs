@@ -1,5 +1,7 @@
 //! The stores against a simple model: whatever is written, however a life ends, what comes back is what the model says.
 
+mod load;
+
 use crate::support::PATIENCE;
 use bytes::Bytes;
 use kafkarium::cluster::store::{BrokerStore, Crash, Durability, MemoryStore, StoreNote, StoreOptions, corrupt_tail};
@@ -496,64 +498,6 @@ fn a_batch_that_only_the_journal_holds_is_read_there_and_checked() {
     assert_eq!(rig.store().read(LogId(0), 0, 1).expect_err("damaged").damaged, Some(0..10));
     assert_eq!(rig.store().read(LogId(0), 10, 1).expect("whole"), [batch(10, 10, 1_000)]);
     assert_eq!(rig.store().control().flushes(), 0);
-}
-
-/// Does something again and again until a store is as it should be.
-fn until(rig: &mut Rig, is_so: impl Fn(&BrokerStore) -> bool, mut act: impl FnMut(&mut Rig)) {
-    let until = Instant::now() + PATIENCE;
-    while !is_so(rig.store()) {
-        assert!(Instant::now() < until, "not within {PATIENCE:?}");
-        act(rig);
-        std::thread::park_timeout(Duration::from_millis(5));
-    }
-}
-
-#[test]
-fn a_flood_is_synced_instead_of_flushed() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let mut rig = Rig::new(Some(directory.path()), flooded());
-    one_log(&mut rig, 40);
-    let mut end = 400;
-    // It continues, even on a slow disk.
-    let mut write_on = |rig: &mut Rig| {
-        rig.write(StorageOp::Append { log: LogId(0), batch: batch(end, 10, 1_000) });
-        rig.persist(false);
-        end += 10;
-    };
-    (0..40).for_each(|_| write_on(&mut rig));
-    until(&mut rig, |store| store.synced_up_to(LogId(0)).is_some_and(|end| end >= 600), write_on);
-    assert_eq!(rig.store().control().flushes(), 0);
-    let before = rig.model().clone();
-    rig.end(Crash::PowerLoss);
-    assert!(rig.store().logs()[0].end_offset >= 600);
-    assert!(before.logs[&LogId(0)].2.starts_with(&rig.model().logs[&LogId(0)].2));
-}
-
-#[test]
-fn what_retention_takes_before_its_flush_never_gets_into_the_database() {
-    let directory = tempfile::tempdir().expect("a directory");
-    // Nothing is flushed before there is no room.
-    let flush_interval = Duration::from_secs(3_600);
-    let options =
-        StoreOptions { flush_bytes: 20_000, tail_bytes: 8_100_000, flush_interval, ..StoreOptions::default() };
-    let mut rig = Rig::new(Some(directory.path()), options);
-    rig.step(&Deed::Create);
-    let write = |rig: &mut Rig, n: i64| {
-        rig.write(StorageOp::Append { log: LogId(0), batch: batch(n * 10, 10, 200_000) });
-        rig.persist(false);
-    };
-    (0..40).for_each(|n| write(&mut rig, n));
-    rig.write(StorageOp::Trim { log: LogId(0), start_offset: 390 });
-    rig.persist(true);
-    // The start counts from the next one on.
-    rig.persist(false);
-    assert_eq!(rig.store().control().flushes(), 0);
-    write(&mut rig, 40);
-    until(&mut rig, |store| store.control().flushes() >= 40, |rig| rig.persist(false));
-    rig.close();
-    let database = std::fs::metadata(directory.path().join("store.redb")).expect("flushed to").len();
-    assert!(database < 3_000_000, "{database} bytes, of 8,000,000 that were written");
-    assert_eq!(Model::of(rig.store.as_ref().expect("open")), *rig.model());
 }
 
 #[test]

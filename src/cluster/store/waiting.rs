@@ -1,0 +1,113 @@
+//! Full segments of the journal on their way to the database, and how a flush reads them back.
+//!
+//! Invariant: a batch without its body never leaves a flush's [`Counted::apply_to`].
+//!
+//! Not here: when they are flushed (`backlog.rs`).
+
+use crate::cluster::store::journal::{Replay, Segment};
+use crate::cluster::store::tail::{OpNumber, size_of};
+use crate::cluster::store::trimmed::{Appended, Counted, Starts};
+use crate::engine::io::StorageOp;
+use std::io;
+use std::path::PathBuf;
+use std::time::Instant;
+
+/// Reading the head of one write costs as much as so many bytes of a whole file.
+const HEAD_BYTES: u64 = 256;
+/// A segment is read write by write if that costs at most one in so many of its bytes.
+const SPARSE_PART: u64 = 4;
+
+/// Where the writes of a segment are.
+#[derive(Debug)]
+pub enum Writes {
+    InMemory(Vec<StorageOp>),
+    InFile(PathBuf),
+    /// In a file with many deleted batches, whose bodies are not read.
+    Sparse(PathBuf),
+}
+
+impl Writes {
+    /// Those after `flushed`, in order. Batches that `starts` does not keep may have no bodies.
+    ///
+    /// # Errors
+    /// If the file cannot be read, or is damaged.
+    pub fn read(self, flushed: OpNumber, starts: &Counted) -> io::Result<Vec<StorageOp>> {
+        let (sparse, path) = match self {
+            Writes::InMemory(ops) => return Ok(ops),
+            Writes::InFile(path) => (None, path),
+            Writes::Sparse(path) => (Replay::read_heads(&path, &|log, header| starts.keeps(log, header))?, path),
+        };
+        let replay = match sparse {
+            Some(replay) => Some(replay),
+            None => Replay::read_back(&path).map_err(io::Error::other)?.filter(|replay| replay.damage.is_empty()),
+        };
+        let damaged = || io::Error::new(io::ErrorKind::InvalidData, format!("{} is damaged", path.display()));
+        let records = replay.ok_or_else(damaged)?.records.into_iter();
+        Ok(records.filter(|record| record.number > flushed).map(|record| record.op).collect())
+    }
+}
+
+/// A full segment that waits for its flush.
+#[derive(Debug)]
+pub struct Waiting {
+    pub segment: Segment,
+    pub writes: Writes,
+    appended: Appended,
+    /// The number of its last write.
+    pub last_op: OpNumber,
+    /// Bytes of batches.
+    pub bytes: u64,
+    /// When its first write was made, or read back after a restart.
+    pub since: Instant,
+}
+
+impl Waiting {
+    /// A segment with these writes, which its flush reads back from its file.
+    pub fn new(segment: Segment, ops: &[StorageOp], last_op: OpNumber, since: Instant) -> Waiting {
+        let writes = Writes::InFile(segment.path().to_owned());
+        Waiting { segment, writes, appended: Appended::of(ops), last_op, bytes: ops.iter().map(op_bytes).sum(), since }
+    }
+
+    /// What its flush costs, in bytes, if most of its batches are deleted.
+    pub fn sparse_bytes(&mut self, starts: &Starts) -> Option<u64> {
+        let deleted = starts.deleted_bytes(&mut self.appended);
+        let writes = self.segment.next_op() - self.segment.first_op();
+        let cost = self.bytes - deleted + writes * HEAD_BYTES;
+        (cost <= self.bytes / SPARSE_PART).then_some(cost)
+    }
+}
+
+/// Segments that one transaction of the database takes.
+#[derive(Debug, Default)]
+pub struct Flush {
+    /// Oldest first.
+    pub segments: Vec<Segment>,
+    /// The writes of each.
+    pub writes: Vec<Writes>,
+    /// The number of the last write.
+    pub last_op: OpNumber,
+    /// Bytes of batches, with the deleted ones.
+    pub bytes: u64,
+}
+
+impl Flush {
+    /// Adds the next segment. `is_sparse`: see [`Waiting::sparse_bytes`].
+    pub fn add(&mut self, next: Waiting, is_sparse: bool) {
+        self.writes.push(match next.writes {
+            Writes::InFile(path) if is_sparse => Writes::Sparse(path),
+            writes => writes,
+        });
+        self.segments.push(next.segment);
+        self.last_op = next.last_op;
+        self.bytes += next.bytes;
+    }
+}
+
+/// Bytes of batches in a write: what the limits of a store count.
+pub fn op_bytes(op: &StorageOp) -> u64 {
+    match op {
+        StorageOp::Append { batch, .. } => size_of(batch),
+        StorageOp::Rewrite { batches, .. } => batches.iter().map(size_of).sum(),
+        _ => 0,
+    }
+}

@@ -1,0 +1,177 @@
+//! A store under load: what it flushes, syncs and leaves out, and what becomes of the journal's files.
+
+use super::{Deed, Model, Rig, batch, flooded, one_log};
+use crate::support::PATIENCE;
+use kafkarium::cluster::store::{BrokerStore, Crash, StoreOptions};
+use kafkarium::engine::io::{LogRead, StorageOp};
+use kafkarium::protocol::ids::LogId;
+use kafkarium::sorted::LargeSet;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+/// Each large batch fills a segment, and no flush is due by age.
+fn never_flushing() -> StoreOptions {
+    StoreOptions { flush_bytes: 20_000, flush_interval: HOUR, busy_interval: HOUR, ..StoreOptions::default() }
+}
+
+/// The journal's files by inode, which stays when a file is renamed for reuse.
+fn journal_files(directory: &Path) -> LargeSet<u64> {
+    let files = std::fs::read_dir(directory).expect("a directory").flatten();
+    let files = files.filter(|file| file.file_name().to_string_lossy().starts_with("journal-"));
+    files.filter_map(|file| Some(file.metadata().ok()?.ino())).collect()
+}
+
+/// Writes forty segments, each with 200 kB of a new log and 100 bytes of log 0. Returns the new log.
+fn fill_segments(rig: &mut Rig) -> LogId {
+    let log = LogId(rig.next_log);
+    rig.step(&Deed::Create);
+    for n in 0..40 {
+        rig.step(&Deed::Append { log: 0, gap: 0, records: 1, body: 100 });
+        rig.write(StorageOp::Append { log, batch: batch(n * 10, 10, 200_000) });
+        rig.persist(false);
+    }
+    log
+}
+
+/// Deletes such a log, and waits until the segments are flushed.
+fn delete_filled(rig: &mut Rig, log: LogId) {
+    rig.write(StorageOp::DeleteLog { log });
+    rig.persist(true);
+    until(rig, |store| store.control().bytes() < 3_000_000, |_| ());
+}
+
+/// Does something again and again until a store is as it should be.
+fn until(rig: &mut Rig, is_so: impl Fn(&BrokerStore) -> bool, mut act: impl FnMut(&mut Rig)) {
+    let until = Instant::now() + PATIENCE;
+    while !is_so(rig.store()) {
+        assert!(Instant::now() < until, "not within {PATIENCE:?}");
+        act(rig);
+        std::thread::park_timeout(Duration::from_millis(5));
+    }
+}
+
+#[test]
+fn a_flood_is_synced_instead_of_flushed() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut rig = Rig::new(Some(directory.path()), flooded());
+    one_log(&mut rig, 40);
+    let mut end = 400;
+    // It continues, even on a slow disk.
+    let mut write_on = |rig: &mut Rig| {
+        rig.write(StorageOp::Append { log: LogId(0), batch: batch(end, 10, 1_000) });
+        rig.persist(false);
+        end += 10;
+    };
+    (0..40).for_each(|_| write_on(&mut rig));
+    until(&mut rig, |store| store.synced_up_to(LogId(0)).is_some_and(|end| end >= 600), write_on);
+    assert_eq!(rig.store().control().flushes(), 0);
+    let before = rig.model().clone();
+    rig.end(Crash::PowerLoss);
+    assert!(rig.store().logs()[0].end_offset >= 600);
+    assert!(before.logs[&LogId(0)].2.starts_with(&rig.model().logs[&LogId(0)].2));
+}
+
+#[test]
+fn what_retention_takes_before_its_flush_never_gets_into_the_database() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut rig = Rig::new(Some(directory.path()), never_flushing());
+    rig.step(&Deed::Create);
+    let write = |rig: &mut Rig, n: i64| {
+        rig.write(StorageOp::Append { log: LogId(0), batch: batch(n * 10, 10, 200_000) });
+        rig.persist(false);
+    };
+    (0..40).for_each(|n| write(&mut rig, n));
+    rig.write(StorageOp::Trim { log: LogId(0), start_offset: 390 });
+    rig.persist(true);
+    until(&mut rig, |store| store.control().bytes() < 3_000_000, |_| ());
+    rig.close();
+    let database = std::fs::metadata(directory.path().join("store.redb")).expect("flushed to").len();
+    assert!(database < 3_000_000, "{database} bytes, of 8,000,000 that were written");
+    assert_eq!(Model::of(rig.store.as_ref().expect("open")), *rig.model());
+}
+
+#[test]
+fn segments_of_a_deleted_log_are_flushed_together_in_a_flood_and_other_logs_keep_their_batches() {
+    for end in [Crash::Kill, Crash::PowerLoss] {
+        let directory = tempfile::tempdir().expect("a directory");
+        let mut rig =
+            Rig::new(Some(directory.path()), StoreOptions { flood_bytes: 0, hot_bytes: 0, ..never_flushing() });
+        rig.step(&Deed::Create);
+        let log = fill_segments(&mut rig);
+        assert_eq!(rig.store().control().flushes(), 0);
+        delete_filled(&mut rig, log);
+        let flushes = rig.store().control().flushes();
+        assert!(flushes <= 3, "{flushes} flushes for 40 segments");
+        assert!(Model::of(rig.store.as_ref().expect("open")) == *rig.model());
+        rig.end(end);
+        assert_eq!(rig.model().logs[&LogId(0)].2.len(), 40, "after {end:?}");
+    }
+}
+
+#[test]
+fn a_deletion_counts_without_a_later_write() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut rig = Rig::new(Some(directory.path()), StoreOptions { tail_bytes: 8_100_000, ..never_flushing() });
+    rig.step(&Deed::Create);
+    let log = fill_segments(&mut rig);
+    rig.write(StorageOp::DeleteLog { log });
+    rig.persist(false);
+    // Clients that have no room make a flush due.
+    assert!(!rig.store().has_room_for_clients());
+    until(&mut rig, |store| store.control().bytes() < 3_000_000, |_| ());
+}
+
+#[test]
+fn the_next_load_overwrites_the_files_of_the_last_one_and_a_stop_removes_them() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut rig = Rig::new(Some(directory.path()), never_flushing());
+    rig.step(&Deed::Create);
+    let log = fill_segments(&mut rig);
+    delete_filled(&mut rig, log);
+    let before = journal_files(directory.path());
+    assert!(before.len() >= 40, "{} files", before.len());
+    let log = fill_segments(&mut rig);
+    let new = journal_files(directory.path()).iter().filter(|file| !before.contains(file)).count();
+    assert!(new <= 12, "{new} new files for 40 segments");
+    rig.end(Crash::Kill);
+    assert_eq!(rig.model().logs[&log].2.len(), 40, "old records in the files do not count");
+
+    delete_filled(&mut rig, log);
+    rig.store.take().expect("open").close().expect("closes");
+    assert!(journal_files(directory.path()).len() <= 12);
+}
+
+#[test]
+fn spare_files_are_limited_and_removed_after_a_load() {
+    let limited = StoreOptions { spare_bytes: 100_000, ..never_flushing() };
+    let brief = StoreOptions { busy_interval: Duration::from_millis(50), ..never_flushing() };
+    for options in [limited, brief] {
+        let directory = tempfile::tempdir().expect("a directory");
+        let mut rig = Rig::new(Some(directory.path()), options);
+        rig.step(&Deed::Create);
+        let log = fill_segments(&mut rig);
+        rig.write(StorageOp::DeleteLog { log });
+        rig.persist(true);
+        until(&mut rig, |_| journal_files(directory.path()).len() <= 7, |_| ());
+    }
+}
+
+#[test]
+fn a_few_writes_are_synced_during_a_flood_of_reads() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let options = StoreOptions { flush_bytes: u64::MAX, backlog_bytes: u64::MAX, flood_bytes: 100_000, ..flooded() };
+    let mut rig = Rig::new(Some(directory.path()), options);
+    one_log(&mut rig, 5);
+    let read_on = |rig: &mut Rig| {
+        for _ in 0..100 {
+            assert_eq!(rig.store().read(LogId(0), 0, usize::MAX).expect("readable").len(), 5);
+        }
+        rig.persist(false);
+    };
+    until(&mut rig, |store| store.synced_up_to(LogId(0)) == Some(50), read_on);
+    rig.end(Crash::PowerLoss);
+    assert_eq!(rig.store().logs()[0].end_offset, 50);
+}
