@@ -1,7 +1,8 @@
 //! Splits a stream of bytes into frames: four bytes of length, then as many bytes.
 //!
 //! Invariants: an invalid length is refused before any allocation. An incomplete frame uses at most twice the received
-//! bytes (and [`READ_AHEAD_BYTES`]). It reads no socket, and does not depend on the content of frames.
+//! bytes (and [`READ_AHEAD_BYTES`]), unless the caller has a budget for it. It reads no socket, and does not depend on
+//! the content of frames.
 
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -11,6 +12,8 @@ pub const LENGTH_SIZE: usize = 4;
 pub const DEFAULT_LIMIT_BYTES: usize = 100 * 1024 * 1024;
 /// The maximum that is allocated for a claimed length alone, in bytes. Most frames fit and are read without a copy.
 pub const READ_AHEAD_BYTES: usize = 1024 * 1024;
+/// The same for a frame that the caller has a budget for: a produce request has up to 1 MB for each partition.
+const BUDGETED_AHEAD_BYTES: usize = 16 * 1024 * 1024;
 /// The size of a read while the next frame's length is unknown, in bytes.
 const IDLE_READ_BYTES: usize = 8 * 1024;
 
@@ -74,14 +77,16 @@ impl FrameSplitter {
     }
 
     /// How much to allocate before the next read, in bytes: the rest of the current frame, up to the limit for a
-    /// claimed length.
+    /// claimed length, which is higher if the frame `is_budgeted`. A buffer that has to grow later is copied.
     ///
     /// # Errors
     /// As [`FrameSplitter::next`].
-    pub fn room(&self, buffer: &[u8]) -> Result<usize, FrameError> {
+    pub fn room(&self, buffer: &[u8], is_budgeted: bool) -> Result<usize, FrameError> {
         let Some(length) = self.length(buffer)? else { return Ok(IDLE_READ_BYTES) };
         let rest = (length + LENGTH_SIZE).saturating_sub(buffer.len());
-        Ok(rest.min(buffer.len().max(READ_AHEAD_BYTES)).max(IDLE_READ_BYTES))
+        let ahead = if is_budgeted { BUDGETED_AHEAD_BYTES } else { READ_AHEAD_BYTES };
+        let least = if length < IDLE_READ_BYTES { IDLE_READ_BYTES } else { 1 };
+        Ok(rest.min(buffer.len().max(ahead)).max(least))
     }
 }
 
@@ -125,7 +130,7 @@ mod tests {
         let splitter = FrameSplitter::new(1000);
         let mut negative = BytesMut::from(&[0xFF; 4][..]);
         assert_eq!(splitter.next(&mut negative), Err(FrameError::Negative(-1)));
-        assert_eq!(splitter.room(&[0xFF; 4]), Err(FrameError::Negative(-1)));
+        assert_eq!(splitter.room(&[0xFF; 4], false), Err(FrameError::Negative(-1)));
         let mut long = BytesMut::from(&[0, 0, 3, 0xE9][..]);
         assert_eq!(splitter.next(&mut long), Err(FrameError::TooLong { length: 1001, limit: 1000 }));
         assert_eq!(splitter.next(&mut BytesMut::from(&[0, 0, 3][..])), Ok(None));
@@ -135,10 +140,21 @@ mod tests {
     fn room_follows_what_has_come_and_not_what_is_claimed() {
         let splitter = FrameSplitter::default();
         let claim = i32::try_from(DEFAULT_LIMIT_BYTES).expect("fits").to_be_bytes();
-        assert_eq!(splitter.room(&claim), Ok(READ_AHEAD_BYTES));
+        assert_eq!(splitter.room(&claim, false), Ok(READ_AHEAD_BYTES));
         let mut come = claim.to_vec();
         come.resize(3 * READ_AHEAD_BYTES, 0);
-        assert_eq!(splitter.room(&come), Ok(3 * READ_AHEAD_BYTES));
-        assert_eq!(splitter.room(&[]), Ok(IDLE_READ_BYTES));
+        assert_eq!(splitter.room(&come, false), Ok(3 * READ_AHEAD_BYTES));
+        assert_eq!(splitter.room(&[], false), Ok(IDLE_READ_BYTES));
+        assert_eq!(splitter.room(&claim, true), Ok(BUDGETED_AHEAD_BYTES));
+    }
+
+    #[test]
+    fn the_buffer_of_a_budgeted_frame_never_grows() {
+        let length = 5 * READ_AHEAD_BYTES;
+        let mut come = i32::try_from(length).expect("fits").to_be_bytes().to_vec();
+        for received in [0, 8_000, READ_AHEAD_BYTES, length - 10] {
+            come.resize(LENGTH_SIZE + received, 0);
+            assert_eq!(FrameSplitter::default().room(&come, true), Ok(length - received));
+        }
     }
 }

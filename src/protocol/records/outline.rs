@@ -72,6 +72,8 @@ fn walk(
     if rest.0.is_empty() { Ok(()) } else { Err(RecordError::LeftOver(rest.0.len())) }
 }
 
+// `walk` is compiled in the crate that calls it, which could not inline this and the methods of `Rest` otherwise.
+#[inline]
 fn record(base_timestamp: i64, mut rest: Rest<'_>) -> Result<Outline, RecordError> {
     rest.take(1)?;
     let timestamp = base_timestamp.checked_add(rest.varint(10)?).ok_or(RecordError::Malformed)?;
@@ -91,6 +93,7 @@ fn record(base_timestamp: i64, mut rest: Rest<'_>) -> Result<Outline, RecordErro
 struct Rest<'a>(&'a [u8]);
 
 impl<'a> Rest<'a> {
+    #[inline]
     fn take(&mut self, length: usize) -> Result<&'a [u8], RecordError> {
         let (taken, rest) = self.0.split_at_checked(length).ok_or(RecordError::Malformed)?;
         self.0 = rest;
@@ -98,6 +101,7 @@ impl<'a> Rest<'a> {
     }
 
     /// A zigzag-encoded number with a maximum number of bytes.
+    #[inline]
     fn varint(&mut self, bytes_max: usize) -> Result<i64, RecordError> {
         // Nearly all numbers of a record are below 64.
         if let [byte @ 0..0x80, rest @ ..] = self.0 {
@@ -115,11 +119,13 @@ impl<'a> Rest<'a> {
         Err(RecordError::Malformed)
     }
 
+    #[inline]
     fn int(&mut self) -> Result<i32, RecordError> {
         i32::try_from(self.varint(5)?).map_err(|_| RecordError::Malformed)
     }
 
     /// A length; `None` for −1.
+    #[inline]
     fn length(&mut self) -> Result<Option<usize>, RecordError> {
         match self.int()? {
             -1 => Ok(None),
@@ -128,6 +134,7 @@ impl<'a> Rest<'a> {
     }
 
     /// Skips nullable bytes, and returns whether they are not null.
+    #[inline]
     fn skip_nullable(&mut self) -> Result<bool, RecordError> {
         let Some(length) = self.length()? else { return Ok(false) };
         self.take(length).map(|_| true)

@@ -605,7 +605,8 @@ async fn read(service: &Service, connection: &Arc<Connection>) -> Result<(), Tro
         if claimed.is_none() && length > CLAIM_BYTES {
             claimed = service.budget.claim(length).await;
         }
-        let room = service.splitter.room(&buffer).map_err(|error| Trouble::Hostile(error.to_string()))?;
+        let room = service.splitter.room(&buffer, claimed.is_some());
+        let room = room.map_err(|error| Trouble::Hostile(error.to_string()))?;
         if buffer.is_empty() {
             // An idle client needs no buffer.
             buffer = BytesMut::new();
