@@ -26,10 +26,14 @@ type load struct {
 }
 
 // figure is how fast records were written or read, in MB/s of their values, and the processor time that cluster and client took, in s/GB.
+// The others are means of Produce or Fetch requests: kB of records in one, kB in a batch, and milliseconds until the response.
 type figure struct {
 	Rate    float64 `json:"mb_s"`
 	Cluster float64 `json:"cluster_cpu_s_gb"`
 	Client  float64 `json:"client_cpu_s_gb"`
+	Request float64 `json:"request_kb"`
+	Batch   float64 `json:"batch_kb"`
+	Wait    float64 `json:"wait_ms"`
 }
 
 // burst, long, small and consume: from the first record to the last acknowledgement, or until the last one is read.
@@ -71,25 +75,26 @@ func (l load) round(ctx context.Context, admin *kadm.Client, isRead bool) (writt
 		}
 	}()
 	var records int64
-	written, err = l.timed(func() (int64, error) {
-		records, err = l.write(ctx, topic)
+	written, err = l.timed(func(counts *traffic) (int64, error) {
+		records, err = l.write(ctx, topic, counts)
 		return records, err
 	})
 	if err != nil || !isRead {
 		return written, read, err
 	}
-	read, err = l.timed(func() (int64, error) { return records, l.read(ctx, topic, records) })
+	read, err = l.timed(func(counts *traffic) (int64, error) { return records, l.read(ctx, topic, records, counts) })
 	return written, read, err
 }
 
 // timed measures what is done with a number of records.
-func (l load) timed(do func() (int64, error)) (figure, error) {
+func (l load) timed(do func(*traffic) (int64, error)) (figure, error) {
 	before, err := cpuNow()
 	if err != nil {
 		return figure{}, err
 	}
+	var counts traffic
 	begun := time.Now()
-	records, err := do()
+	records, err := do(&counts)
 	took := time.Since(begun).Seconds()
 	if err != nil {
 		return figure{}, err
@@ -98,14 +103,16 @@ func (l load) timed(do func() (int64, error)) (figure, error) {
 	gigabytes := float64(records*int64(l.size)) / 1e9
 	return figure{
 		Rate: gigabytes * 1e3 / took, Cluster: (after.cluster - before.cluster) / gigabytes, Client: (after.client - before.client) / gigabytes,
+		Request: mean(&counts.bytes, &counts.requests) / 1e3, Batch: mean(&counts.bytes, &counts.batches) / 1e3,
+		Wait: mean(&counts.waited, &counts.requests) / float64(time.Millisecond),
 	}, err
 }
 
 // write gives the number of records that were acknowledged: all of them, or it fails.
-func (l load) write(ctx context.Context, topic string) (int64, error) {
+func (l load) write(ctx context.Context, topic string, counts *traffic) (int64, error) {
 	client, err := newClient(append([]kgo.Opt{
 		kgo.DefaultProduceTopic(topic), kgo.MaxBufferedRecords(1 << 18), kgo.MaxBufferedBytes(64 << 20),
-		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.WithHooks(counts),
 	}, l.way...)...)
 	if err != nil {
 		return 0, err
@@ -137,8 +144,8 @@ func (l load) write(ctx context.Context, topic string) (int64, error) {
 	return written, failure
 }
 
-func (l load) read(ctx context.Context, topic string, wanted int64) error {
-	client, err := newClient(append([]kgo.Opt{kgo.ConsumeTopics(topic), kgo.FetchMaxWait(time.Second)}, l.way...)...)
+func (l load) read(ctx context.Context, topic string, wanted int64, counts *traffic) error {
+	client, err := newClient(append([]kgo.Opt{kgo.ConsumeTopics(topic), kgo.FetchMaxWait(time.Second), kgo.WithHooks(counts)}, l.way...)...)
 	if err != nil {
 		return err
 	}

@@ -108,6 +108,9 @@ func median(all []figure) figure {
 		Rate:    of(func(f figure) float64 { return f.Rate }),
 		Cluster: of(func(f figure) float64 { return f.Cluster }),
 		Client:  of(func(f figure) float64 { return f.Client }),
+		Request: of(func(f figure) float64 { return f.Request }),
+		Batch:   of(func(f figure) float64 { return f.Batch }),
+		Wait:    of(func(f figure) float64 { return f.Wait }),
 	}
 }
 
