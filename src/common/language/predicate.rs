@@ -9,7 +9,6 @@ use super::values::{Partition, broker_id, broker_ids, join_ids};
 use crate::protocol::ids::BrokerId;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::Arc;
 
 /// How two numbers are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -384,15 +383,6 @@ impl Predicate {
             | Predicate::Controller { .. }
             | Predicate::Applications { .. }
             | Predicate::Count { .. } => None,
-        }
-    }
-
-    /// The groups that have to be known to check it; `None`: all.
-    pub fn groups_needed(&self) -> Option<Vec<Arc<str>>> {
-        match self {
-            // Applications are told apart by their groups.
-            Predicate::Applications { .. } => None,
-            other => Some(other.group().map(Arc::from).into_iter().collect()),
         }
     }
 

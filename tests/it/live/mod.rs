@@ -2,6 +2,7 @@
 
 mod clients;
 mod console;
+mod large;
 
 use crate::support::PATIENCE;
 use kafkarium::cluster::hosts::data_dir::DataDir;

@@ -12,6 +12,7 @@ use super::{Host, Outcome, execute};
 use crate::common::language::predicate::Count;
 use crate::common::language::values::duration_text;
 use crate::common::language::{Reply, parse_line};
+use crate::common::picture::census::Extent;
 use crate::engine::prng::Prng;
 use crate::protocol::ids::BrokerId;
 use serde_json::json;
@@ -118,7 +119,7 @@ fn await_whole(host: &mut impl Host, heals: u64, seed: u64, after: &str) -> Resu
     let looks = RECOVERS_WITHIN.as_millis() / LOOK_EVERY.as_millis();
     for _ in 0..looks {
         let counts = [Count::Leaderless, Count::UnderReplicated];
-        let is_whole = host.facts(Some(Vec::new()), |facts| counts.iter().all(|count| facts.count(*count) == Some(0)));
+        let is_whole = host.facts(&Extent::BROKERS, |facts| counts.iter().all(|count| facts.count(*count) == Some(0)));
         if is_whole || !host.pass(LOOK_EVERY, heals) {
             return Ok(());
         }

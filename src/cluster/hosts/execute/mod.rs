@@ -22,6 +22,7 @@ use crate::common::language::{
     ClockCommand, Command, DropCommand, LinkCommand, Partition, Predicate, Reply, TailRecord, TopicCommand,
     UserCommand, Who,
 };
+use crate::common::picture::census::{Choice, Extent};
 use crate::common::picture::view::{BrokerState, Pipelines, ReadRequest};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::time::Instant;
@@ -77,8 +78,8 @@ pub trait Host {
     /// # Errors
     /// If there is none, in words.
     fn resolve(&mut self, who: &Who) -> Result<Vec<BrokerId>, String>;
-    /// Reads the present facts. `groups` names the groups that are needed, `None`: all. Others cost nothing.
-    fn facts<T>(&mut self, groups: Option<Vec<Arc<str>>>, look: impl FnOnce(&dyn Facts) -> T) -> T;
+    /// Reads the present facts. Offsets and groups outside the extent cost nothing, and may be out of date.
+    fn facts<T>(&mut self, extent: &Extent, look: impl FnOnce(&dyn Facts) -> T) -> T;
     /// What clients do with topics.
     fn pipelines(&mut self) -> Pipelines;
     /// Reads existing records, `max` at most, and waits for none.
@@ -311,8 +312,23 @@ fn wait(host: &mut impl Host, predicate: &Predicate, within: Duration) -> Reply 
     Reply::timed_out(format!("{predicate} is still false: {seen}"))
 }
 
+/// The offsets and groups that a condition needs. Leaders, replicas and counts come from the metadata.
+pub(super) fn extent_of(predicate: &Predicate) -> Extent {
+    match predicate {
+        // Applications are distinguished by their groups.
+        Predicate::Applications { .. } => Extent::default(),
+        Predicate::Measure { partition, .. } => {
+            Extent { partitions: Choice::One(partition.topic.clone()), ..Extent::BROKERS }
+        }
+        other => {
+            let groups = other.group().map_or(Choice::None, |group| Choice::One(group.to_owned()));
+            Extent { groups, ..Extent::BROKERS }
+        }
+    }
+}
+
 fn expect(host: &mut impl Host, predicate: &Predicate) -> Reply {
-    let Checked { holds, seen } = host.facts(predicate.groups_needed(), |facts| predicate.check(facts));
+    let Checked { holds, seen } = host.facts(&extent_of(predicate), |facts| predicate.check(facts));
     if holds {
         return Reply::told(format!("{seen}."), json!({ "seen": seen }));
     }

@@ -5,6 +5,7 @@ use crate::cluster::hosts::racks;
 use crate::common::language::Reply;
 use crate::common::language::predicate::Count;
 use crate::common::language::values::count;
+use crate::common::picture::census::Extent;
 use crate::common::picture::view::BrokerState;
 use serde_json::json;
 
@@ -23,7 +24,7 @@ pub fn with_http(status: Reply, url: Option<&str>) -> Reply {
 pub(super) fn tell(host: &mut impl Host) -> Reply {
     let brokers = host.list();
     let partitions = host.image().map_or(0, |image| image.partitions().count());
-    let (controller, [leaderless, out_of_sync, faults], ledger) = host.facts(Some(Vec::new()), |facts| {
+    let (controller, [leaderless, out_of_sync, faults], ledger) = host.facts(&Extent::BROKERS, |facts| {
         let counts = |wanted: [Count; 3]| wanted.map(|what| facts.count(what).unwrap_or(0));
         let ledger =
             facts.count(Count::Acked).map(|acked| (acked, counts([Count::Lost, Count::Duplicated, Count::Reordered])));

@@ -5,7 +5,7 @@
 //!
 //! Not here: the commands and their replies (`hosts/execute`), and the brokers' processes (`supervisor.rs`).
 
-use crate::cluster::hosts::execute::{DiskFault, Ending, Host, Listed, Process, carry_out, with_http};
+use crate::cluster::hosts::execute::{DiskFault, Ending, Host, Listed, Process, carry_out, extent_of, with_http};
 use crate::cluster::hosts::live::handle::LiveCluster;
 use crate::cluster::hosts::live::history::Ended;
 use crate::cluster::hosts::live::status::Phase;
@@ -19,6 +19,7 @@ use crate::common::language::predicate::{Checked, Facts};
 use crate::common::language::{
     Command, DropCommand, Execute, Far, LinkCommand, Predicate, Reply, TailRecord, UserCommand, Who, pin,
 };
+use crate::common::picture::census::Extent;
 use crate::common::picture::deeds::Deed;
 use crate::common::picture::view::{BrokerCard, NewPassword, Pipelines, ReadRequest};
 use crate::engine::controller::image::MetadataImage;
@@ -152,7 +153,7 @@ impl Host for LiveCluster {
         let patience = if is_elected { ELECTION_PATIENCE } else { Duration::ZERO };
         let ids = self.look(patience, |cluster| {
             if !matches!(who, Who::Ids(_)) {
-                cluster.inner.refresh_groups(Some(Vec::new()));
+                cluster.inner.refresh_extent(&Extent::BROKERS);
             }
             let found = cluster.inner.host.watch().observer.resolve(who);
             (found.is_ok() || cluster.inner.host.clock.is_paused(), found)
@@ -160,8 +161,8 @@ impl Host for LiveCluster {
         if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
     }
 
-    fn facts<T>(&mut self, groups: Option<Vec<Arc<str>>>, look: impl FnOnce(&dyn Facts) -> T) -> T {
-        self.inner.refresh_groups(groups);
+    fn facts<T>(&mut self, extent: &Extent, look: impl FnOnce(&dyn Facts) -> T) -> T {
+        self.inner.refresh_extent(extent);
         look(&self.inner.host.watch().observer)
     }
 
@@ -182,13 +183,13 @@ impl Host for LiveCluster {
 
     fn wait(&mut self, predicate: &Predicate, within: Duration) -> Checked {
         self.look(within, |cluster| {
-            let verdict = cluster.clone().facts(predicate.groups_needed(), |facts| predicate.check(facts));
+            let verdict = cluster.clone().facts(&extent_of(predicate), |facts| predicate.check(facts));
             (verdict.holds, verdict)
         })
     }
 
     fn image(&mut self) -> Option<Arc<MetadataImage>> {
-        self.inner.refresh_groups(Some(Vec::new()));
+        self.inner.refresh_extent(&Extent::BROKERS);
         Some(Arc::clone(self.inner.host.watch().observer.image()))
     }
 
@@ -206,7 +207,7 @@ impl Host for LiveCluster {
     }
 
     fn list(&mut self) -> Vec<Listed> {
-        self.inner.refresh_groups(Some(Vec::new()));
+        self.inner.refresh_extent(&Extent::BROKERS);
         let cards = self.inner.host.watch().observer.cards(1);
         let listed = |card: &BrokerCard| Listed {
             id: card.id,
@@ -353,7 +354,7 @@ impl Host for LiveCluster {
         // While the cluster is watched, the known controller is recent.
         let watching = self.inner.watching.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
         if watching.is_none() {
-            self.inner.refresh_groups(Some(Vec::new()));
+            self.inner.refresh_extent(&Extent::BROKERS);
         }
         let controller = self.inner.host.watch().observer.controller();
         let servers = self.inner.own_servers_from(controller);

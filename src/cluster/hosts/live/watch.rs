@@ -214,7 +214,13 @@ impl Supervisor {
 
     /// The same with everything that is to be counted.
     pub(super) fn refresh_extent(&self, extent: &Extent) {
-        self.refresh_in(|observer, _| observer.scope_of(extent));
+        let scope = self.host.watch().observer.scope_of(extent);
+        self.refresh_in(|_, _| scope.clone());
+        // A group may have committed offsets in further partitions, whose ends its lag needs.
+        let wider = self.host.watch().observer.scope_of(extent);
+        if scope.partitions.is_some() && wider != scope {
+            self.refresh_in(|_, _| wider.clone());
+        }
     }
 
     fn refresh_in(&self, scope: impl Fn(&mut Observer, BrokerId) -> Scope) {

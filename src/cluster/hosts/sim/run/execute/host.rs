@@ -16,6 +16,7 @@ use crate::common::language::{
     Command, Direction, DropCommand, ElectCommand, LinkCommand, Predicate, Reply, TailRecord, Who,
 };
 use crate::common::link::{CLIENTS, Drops, Link, LinkFaults};
+use crate::common::picture::census::Extent;
 use crate::common::picture::view::{BrokerState, Pipelines, ReadRequest, TailBatch};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::PartitionState;
@@ -74,7 +75,7 @@ impl Host for Timeline {
         resolve(self.world(), who)
     }
 
-    fn facts<T>(&mut self, _: Option<Vec<Arc<str>>>, look: impl FnOnce(&dyn Facts) -> T) -> T {
+    fn facts<T>(&mut self, _: &Extent, look: impl FnOnce(&dyn Facts) -> T) -> T {
         look(self.world())
     }
 
