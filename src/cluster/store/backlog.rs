@@ -2,8 +2,10 @@
 //!
 //! Writes are collected in segments of the size of one flush. Clients come first: a load is acknowledged at the speed of
 //! the journal, and flushes get the time that it leaves (`pace.rs`). In a flood full segments wait until its end, or until
-//! the journal has no more room, and are synced meanwhile. Segments whose batches are mostly deleted are flushed at once,
-//! because that costs little and frees their files: overwriting a file takes less than half the time of filling a new one.
+//! the journal has no more room. Meanwhile they are synced one at a time, and clients wait if that falls behind.
+//!
+//! Segments whose batches are mostly deleted are flushed at once, because that costs little and frees their files:
+//! overwriting a file takes less than half the time of filling a new one.
 //!
 //! Invariants: segments are flushed and synced in the order of their writes. A sync for votes and metadata covers all
 //! of them, in any segment, and waits only for the records around them.
@@ -87,6 +89,8 @@ pub struct Journal {
     pace: Pace,
     /// How many of the full segments, from the oldest on, are known to be synced.
     synced: usize,
+    /// The last write before the store was opened.
+    opened_op: OpNumber,
     /// Unused files, for reuse.
     spare: Vec<PathBuf>,
     /// How many of them the disk has room for.
@@ -117,11 +121,12 @@ impl Journal {
             bytes: 0,
             since: None,
             full_bytes: full.iter().map(|waiting| waiting.bytes).sum(),
+            synced: full.iter().take_while(|waiting| waiting.segment.is_synced()).count(),
             full,
             is_draining: false,
             flushed: (now, Duration::ZERO),
             pace: Pace::begin(now),
-            synced: 0,
+            opened_op: last_op,
             spare: Vec::new(),
             spare_max: SPARE_SEGMENTS,
             filled_at: now,
@@ -153,7 +158,7 @@ impl Journal {
                 let room = room_on_disk(&self.directory) / u64::from(options.log_dirs);
                 shared.room_bytes.store(room.max(least), Ordering::Release);
             }
-            self.rotate()?;
+            self.rotate(shared)?;
             self.filled_at = Instant::now();
         }
         self.current.append(&ops, &mut self.encoder)?;
@@ -181,7 +186,7 @@ impl Journal {
     }
 
     fn is_synced(&self) -> bool {
-        self.current.is_synced() && self.full.iter().skip(self.synced).all(|waiting| waiting.segment.is_synced())
+        self.current.is_synced() && self.first_unsynced().is_none()
     }
 
     /// Bytes of batches that wait for a flush.
@@ -208,6 +213,7 @@ impl Journal {
             sync(segment)?;
         }
         shared.synced_op.fetch_max(self.last_op, Ordering::AcqRel);
+        self.count_synced(shared);
         Ok(())
     }
 
@@ -240,6 +246,9 @@ impl Journal {
         if wants_flush || self.full.front_mut().is_some_and(|first| first.sparse_bytes(&shared.starts).is_some()) {
             return Some((now, Due::Flush));
         }
+        if shared.unsynced_bytes.load(Ordering::SeqCst) > options.unsynced_bytes / 8 * 7 {
+            return Some((now, Due::Sync));
+        }
         let (ended, took) = self.flushed;
         let rested = load.rest_after(took).and_then(|rest| ended.checked_add(rest));
         let flush = rested.filter(|_| self.is_draining).map(|at| (at, Due::Flush));
@@ -266,7 +275,7 @@ impl Journal {
             Some(Due::Sync) => {
                 if self.first_unsynced().is_none() {
                     // Clients read much and write little.
-                    self.rotate()?;
+                    self.rotate(shared)?;
                 }
                 let segment = self.first_unsynced().map(|waiting| &waiting.segment);
                 Ok(segment.map(|segment| Task::Sync(segment.first_op(), Arc::clone(segment.file()))))
@@ -280,17 +289,29 @@ impl Journal {
     }
 
     /// When the oldest segment with unsynced writes got its first one.
-    fn unsynced_since(&mut self) -> Option<Instant> {
+    fn unsynced_since(&self) -> Option<Instant> {
         let current = self.since.filter(|_| !self.current.is_synced());
         self.first_unsynced().map(|waiting| waiting.since).or(current)
     }
 
     /// The oldest full segment that is not known to be synced.
-    fn first_unsynced(&mut self) -> Option<&Waiting> {
-        while self.full.get(self.synced)?.segment.is_synced() {
+    fn first_unsynced(&self) -> Option<&Waiting> {
+        self.full.get(self.synced)
+    }
+
+    /// Counts further synced segments, from the oldest on.
+    fn count_synced(&mut self, shared: &Shared) {
+        while let Some(next) = self.first_unsynced().filter(|next| next.segment.is_synced()) {
+            self.forget_unsynced(next, shared);
             self.synced += 1;
         }
-        self.full.get(self.synced)
+    }
+
+    /// Takes a segment out of [`Shared::unsynced_bytes`]. Those from before a restart are not in it: most are on the disk.
+    fn forget_unsynced(&self, waiting: &Waiting, shared: &Shared) {
+        if waiting.last_op > self.opened_op {
+            shared.unsynced_bytes.fetch_sub(waiting.bytes, Ordering::SeqCst);
+        }
     }
 
     /// The full segment that begins with a write is synced, and so is everything before it.
@@ -298,6 +319,7 @@ impl Journal {
         let Ok(at) = self.full.binary_search_by_key(&first_op, |waiting| waiting.segment.first_op()) else { return };
         self.full[at].segment.note_synced();
         shared.synced_op.fetch_max(self.full[at].last_op, Ordering::AcqRel);
+        self.count_synced(shared);
     }
 
     /// Notes how long a flush took, for the rest after it.
@@ -318,7 +340,7 @@ impl Journal {
             first_unsynced_start();
         }
         if self.full.is_empty() && self.since.is_some() {
-            self.rotate()?;
+            self.rotate(shared)?;
         }
         let (mut flush, mut cost) = (Flush::default(), 0);
         while flush.segments.len() < FLUSH_SEGMENTS
@@ -330,16 +352,20 @@ impl Journal {
                 self.full.push_front(next);
                 break;
             }
+            match self.synced.checked_sub(1) {
+                Some(synced) => self.synced = synced,
+                None => self.forget_unsynced(&next, shared),
+            }
             flush.add(next, sparse.is_some());
         }
-        self.synced = self.synced.saturating_sub(flush.segments.len());
+        self.count_synced(shared);
         self.full_bytes -= flush.bytes;
         self.is_draining &= !self.full.is_empty();
         Ok((!flush.segments.is_empty()).then_some(flush))
     }
 
     /// The current segment is full; a new one begins.
-    fn rotate(&mut self) -> io::Result<()> {
+    fn rotate(&mut self, shared: &Shared) -> io::Result<()> {
         self.generation += 1;
         let reuse = self.spare.pop();
         let next = Segment::begin(&self.directory, self.generation, self.last_op + 1, reuse.as_deref())?;
@@ -350,7 +376,9 @@ impl Journal {
             waiting.writes = Writes::InMemory(ops);
         }
         self.full_bytes += std::mem::take(&mut self.bytes);
+        shared.unsynced_bytes.fetch_add(waiting.bytes, Ordering::SeqCst);
         self.full.push_back(waiting);
+        self.count_synced(shared);
         close_older(&self.full);
         Ok(())
     }

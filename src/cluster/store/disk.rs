@@ -247,7 +247,17 @@ impl DiskStore {
     /// Whether clients may write: they wait earlier than followers, whose records some leader has already accepted.
     pub fn has_room_for_clients(&self) -> bool {
         let room = self.room_bytes();
-        self.has_room_within(room - (room / 8 * 3).min(FOLLOWERS_ROOM))
+        self.has_room_within(room - (room / 8 * 3).min(FOLLOWERS_ROOM)) && self.do_syncs_keep_up()
+    }
+
+    fn do_syncs_keep_up(&self) -> bool {
+        let keep_up = || self.shared.unsynced_bytes.load(Ordering::SeqCst) < self.options.unsynced_bytes;
+        if keep_up() {
+            return true;
+        }
+        self.shared.wants_room.store(true, Ordering::SeqCst);
+        // A sync may have ended before that.
+        keep_up()
     }
 
     fn room_bytes(&self) -> u64 {
@@ -258,8 +268,8 @@ impl DiskStore {
         if self.unflushed_bytes() < limit {
             return true;
         }
-        if !self.shared.wants_room.swap(true, Ordering::AcqRel) {
-            self.shared.wants_flush.store(true, Ordering::Release);
+        let was_waiting = self.shared.wants_room.swap(true, Ordering::SeqCst);
+        if !self.shared.wants_flush.swap(true, Ordering::AcqRel) || !was_waiting {
             drop(self.jobs.send(Job::Armed));
         }
         // A flush may have ended before `wants_room` was set.

@@ -44,6 +44,8 @@ pub struct Shared {
     pub wants_flush: AtomicBool,
     /// Bytes of batches that may wait on the disk, as far as that is known.
     pub room_bytes: AtomicU64,
+    /// Bytes of batches in full segments that are not synced, of those written since the store was opened.
+    pub unsynced_bytes: AtomicU64,
     /// Bytes of batches that were read since the last check.
     pub read_bytes: AtomicU64,
     /// Where the journal has the waiting writes.
@@ -128,7 +130,12 @@ impl Shared {
         self.flushed_bytes.fetch_add(bytes, Ordering::AcqRel);
         self.flushes.fetch_add(1, Ordering::Relaxed);
         self.wants_flush.store(false, Ordering::Release);
-        if self.wants_room.swap(false, Ordering::AcqRel) {
+        self.offer_room(notify);
+    }
+
+    /// A broker that waits for room checks again.
+    pub fn offer_room(&self, notify: &Notify) {
+        if self.wants_room.swap(false, Ordering::SeqCst) {
             notify(StoreNote::HasRoom);
         }
     }

@@ -75,6 +75,9 @@ pub struct StoreOptions {
     pub flush_bytes: u64,
     /// Bytes of batches that make a flush due, except in a flood: what a start after `kill -9` may have to read.
     pub backlog_bytes: u64,
+    /// Bytes of batches that may wait for a sync before clients wait. With more, the operating system would start to write
+    /// them all at once, and a vote would wait behind them until the quorum elects another leader.
+    pub unsynced_bytes: u64,
     /// Bytes of flushed segments whose files are kept for reuse during a load, and for `busy_interval` after it.
     pub spare_bytes: u64,
     /// Bytes that a broker writes and reads in a quarter of a second when its clients leave no time for flushes.
@@ -98,6 +101,7 @@ impl Default for StoreOptions {
             cache_bytes: 16 * 1024 * 1024,
             flush_bytes: 6 * MIB,
             backlog_bytes: 448 * MIB,
+            unsynced_bytes: 512 * MIB,
             spare_bytes: 512 * MIB,
             flood_bytes: 16 * MIB,
             flush_interval: Duration::from_secs(1),

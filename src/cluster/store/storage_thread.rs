@@ -142,6 +142,9 @@ impl StorageThread {
             match written {
                 Ok(()) => {
                     self.shared.outstanding.fetch_sub(groups, Ordering::AcqRel);
+                    if sync != Sync::Nothing {
+                        self.shared.offer_room(&self.notify);
+                    }
                     (self.notify)(StoreNote::Persisted { seq });
                 }
                 Err(error) => self.fail(&format!("journal: {error}")),
@@ -163,6 +166,7 @@ impl StorageThread {
             Job::Synced(first_op) => {
                 self.busy_since = None;
                 self.lock().note_synced(first_op, &self.shared);
+                self.shared.offer_room(&self.notify);
             }
             Job::Removed => self.busy_since = None,
             Job::CorruptTail => {

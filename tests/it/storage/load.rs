@@ -2,7 +2,7 @@
 
 use super::{Deed, Model, Rig, batch, flooded, one_log};
 use crate::support::PATIENCE;
-use kafkarium::cluster::store::{BrokerStore, Crash, StoreOptions};
+use kafkarium::cluster::store::{BrokerStore, Crash, StoreNote, StoreOptions};
 use kafkarium::engine::io::{LogRead, StorageOp};
 use kafkarium::protocol::ids::LogId;
 use kafkarium::sorted::LargeSet;
@@ -174,4 +174,27 @@ fn a_few_writes_are_synced_during_a_flood_of_reads() {
     until(&mut rig, |store| store.synced_up_to(LogId(0)) == Some(50), read_on);
     rig.end(Crash::PowerLoss);
     assert_eq!(rig.store().logs()[0].end_offset, 50);
+}
+
+#[test]
+fn clients_wait_while_syncs_fall_behind_and_followers_do_not() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut rig = Rig::new(Some(directory.path()), StoreOptions { unsynced_bytes: 1_000_000, ..never_flushing() });
+    rig.step(&Deed::Create);
+    rig.store().control().set_disk_delay(Duration::from_millis(20));
+    // One write fills a segment beyond the limit, and the next one closes it.
+    let mut end = 0;
+    let deadline = Instant::now() + PATIENCE;
+    while rig.store().has_room_for_clients() {
+        assert!(Instant::now() < deadline, "clients never wait");
+        rig.write(StorageOp::Append { log: LogId(0), batch: batch(end, 1, 1_000_000) });
+        rig.persist(false);
+        end += 1;
+    }
+    assert!(rig.store().has_room());
+    while !rig.store().has_room_for_clients() {
+        assert_eq!(rig.notes.recv_timeout(PATIENCE), Ok(StoreNote::HasRoom));
+    }
+    assert_eq!(rig.store().synced_up_to(LogId(0)), Some(end - 1));
+    assert_eq!(rig.store().control().flushes(), 0);
 }
