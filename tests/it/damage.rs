@@ -238,7 +238,8 @@ fn what_a_disk_loses_of_a_store_is_named() {
         templates.push((is_closed, written(&mut Prng::new(seed), is_closed)));
     }
     let mut cost = 0;
-    for seed in first..first + count {
+    // 5028 damages two writes of one log, the second of which is its last.
+    for seed in (first..first + count).chain([5028]) {
         let mut rng = Prng::new(seed);
         let (is_closed, (files, written)) = &templates[usize::try_from(seed).expect("small") % templates.len()];
         let mut files = files.clone();

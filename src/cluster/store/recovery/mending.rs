@@ -166,7 +166,7 @@ impl Mending {
             self.lost.values.get_or_insert_with(|| why.to_owned());
         }
         if !self.broken.insert(log) {
-            return;
+            return self.forget_end(log);
         }
         let Some(found) = self.tail.log(log) else {
             if log != LogId::METADATA {
@@ -176,6 +176,13 @@ impl Mending {
         };
         let loss = Loss { from: found.extent.end, until: None, is_certain: true, why: why.to_owned() };
         self.lost.partitions.insert(found.partition, loss);
+    }
+
+    /// A log with a gap may have lost a later write too, so the omitted ones do not show its end.
+    fn forget_end(&mut self, log: LogId) {
+        if let Some(loss) = self.tail.log(log).and_then(|found| self.lost.partitions.get_mut(&found.partition)) {
+            loss.until = None;
+        }
     }
 
     /// The omitted writes show how far the log went.
@@ -228,6 +235,9 @@ impl Mending {
         }
         if is_older(LogId::METADATA) {
             self.lost.values.get_or_insert_with(|| gap.why.clone());
+        }
+        for log in self.broken.iter().copied().filter(|log| is_older(*log)).collect::<Vec<_>>() {
+            self.forget_end(log);
         }
         // A log may have been made there.
         self.lost.everything.get_or_insert_with(|| gap.why.clone());
