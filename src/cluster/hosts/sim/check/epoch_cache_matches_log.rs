@@ -12,10 +12,13 @@ const RULE: &str = "EpochCacheMatchesLog";
 
 pub(super) fn look(history: &History, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
-    for event in &outcome.events {
+    for (at, event) in outcome.events.iter().enumerate() {
         match event.kind {
             EventKind::BecameLeader { partition, leader_epoch, .. } => {
-                compare(history, world, id, partition, Some(leader_epoch))?;
+                // One step can apply several epochs, and the log is seen after the last one.
+                let is_later = |kind: &EventKind| matches!(kind, EventKind::BecameLeader { partition: of, .. } if *of == partition);
+                let is_last = !outcome.events[at + 1..].iter().any(|later| is_later(&later.kind));
+                compare(history, world, id, partition, is_last.then_some(leader_epoch))?;
             }
             EventKind::BecameFollower { partition, .. } | EventKind::Truncated { partition, .. } => {
                 compare(history, world, id, partition, None)?;

@@ -316,7 +316,14 @@ pub(in crate::cluster::hosts::sim) fn somebody_has_all_without(world: &mut World
     let mut without = who_has_lost_records(world);
     without.retain(|id| *id != broker);
     // A broker that is cut off can soon leave the ISR, so the one with all records has to be connected.
-    without.is_empty() || !links::is_any_broken(world) && is_whole_but_for(world, &without)
+    without.is_empty()
+        || !links::is_any_broken(world) && is_whole_but_for(world, &without) && !has_pending_metadata(world)
+}
+
+/// Whether the metadata log has records that no broker has applied: they may fence a broker that still counts as in sync.
+fn has_pending_metadata(world: &World) -> bool {
+    let brokers = || world.nodes.values().filter_map(|node| node.broker.as_ref());
+    brokers().map(|broker| broker.quorum().log_end()).max() > brokers().map(|broker| broker.image().end_offset).max()
 }
 
 /// Whether the others can continue without a broker after healing: none of them has lost records, or is shutting down.
