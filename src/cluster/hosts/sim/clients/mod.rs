@@ -304,7 +304,9 @@ impl Client {
     pub(super) fn prepare(&mut self, around: &Around) {
         match &mut self.role {
             Role::Topics(topics) => topics.prepare(around.now),
-            Role::Producing(producing) => producing.prepare(around.now, around.wall),
+            Role::Producing(producing) => {
+                producing.prepare(around.now, around.wall, self.dialer.next_deadline().is_some())
+            }
             Role::Transferring(transferring) => transferring.prepare(around.now, around.wall),
             Role::Reading(_) => {}
             Role::Commanded(commanded) => commanded.prepare(around),

@@ -149,14 +149,15 @@ impl Producing {
         (self.next_at < self.load.until).then_some(self.next_at)
     }
 
-    pub(super) fn prepare(&mut self, now: Instant, wall: WallTime) {
+    /// Writes the records that are due. `is_calling`: a request of its machine waits for a response.
+    pub(super) fn prepare(&mut self, now: Instant, wall: WallTime, is_calling: bool) {
         if !self.writes(now) || now < self.next_at {
             return;
         }
         self.next_at = now.plus_millis(self.load.interval_ms);
         if self.renews_at.is_some_and(|at| at <= now) {
-            if self.unfinished() > 0 {
-                // It first finishes the records in flight.
+            if self.unfinished() > 0 || is_calling {
+                // It first finishes what is in flight: the next machine would take a response for one to its own request.
                 return;
             }
             self.machine = Producer::new(options_of(&self.load));
