@@ -1,6 +1,6 @@
 //! Full segments of the journal on their way to the database, and how a flush reads them back.
 //!
-//! Invariant: a batch without its body never leaves a flush's [`Counted::apply_to`].
+//! Invariant: only batches that [`Counted::apply_to`] removes from the flush are read without their bodies.
 //!
 //! Not here: when they are flushed (`backlog.rs`).
 
