@@ -10,6 +10,7 @@ use super::output;
 use crate::cluster::hosts::data_dir::{self, DataDir, DataDirError};
 use crate::cluster::hosts::options::DataPlace;
 use crate::common::language::values::Size;
+use crate::sorted::Sorting;
 use clap::{Args, Subcommand};
 use std::fs;
 use std::io::{self, BufRead, IsTerminal, Write};
@@ -122,6 +123,6 @@ fn files_below(folder: &Path) -> Vec<(PathBuf, u64)> {
             }
         }
     }
-    files.sort_unstable();
+    files.order();
     files
 }

@@ -9,7 +9,7 @@ use crate::cluster::hosts::sim::run::plan_file::PlanFile;
 use crate::cluster::hosts::sim::run::{self, Options, Report, shrink};
 use crate::common::picture::ledger;
 use crate::engine::mutant::Mutant;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use clap::Args;
 use std::fmt::Write as _;
 use std::fs;
@@ -295,7 +295,7 @@ fn run(args: &Sim) -> Result<Tally, Failure> {
         progress.clear();
         Ok::<(), Failure>(())
     })?;
-    tally.failed.sort_unstable();
+    tally.failed.order();
     tally.failed.dedup_by_key(|(seed, _)| *seed);
     output::text(&tally.text(began))?;
     Ok(tally)

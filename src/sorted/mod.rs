@@ -6,30 +6,26 @@
 //! and [`LargeSet`].
 //!
 //! They make the program smaller, and the compiler faster: with the usual methods a `LargeMap` is half as much code for
-//! LLVM as a `BTreeMap` of the same types, a `SortedMap` a third, and there are hundreds of pairs of types.
+//! LLVM as a `BTreeMap` of the same types, a `SortedMap` a third, and there are hundreds of pairs of types. [`Sorting`] sorts slices
+//! for the same reason.
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod large;
 mod large_set;
 mod map;
+mod order;
 mod set;
 mod shared;
 
-use std::cmp::Ordering;
 use std::ops::{Bound, Range, RangeBounds};
 
 pub use large::LargeMap;
 pub use large_set::LargeSet;
 pub use map::SortedMap;
+pub use order::Sorting;
+use order::order;
 pub use set::SortedSet;
 pub use shared::Entry;
-
-/// In which order `count` things have to stand, equal ones as they stood. Not generic, so that the program has one copy of the sorting.
-fn order(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
-    let mut order: Vec<usize> = (0..count).collect();
-    order.sort_by(|&left, &right| compare(left, right));
-    order
-}
 
 /// The places of `range` among `count` sorted things: `before` tells how many of them are less than a bound, or, if told so, equal to it.
 fn places<T: ?Sized>(count: usize, range: &impl RangeBounds<T>, before: impl Fn(&T, bool) -> usize) -> Range<usize> {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 
-use super::{LargeMap, LargeSet, SortedMap, SortedSet};
+use super::{LargeMap, LargeSet, SortedMap, SortedSet, Sorting};
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -125,5 +125,19 @@ proptest! {
         let text = serde_json::to_string(&ours).unwrap();
         prop_assert_eq!(&text, &serde_json::to_string(&theirs).unwrap());
         prop_assert_eq!(serde_json::from_str::<LargeSet<u8>>(&text).unwrap(), ours);
+    }
+
+    #[test]
+    fn a_slice_is_ordered_as_by_a_stable_sort(items in prop::collection::vec((0..8u8, any::<u16>()), 0..200)) {
+        let (mut ours, mut theirs) = (items.clone(), items);
+        // The second time they are in order already.
+        for _ in 0..2 {
+            ours.order_by_key(|(key, _)| *key);
+            theirs.sort_by_key(|(key, _)| *key);
+            prop_assert_eq!(&ours, &theirs);
+        }
+        ours.order();
+        theirs.sort();
+        prop_assert_eq!(ours, theirs);
     }
 }

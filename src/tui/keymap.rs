@@ -14,6 +14,7 @@ use super::msg::Cmd;
 use super::screens::{Parts, Screen};
 use super::update::{self, changes, time};
 use crate::common::picture::view::HostFacts;
+use crate::sorted::Sorting;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 /// What a key does.
@@ -212,7 +213,7 @@ impl Keys {
     pub fn hints(self, model: &Model) -> Vec<(&'static str, &'static str)> {
         let host = &model.view.host;
         let mut hints: Vec<Hint> = self.0.iter().filter(|row| row.need.met(host)).filter_map(|row| row.hint).collect();
-        hints.sort_by_key(|hint| hint.place);
+        hints.order_by_key(|hint| hint.place);
         let said = hints.into_iter().map(|hint| (hint.shown, (hint.word)(model)));
         said.filter(|(_, word)| !word.is_empty()).collect()
     }

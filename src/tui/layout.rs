@@ -8,6 +8,7 @@
 //! ```
 
 use crate::common::picture::view::{BrokerCard, BrokerId, BrokerState, PartitionRow};
+use crate::sorted::Sorting;
 use crate::tui::widgets::logbar::CellShape;
 use ratatui::layout::Rect;
 
@@ -326,9 +327,9 @@ fn visible_brokers(contents: Contents<'_>, fit: usize) -> Vec<usize> {
                 3
             }
         };
-        order.sort_by_key(rank);
+        order.order_by_key(rank);
         order.truncate(fit);
-        order.sort_unstable();
+        order.order();
     }
     order
 }

@@ -27,7 +27,7 @@ use crate::common::admin::groups::offsets;
 use crate::common::language::Reply;
 use crate::common::language::condition::{self, Query};
 use crate::common::language::values::From;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use changes::{Changes, Watch};
 use clap::Args;
 use groups::{Ending, Groups, Pursuit};
@@ -211,7 +211,7 @@ impl Copy {
         let settings = copies::visible_settings(&names, &mut sides.to.persistent()?).map_err(failed)?;
         let lane = |(from, to, topic): (&TopicPartition, TopicPartition, &Planned)| {
             let mut marks: Vec<i64> = groups.values().filter_map(|offsets| offsets.get(from).copied()).collect();
-            marks.sort_unstable();
+            marks.order();
             let bytes_max = settings.get(&to.topic).map_or(topic.settings.bytes_max, |settings| settings.bytes_max);
             let lane = Lane {
                 to,

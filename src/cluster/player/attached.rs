@@ -18,7 +18,7 @@ use crate::common::picture::census::Door;
 use crate::common::picture::story::{Action, Demo, Line};
 use crate::common::picture::view::{BrokerState, ClusterPort, PartitionRow, ViewRequest};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use serde_json::json;
 use std::fmt;
 use std::process::{self, Stdio};
@@ -328,7 +328,7 @@ fn with_sorted_isr(answer: &str) -> String {
     let part = |part: &str| {
         let Some(ids) = part.strip_prefix("isr ") else { return part.to_owned() };
         let mut ids: Vec<&str> = ids.split(',').collect();
-        ids.sort_unstable();
+        ids.order();
         format!("isr {}", ids.join(","))
     };
     let line = |line: &str| line.split(" · ").map(part).collect::<Vec<_>>().join(" · ");

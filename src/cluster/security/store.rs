@@ -9,6 +9,7 @@ use crate::common::admin::settings::der::{
 use crate::common::admin::settings::pkcs12::{
     CERTIFICATE_BAG, DATA, FRIENDLY_NAME, LOCAL_KEY_ID, SHROUDED_KEY_BAG, X509, seal,
 };
+use crate::sorted::Sorting;
 use pkcs8::der::Encode;
 use pkcs8::pkcs5::pbes2::Parameters;
 use ring::rand::{SecureRandom, SystemRandom};
@@ -41,7 +42,7 @@ fn alias(name: &str) -> Vec<u8> {
 
 fn bag(kind: &[u8], value: &[u8], mut attributes: Vec<Vec<u8>>) -> Vec<u8> {
     // The members of a set are sorted by their bytes.
-    attributes.sort();
+    attributes.order();
     field(SEQUENCE, &[&field(OID, &[kind]), &field(explicit(0), &[value]), &field(SET, &[&attributes.concat()])])
 }
 

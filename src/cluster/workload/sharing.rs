@@ -9,6 +9,7 @@ use crate::client::consumer::ConsumerRecord;
 use crate::client::share::{Delivered, Fate, ShareConsumer, ShareOptions, Word};
 use crate::client::{Answer, Machine, Turn};
 use crate::common::language::{Acknowledgement, Consume};
+use crate::sorted::Sorting;
 
 /// About how many records it gets at once (`max.poll.records`).
 const MAX_RECORDS: i32 = 500;
@@ -61,7 +62,7 @@ impl Sharer {
     pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
         let mut records = Vec::new();
         let mut held: Vec<Delivered> = self.machine.held().to_vec();
-        held.sort_by(|left, right| {
+        held.order_by(|left, right| {
             (left.asked_ms, &left.partition, left.first).cmp(&(right.asked_ms, &right.partition, right.first))
         });
         for of in held {

@@ -15,6 +15,7 @@ use crate::common::language::{CredentialCommand, Reply};
 use crate::common::picture::view::NewPassword;
 use crate::engine::access::scram::{mechanism_code, mechanism_of};
 use crate::protocol::error::ErrorCode;
+use crate::sorted::Sorting;
 use bytes::Bytes;
 use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
@@ -58,7 +59,7 @@ pub fn credentials(direct: &mut Direct) -> Result<Vec<CredentialData>, String> {
             iterations: info.iterations,
         }));
     }
-    found.sort_unstable_by(|a, b| (&a.user, &a.mechanism).cmp(&(&b.user, &b.mechanism)));
+    found.order_by(|a, b| (&a.user, &a.mechanism).cmp(&(&b.user, &b.mechanism)));
     Ok(found)
 }
 

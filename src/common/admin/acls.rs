@@ -19,7 +19,7 @@ use crate::engine::access::acl::{
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedSet, Sorting};
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -90,7 +90,7 @@ impl Found {
                 }
             }
         }
-        found.acls.sort_unstable();
+        found.acls.order();
         found
     }
 

@@ -8,6 +8,7 @@ use super::{Ask, Trouble, answer_to, check, count, text};
 use crate::client::Target;
 use crate::common::language::values::Setting;
 use crate::common::language::{ConfigEntity, Reply};
+use crate::sorted::Sorting;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
@@ -64,7 +65,7 @@ pub(super) fn describe(entity: &ConfigEntity, all: bool, ask: &mut dyn Ask) -> R
         check(&entity.to_string(), result.error_code, result.error_message.as_ref())?;
         let mut configs: Vec<_> =
             result.configs.iter().filter(|config| all || config.config_source != DEFAULT).collect();
-        configs.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+        configs.order_by(|a, b| a.name.cmp(&b.name));
         for config in configs {
             // A cluster may report secrets: they stay hidden.
             let value = config.value.as_ref().filter(|_| !config.is_sensitive).map(|value| value.to_string());
@@ -106,7 +107,7 @@ pub(super) fn own(topic: &str, ask: &mut dyn Ask) -> Result<Vec<Setting>, Troubl
             Some(Setting { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
         }));
     }
-    own.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+    own.order_by(|a, b| a.key.cmp(&b.key));
     Ok(own)
 }
 

@@ -7,6 +7,7 @@ use crate::client::Target;
 use crate::common::language::access::{QuotaData, Whose};
 use crate::common::language::values::Setting;
 use crate::common::language::{QuotaCommand, Reply};
+use crate::sorted::Sorting;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
 use kafka_protocol::protocol::StrBytes;
@@ -47,7 +48,7 @@ fn quotas(ask: &mut dyn Ask) -> Result<Vec<QuotaData>, Trouble> {
         };
         found.extend(entry.values.iter().map(|value| quota(&value.key, value.value)));
     }
-    found.sort_by_key(|quota| (whose(quota), quota.key.clone()));
+    found.order_by_key(|quota| (whose(quota), quota.key.clone()));
     Ok(found)
 }
 

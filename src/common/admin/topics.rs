@@ -13,7 +13,7 @@ use crate::common::language::{ConfigEntity, Partition, Reply};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
@@ -33,7 +33,7 @@ pub(super) const LATEST: i64 = -1;
 pub(super) fn list(internal: bool, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
     let mut topics = metadata(None, ask)?.topics;
     topics.retain(|topic| internal || !topic.is_internal);
-    topics.sort_unstable_by(|a, b| (a.is_internal, &a.name).cmp(&(b.is_internal, &b.name)));
+    topics.order_by(|a, b| (a.is_internal, &a.name).cmp(&(b.is_internal, &b.name)));
     let rows: Vec<Vec<String>> = topics
         .iter()
         .map(|topic| vec![name_of(topic), topic.partitions.len().to_string(), replication_factor(topic).to_string()])
@@ -79,7 +79,7 @@ pub(super) fn describe(name: &str, ask: &mut dyn Ask) -> Result<Reply, Trouble> 
         (Err(trouble), Err(_)) => return Err(trouble),
     };
     let name = name_of(&topic);
-    topic.partitions.sort_unstable_by_key(|partition| partition.partition_index);
+    topic.partitions.order_by_key(|partition| partition.partition_index);
     if let Some(number) = only {
         topic.partitions.retain(|partition| partition.partition_index == number);
         if topic.partitions.is_empty() {

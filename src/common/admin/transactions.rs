@@ -13,6 +13,7 @@ use crate::common::language::{Partition, Reply, TransactionCommand};
 use crate::engine::time::span;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
+use crate::sorted::Sorting;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
 use kafka_protocol::messages::describe_transactions_response::TransactionState;
@@ -51,7 +52,7 @@ fn list(ask: &mut dyn Ask) -> Result<Reply, Trouble> {
         check(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
     }
-    found.sort_unstable_by(|(a, _), (b, _)| a.transactional_id.cmp(&b.transactional_id));
+    found.order_by(|(a, _), (b, _)| a.transactional_id.cmp(&b.transactional_id));
     let rows: Vec<Vec<String>> = found
         .iter()
         .map(|(state, coordinator)| {
@@ -105,7 +106,7 @@ fn partitions_of(state: &TransactionState) -> Vec<String> {
         topic.partitions.iter().map(move |number| format!("{name}-{number}")).collect::<Vec<_>>()
     };
     let mut names: Vec<String> = state.topics.iter().flat_map(of).collect();
-    names.sort_unstable();
+    names.order();
     names
 }
 

@@ -7,6 +7,8 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 
+use crate::sorted::Sorting;
+
 /// The tables that describe the cluster.
 pub const CLUSTER_TABLES: [&str; 5] =
     ["kafkarium_topics", "kafkarium_partitions", "kafkarium_groups", "kafkarium_settings", "kafkarium_facts"];
@@ -42,7 +44,7 @@ pub fn names() -> Result<Vec<String>, String> {
     let paths = entries.flatten().map(|entry| entry.path());
     let ours = paths.filter(|path| path.extension().is_some_and(|ending| ending == ENDING));
     let mut names: Vec<String> = ours.filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned())).collect();
-    names.sort_unstable();
+    names.order();
     Ok(names)
 }
 

@@ -10,6 +10,7 @@ use super::catalogue::VERBS;
 use super::predicate::{GroupMeasure, SUBJECTS};
 use super::values::{Bug, CLIENTS};
 use crate::engine::access::acl::{Operation, ResourceType};
+use crate::sorted::Sorting;
 
 /// What can stand at the end of an unfinished line.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -62,7 +63,7 @@ pub fn complete(line: &str, names: &dyn Names) -> Completion {
         |value: &CompletionValue| value.text.get(..typed.len()).is_some_and(|start| start.eq_ignore_ascii_case(typed));
     let mut values: Vec<_> = values.into_iter().filter(starts).collect();
     // Nobody who looks for a topic means one of the cluster's own first.
-    values.sort_by_key(|value| value.text.starts_with("__"));
+    values.order_by_key(|value| value.text.starts_with("__"));
     // Whoever reads as a member of a group that nobody knows creates it.
     let open = argument == "--group";
     Completion { from, argument, values, open }

@@ -7,6 +7,7 @@
 
 use super::values::{Partition, broker_id, broker_ids, join_ids};
 use crate::protocol::ids::BrokerId;
+use crate::sorted::Sorting;
 use std::fmt;
 use std::str::FromStr;
 
@@ -456,7 +457,7 @@ fn on_text(on: Option<BrokerId>) -> String {
 
 fn sorted(ids: &[BrokerId]) -> Vec<BrokerId> {
     let mut ids = ids.to_vec();
-    ids.sort_unstable();
+    ids.order();
     ids
 }
 
@@ -478,7 +479,7 @@ fn names(text: &str) -> Result<Vec<String>, String> {
     if names.iter().any(String::is_empty) {
         return Err(format!("`{text}` lacks a name: reads orders = billing,audit"));
     }
-    names.sort_unstable();
+    names.order();
     names.dedup();
     Ok(if names == ["none"] { Vec::new() } else { names })
 }

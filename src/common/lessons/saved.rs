@@ -14,7 +14,7 @@ use crate::common::language::{
 };
 use crate::common::picture::deeds::{Deed, Deeds};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedSet, Sorting};
 use std::fmt::Write;
 use std::time::Duration;
 
@@ -225,7 +225,7 @@ impl Deeds {
         let first = since.iter().position(|deed| sort(&deed.command) == Sort::Fault).unwrap_or(0);
         let mut set_up: Vec<Deed> = before.iter().filter(|deed| sort(&deed.command) == Sort::SetUp).cloned().collect();
         set_up.extend(down(before));
-        set_up.sort_by_key(|deed| deed.at);
+        set_up.order_by_key(|deed| deed.at);
         set_up.extend(since[..first].iter().filter(|deed| sort(&deed.command) == Sort::SetUp).cloned());
         let done: Vec<&Deed> = since[first..].iter().filter(|deed| sort(&deed.command) != Sort::Nothing).collect();
         let told: Vec<&Deed> = set_up.iter().chain(done.iter().copied()).collect();

@@ -5,7 +5,7 @@
 
 use super::{Ground, Placed};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{Entry, SortedMap, SortedSet};
+use crate::sorted::{Entry, SortedMap, SortedSet, Sorting};
 use std::collections::VecDeque;
 
 /// The number of replicas, or leaders, on each broker.
@@ -242,7 +242,7 @@ impl<'a> Table<'a> {
         };
         let mut pairs: Vec<_> =
             loads.iter().flat_map(|more| loads.iter().filter_map(|less| pair(more, less))).collect();
-        pairs.sort_unstable();
+        pairs.order();
         pairs.into_iter().map(|(_, from, to)| (from, to)).collect()
     }
 

@@ -16,7 +16,7 @@ pub use plan::{Move, Plan, reassign_options};
 use super::language::values::count;
 use super::language::{Command, Moving, Partition, ReassignCommand, TopicCommand, Who};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use balance::Table;
 
 /// The present state of a partition.
@@ -120,7 +120,7 @@ impl Ground {
         if topics.is_empty() {
             held.extend(&self.partitions);
         }
-        held.sort_unstable_by(|a, b| a.partition.cmp(&b.partition));
+        held.order_by(|a, b| a.partition.cmp(&b.partition));
         held.dedup_by(|a, b| a.partition == b.partition);
         let allowed: SortedSet<BrokerId> = match over {
             Some(over) => over.iter().copied().collect(),

@@ -17,6 +17,7 @@ use crate::protocol::codec::RequestHeader;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::streams::{TaskIds, Topology};
 use crate::protocol::messages::{Field, StreamsGroupHeartbeatRequest};
+use crate::sorted::Sorting;
 use bytes::BytesMut;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::protocol::StrBytes;
@@ -165,7 +166,7 @@ fn read(header: &RequestHeader, request: &StreamsGroupHeartbeatRequest) -> Heart
 /// A copy of a topology with sorted subtopologies, which does not keep the request's bytes in memory.
 fn kept(topology: &Topology) -> Topology {
     let mut topology = topology.clone();
-    topology.subtopologies.sort_by(|a, b| a.subtopology_id.cmp(&b.subtopology_id));
+    topology.subtopologies.order_by(|a, b| a.subtopology_id.cmp(&b.subtopology_id));
     let mut bytes = BytesMut::new();
     topology.put(&mut bytes);
     Topology::take(&mut bytes.freeze()).expect("it was just written")

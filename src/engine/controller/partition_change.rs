@@ -13,6 +13,7 @@ use crate::engine::controller::record::{DamagedReplica, PartitionState};
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::ElectionReason;
 use crate::protocol::ids::BrokerId;
+use crate::sorted::Sorting;
 
 /// How a leader may be chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -217,7 +218,7 @@ impl<'a> PartitionChange<'a> {
         }
         let (isr, unclean, replicas) = (&self.isr, &self.unclean, &self.replicas);
         self.elr.retain(|replica| !isr.contains(replica) && !unclean.contains(replica) && replicas.contains(replica));
-        self.elr.sort_unstable();
+        self.elr.order();
     }
 
     fn is_valid_leader(&self, replica: BrokerId) -> bool {

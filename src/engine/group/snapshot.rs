@@ -23,7 +23,7 @@ use crate::engine::group::streams::turn::partitions_of;
 use crate::engine::share::settings::share_settings;
 use crate::engine::time::Instant;
 use crate::protocol::consumer_protocol::{decode_assignment, decode_subscription};
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedSet, Sorting};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -335,7 +335,7 @@ fn snapshot_of_streams(
 fn subscribes(member: &Member) -> Vec<Arc<str>> {
     let told = member.protocols.first().and_then(|(_, told)| decode_subscription(told.clone()));
     let mut topics: Vec<Arc<str>> = told.into_iter().flat_map(|told| told.topics).map(Arc::from).collect();
-    topics.sort_unstable();
+    topics.order();
     topics
 }
 

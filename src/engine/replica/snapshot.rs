@@ -5,6 +5,7 @@ use super::partition::Role;
 use crate::engine::io::{Ctx, LogRead};
 use crate::engine::observe::{BatchHead, Inside, LedLog, ProducerInside, ReplicaRole, ReplicaSnapshot, Scope, Stretch};
 use crate::protocol::ids::PartitionId;
+use crate::sorted::Sorting;
 use std::cmp::Reverse;
 use std::ops::ControlFlow;
 
@@ -49,7 +50,7 @@ impl Replicas {
         let epochs: Vec<(i32, i64)> = log.epochs().collect();
         let mut producers: Vec<ProducerInside> = log.producers_inside().collect();
         let producer_count = producers.len();
-        producers.sort_by_key(|producer| (producer.summary.open_since().is_none(), Reverse(producer.last_offset)));
+        producers.order_by_key(|producer| (producer.summary.open_since().is_none(), Reverse(producer.last_offset)));
         producers.truncate(INSIDE_PRODUCERS_MAX);
         Some(Inside {
             partition: stretch.partition,

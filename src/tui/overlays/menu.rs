@@ -6,6 +6,7 @@
 use super::{dialog, moved};
 use crate::common::language::parse_line;
 use crate::common::picture::view::ClusterView;
+use crate::sorted::Sorting;
 use crate::tui::glyphs;
 use crate::tui::list::{ListState, window};
 use crate::tui::msg::{Cmd, Forecast, Outcome};
@@ -51,7 +52,7 @@ pub struct Menu {
 impl Menu {
     /// A list with at least one item.
     pub fn new(title: String, mut items: Vec<Item>) -> Menu {
-        items.sort_by_key(|item| !item.only_reads());
+        items.order_by_key(|item| !item.only_reads());
         Menu { title, items, list: ListState::default(), is_told: false, forecast: None }
     }
 

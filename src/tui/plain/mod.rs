@@ -15,7 +15,7 @@ pub mod session;
 use super::headline::{self, Mood};
 use super::numbers::{count, happened, moment, plural};
 use crate::common::picture::view::{ClockMode, ClusterView, EventKind, Ledger, TimelineEvent};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 
 /// The most lines of changes at once.
 pub const BURST: u64 = 24;
@@ -124,12 +124,12 @@ impl Narrator {
                 let more = count((alike.len() - ALIKE) as u64);
                 counts.push((last_ms, format!("And {more} more like it: {}.", kind_words(kind))));
                 // The user's topics come before Kafka's own.
-                alike.sort_by_key(|event| event.text.starts_with("__"));
+                alike.order_by_key(|event| event.text.starts_with("__"));
                 alike.truncate(ALIKE);
             }
             one_by_one.extend(alike);
         }
-        one_by_one.sort_unstable_by_key(|event| event.id);
+        one_by_one.order_by_key(|event| event.id);
         let told = |event: &TimelineEvent| match event.since_ms {
             None => sentence(&event.text),
             Some(_) => sentence(&format!("{} ({})", event.text, happened(view, event))),

@@ -9,6 +9,7 @@
 //! can change it. So is the warning ` INSECURE ` if certificates are not checked.
 
 use crate::common::picture::view::{Attached, ClusterView, Part, Unseen};
+use crate::sorted::Sorting;
 use crate::tui::glyphs;
 use crate::tui::layout::{Frame, Width};
 use crate::tui::model::Model;
@@ -99,7 +100,7 @@ pub fn shows(screen: Screen) -> bool {
 fn missing(attached: &Attached, screen: Screen) -> Vec<&Unseen> {
     let place = |part: Part| parts_of(screen).iter().position(|known| *known == part).unwrap_or(usize::MAX);
     let mut all: Vec<&Unseen> = attached.unseen.iter().collect();
-    all.sort_by_key(|unseen| place(unseen.part));
+    all.order_by_key(|unseen| place(unseen.part));
     all
 }
 

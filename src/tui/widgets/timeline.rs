@@ -15,6 +15,7 @@
 use super::mark::{self, Lane};
 use super::{hints, spark};
 use crate::common::picture::view::{ClockMode, ClusterView, TimelineEvent};
+use crate::sorted::Sorting;
 use crate::tui::keymap::Need;
 use crate::tui::layout::{Frame, Width};
 use crate::tui::numbers::{happened, round_span, span_ms};
@@ -188,7 +189,7 @@ fn lane_row(pen: &mut Pen<'_>, area: Rect, y: u16, view: &ClusterView, axis: Axi
         })
         .collect();
     // Of events at the same time, the most important one has the cell and the text.
-    events.sort_by_key(|(event, _)| (cursor == Some(event.id), mark::weight(event.kind), event.at_ms));
+    events.order_by_key(|(event, _)| (cursor == Some(event.id), mark::weight(event.kind), event.at_ms));
     for (event, column) in events.iter().rev() {
         let place = usize::from(column - axis.x);
         if taken[place] {
@@ -327,7 +328,7 @@ fn single(
         pen.repeat(axis.x, y, axis.cells(), "─", theme.fg(Role::Line));
         // Of events at the same time, the most important one has the cell.
         let mut events: Vec<&TimelineEvent> = view.timeline.events.iter().collect();
-        events.sort_by_key(|event| mark::weight(event.kind));
+        events.order_by_key(|event| mark::weight(event.kind));
         for event in events {
             if let Some(column) = axis.column(event.at_ms) {
                 let mark = mark::event(event.kind);

@@ -22,7 +22,7 @@ use crate::common::picture::view::{
 };
 use crate::engine::config::{ClusterConfig, Timing};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -349,19 +349,19 @@ impl Watch {
             let mut names = self.observer.group_names(GROUPS_MAX);
             if let Some(name) = self.doomed_group.as_ref().filter(|name| !names.contains(name)) {
                 names.push(Arc::clone(name));
-                names.sort_unstable();
+                names.order();
             }
             self.wanted.groups = Some(names);
         }
         partitions.extend(self.claims.iter().filter_map(|claim| self.observer.partition_id(claim.says.partition()?)));
-        partitions.sort_unstable();
+        partitions.order();
         partitions.dedup();
         let mut groups = self.wanted.groups.clone();
         for group in self.claims.iter().filter_map(|claim| claim.says.group()) {
             let groups = groups.get_or_insert_default();
             if !groups.iter().any(|known| **known == *group) {
                 groups.push(group.into());
-                groups.sort_unstable();
+                groups.order();
             }
         }
         let beyond = if self.sorts_by_lag { self.observer.group_names(usize::MAX) } else { Vec::new() };

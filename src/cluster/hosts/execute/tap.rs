@@ -14,6 +14,7 @@ use crate::common::language::predicate::Does;
 use crate::common::language::{Reply, TailRecord, Tapping};
 use crate::common::picture::pipelines::tap::{Pairs, Passage, Tap, Tapped, newest, pair};
 use crate::common::picture::view::{Application, Edge, Pipelines, ReadRequest, TailFrom};
+use crate::sorted::Sorting;
 use serde_json::json;
 use std::cmp::Reverse;
 
@@ -73,7 +74,7 @@ fn topics(one: &Application, does: Does, named: &[String], notes: &mut Vec<Strin
     if !named.is_empty() {
         return Ok(named.to_vec());
     }
-    edges.sort_by_key(|edge| Reverse(edge.records_per_s));
+    edges.order_by_key(|edge| Reverse(edge.records_per_s));
     if let Some(beyond) = edges.get(TOPICS_MAX..).filter(|beyond| !beyond.is_empty()) {
         notes.push(format!("It {verb} {} more topics: --{verb} names one.", beyond.len()));
     }
@@ -122,7 +123,7 @@ impl Tapper<'_> {
     /// The last written records, the newest first.
     fn written(&mut self, topics: &[String]) -> Vec<Tapped> {
         let (mut written, _) = self.records(topics, TailFrom::Last(NEWEST), READ_MAX);
-        written.sort_by_key(|record| Reverse(record.timestamp));
+        written.order_by_key(|record| Reverse(record.timestamp));
         written.truncate(WRITTEN_MAX);
         written
     }

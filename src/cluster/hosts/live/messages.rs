@@ -17,7 +17,7 @@ use crate::protocol::batch::Batch;
 use crate::protocol::codec::{Request, RequestHeader, Response};
 use crate::protocol::ids::{BrokerId, ConnectionId};
 use crate::protocol::peer::{PeerBody, PeerMessage};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, TryLockError};
@@ -196,7 +196,7 @@ impl Recorder {
         let mut numbered: Vec<(bool, Note)> =
             notes.into_iter().enumerate().map(|(number, note)| (number < known, note)).collect();
         // A message is sent before it arrives.
-        numbered.sort_by_key(|(_, note)| (note.at, !matches!(note.what, What::Sent(..))));
+        numbered.order_by_key(|(_, note)| (note.at, !matches!(note.what, What::Sent(..))));
         for (is_old, note) in numbered {
             if let Some(early) = seen.take_in(note).filter(|_| !is_old) {
                 seen.early.push(early);

@@ -12,7 +12,7 @@ use crate::cluster::hosts::live::supervisor::Supervisor;
 use crate::common::picture::observation::flows::Process;
 use crate::common::picture::tally::Account;
 use crate::protocol::ids::ConnectionId;
-use crate::sorted::{LargeMap, SortedMap, SortedSet};
+use crate::sorted::{LargeMap, SortedMap, SortedSet, Sorting};
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -155,7 +155,7 @@ fn processes_with(mut wanted: Vec<u64>) -> SortedMap<u64, Process> {
     }
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let mut pids: Vec<u32> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
-    pids.sort_unstable_by(|one, other| other.cmp(one));
+    pids.order_by(|one, other| other.cmp(one));
     // The cluster's own clients are known by their names.
     for pid in pids.into_iter().filter(|pid| *pid != std::process::id()) {
         let files = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();

@@ -12,7 +12,7 @@ use crate::cluster::store;
 use crate::cluster::store::kept;
 use crate::engine::prng::Prng;
 use crate::protocol::ids::{BrokerId, DirectoryId};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io;
@@ -95,7 +95,7 @@ impl Roster {
                 contents.brokers.push(Member { id: BrokerId(n), port: 0, directory: DirectoryId(rng.uuid()), rack });
             }
         }
-        contents.brokers.sort_unstable_by_key(|member| member.id);
+        contents.brokers.order_by_key(|member| member.id);
         if let Some(racks) = &options.racks {
             let members = contents.brokers.iter_mut().enumerate();
             members.for_each(|(place, member)| member.rack = racks.of(place).cloned());

@@ -41,7 +41,7 @@ use crate::engine::time::Instant;
 use crate::protocol::frame::FrameSplitter;
 use crate::protocol::ids::{BrokerId, DirectoryId};
 use crate::protocol::peer::EventId;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use std::hash::{BuildHasher, Hasher};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
@@ -343,7 +343,7 @@ impl Supervisor {
         let ip = if self.options.listen.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { self.options.listen };
         let mut ports: Vec<(BrokerId, u16)> =
             self.slots().iter().map(|(id, slot)| (*id, slot.address.port())).collect();
-        ports.sort_by_key(|(id, _)| Some(*id) != first);
+        ports.order_by_key(|(id, _)| Some(*id) != first);
         let addresses = ports.into_iter().map(|(_, port)| SocketAddr::new(ip, port).to_string());
         addresses.collect::<Vec<_>>().join(",")
     }

@@ -19,7 +19,7 @@ use crate::protocol::consumer_protocol::{
 };
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -354,7 +354,7 @@ impl Claimant {
 /// Assigns each member all its partitions, or none. Members with a claim come first, then the others by their ids.
 fn shared_out(members: &[(String, Subscription)]) -> SortedMap<&str, Partitions> {
     let mut order: Vec<&(String, Subscription)> = members.iter().collect();
-    order.sort_unstable_by_key(|(id, says)| (says.generation < 0, says.generation, id));
+    order.order_by_key(|(id, says)| (says.generation < 0, says.generation, id));
     let mut taken: SortedSet<&str> = SortedSet::new();
     let mut given = SortedMap::new();
     for (id, says) in order {

@@ -18,7 +18,7 @@ use crate::common::language::{GroupCommand, Reply};
 use crate::engine::group::snapshot::SHARE;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use claim::Seat;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -57,7 +57,7 @@ fn list(ask: &mut dyn Ask) -> Result<Reply, Trouble> {
         check(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.groups.into_iter().map(|group| (group, broker.node_id.0)));
     }
-    found.sort_unstable_by(|(a, _), (b, _)| a.group_id.cmp(&b.group_id));
+    found.order_by(|(a, _), (b, _)| a.group_id.cmp(&b.group_id));
     let rows: Vec<Vec<String>> = found
         .iter()
         .map(|(group, coordinator)| {

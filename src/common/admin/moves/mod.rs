@@ -21,7 +21,7 @@ use crate::common::language::values::join_ids;
 use crate::common::language::{Command, Partition, ReassignCommand, Reply};
 use crate::common::placement::{Ground, Placed, Plan, Wish};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -120,7 +120,7 @@ fn ground(ask: &mut dyn Ask) -> Result<Ground, Trouble> {
         let name = topic.name.map(|name| name.0.to_string()).unwrap_or_default();
         partitions.extend(topic.partitions.into_iter().map(|part| placed(&name, part)));
     }
-    partitions.sort_unstable_by(|a, b| a.partition.cmp(&b.partition));
+    partitions.order_by(|a, b| a.partition.cmp(&b.partition));
     let brokers = found.brokers.into_iter();
     let brokers = brokers.map(|broker| (broker_id(broker.node_id), broker.rack.map(|rack| rack.to_string())));
     Ok(Ground { brokers: brokers.collect(), partitions })

@@ -19,7 +19,7 @@ use crate::client::secret::Secret;
 use crate::common::admin::dial::access::{Access, RegistryAccess};
 use crate::common::admin::dial::address::{self, Address};
 use crate::common::admin::dial::tls::{Checks, Identity, Tls, TlsOptions};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use rustls::pki_types::CertificateDer;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -223,7 +223,7 @@ impl Settings {
         }
         let entries = fs::read_dir(&path).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(failed)?;
         let mut files: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).filter(|path| path.is_file()).collect();
-        files.sort_unstable();
+        files.order();
         let mut all = Vec::new();
         for file in files {
             all.extend(fs::read(&file).map_err(failed)?);

@@ -6,6 +6,7 @@
 //! Not here: other types of stores, and the choice of a certificate (`stores`).
 
 use super::der::{self, INTEGER, OCTET_STRING, OID, SEQUENCE, SET, explicit, implicit};
+use crate::sorted::Sorting;
 use cbc::Decryptor;
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, InnerIvInit, KeyInit, block_padding::Pkcs7};
 use pkcs8::EncryptedPrivateKeyInfoRef;
@@ -251,7 +252,7 @@ pub fn open(bytes: &[u8], password: &str) -> Option<Store> {
 impl Store {
     /// The first key by alias that has a certificate, with its certificate chain.
     pub fn identity(mut self) -> Option<(Vec<u8>, Vec<Vec<u8>>)> {
-        self.keys.sort_by(|one, other| one.name.cmp(&other.name));
+        self.keys.order_by(|one, other| one.name.cmp(&other.name));
         let of_key = |key: &Key| self.certificates.iter().position(|one| one.id.is_some() && one.id == key.id);
         let (key, first) = self.keys.iter().find_map(|key| Some((key, of_key(key)?)))?;
         let mut chain = vec![&self.certificates[first].der];

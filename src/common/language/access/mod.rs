@@ -12,6 +12,7 @@ pub use verbs::{AclChange, AclCommand, CredentialCommand, QuotaCommand, Whose};
 
 use super::display::quote as quoted;
 use crate::engine::access::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use crate::sorted::Sorting;
 use std::fmt;
 use std::str::FromStr;
 
@@ -101,7 +102,7 @@ impl FromStr for AclOperations {
     type Err = String;
     fn from_str(text: &str) -> Result<AclOperations, String> {
         let mut operations = text.split(',').map(str::parse).collect::<Result<Vec<Operation>, _>>()?;
-        operations.sort_unstable();
+        operations.order();
         operations.dedup();
         Ok(AclOperations(operations))
     }

@@ -18,7 +18,7 @@ use crate::common::picture::view::{BrokerState, Consequence, FaultKind, Weight};
 use crate::common::placement::{Ground, Placed, Plan, Wish};
 use crate::engine::time::span;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedSet, Sorting};
 use std::time::Duration;
 
 /// With more partitions, no plan is made while the user types.
@@ -243,8 +243,8 @@ impl Observer {
             }
             impact.thinner += usize::from(in_sync < before);
         }
-        impact.leaderless.sort_unstable();
-        impact.refusing.sort_unstable();
+        impact.leaderless.order();
+        impact.refusing.order();
         impact
     }
 
@@ -358,7 +358,7 @@ impl Observer {
         };
         let mut only: Vec<String> =
             self.partitions.iter().filter(is_only).map(|partition| partition.name.to_string()).collect();
-        only.sort_unstable();
+        only.order();
         only
     }
 
@@ -470,7 +470,7 @@ impl Observer {
             let after = milliseconds(cluster.broker_session_timeout_ms);
             sentences.push(format!("Broker {fenced} loses the controller: fenced after {after}."));
         }
-        impact.refusing.sort_unstable();
+        impact.refusing.order();
         if !impact.refusing.is_empty() {
             let refuse = if impact.refusing.len() == 1 { "refuses" } else { "refuse" };
             sentences.push(format!("{} then {refuse} acks=all: below min ISR.", names(&impact.refusing)));
@@ -640,7 +640,7 @@ impl Observer {
             }
         };
         let mut partitions: Vec<Placed> = self.partitions.iter().map(placed).collect();
-        partitions.sort_unstable_by(|a, b| a.partition.cmp(&b.partition));
+        partitions.order_by(|a, b| a.partition.cmp(&b.partition));
         let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
         Ground { brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(), partitions }
     }

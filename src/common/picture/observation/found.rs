@@ -10,7 +10,7 @@ use crate::common::link::{CLIENTS, Link, LinkFaults, Links};
 use crate::common::picture::view::{ActiveFault, FaultChip, FaultKind};
 use crate::engine::time::signed_span;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use std::time::Duration;
 
 /// An offset of a clock, or a delay: `+5 s`, `−1.5 s`.
@@ -74,7 +74,7 @@ pub fn shown(found: Vec<Found>, mut since: impl FnMut(&str) -> u64) -> Vec<Fault
             }
         })
         .collect();
-    shown.sort_by_key(|fault| std::cmp::Reverse(fault.active.since_ms));
+    shown.order_by_key(|fault| std::cmp::Reverse(fault.active.since_ms));
     shown
 }
 

@@ -55,7 +55,7 @@ use crate::engine::controller::configs;
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::observe::{BrokerSnapshot, EventId, Scope};
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{LargeMap, SortedMap};
+use crate::sorted::{LargeMap, SortedMap, Sorting};
 use broker::Broker;
 use coordinated::Coordinated;
 use facts::{Facts, NewFact};
@@ -455,7 +455,7 @@ impl Observer {
             .chain(in_turn)
             .chain(inside.map(|stretch| stretch.partition))
             .collect();
-        wanted.sort_unstable();
+        wanted.order();
         wanted.dedup();
         Scope { partitions: Some(wanted), inside, groups }
     }
@@ -479,7 +479,7 @@ impl Observer {
             view.rows.into_iter().map(|row| row.name).chain(detail)
         });
         let mut names: Vec<_> = names.collect();
-        names.sort_unstable();
+        names.order();
         names.dedup();
         Some(names)
     }

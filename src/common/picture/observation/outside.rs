@@ -12,6 +12,7 @@ use crate::common::picture::view::{BrokerState, PartitionName, ViewRequest};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::observe::EventId;
 use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::sorted::Sorting;
 use std::sync::Arc;
 
 /// Up to this many partitions of users' topics, all are requested, in view or not.
@@ -119,7 +120,7 @@ impl Observer {
         let worst = self.partitions.attention().take(ATTENTION_MAX);
         let named = named.into_iter().flatten().filter_map(find);
         let mut ids: Vec<PartitionId> = small.chain(window).chain(worst).chain(named).chain(read).collect();
-        ids.sort_unstable();
+        ids.order();
         ids.dedup();
         ids
     }
@@ -131,7 +132,7 @@ impl Observer {
             let Some(id) = self.image.topic_ids.get(&**topic) else { continue };
             ids.extend(partitions.keys().map(|number| PartitionId::new(*id, *number)));
         }
-        ids.sort_unstable();
+        ids.order();
         ids.dedup();
         ids
     }

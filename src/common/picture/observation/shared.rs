@@ -6,6 +6,7 @@
 //! Not here: the content (`partitions`, `topics`, `groups`), and how long it is kept (`recorder`).
 
 use super::once::Once;
+use crate::sorted::Sorting;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::any::Any;
@@ -196,7 +197,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     /// Its size in memory, without the data that it shares with another. `bytes_of` returns the size of a value.
     pub(super) fn bytes_beyond(&self, other: &SharedMap<K, V>, bytes_of: impl Fn(&V) -> usize) -> usize {
         let mut theirs: Vec<*const Chunk<K, V>> = other.chunks.iter().map(Arc::as_ptr).collect();
-        theirs.sort_unstable();
+        theirs.order();
         let own = self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
         let of_chunk = |chunk: &Arc<Chunk<K, V>>| {
             let is_own =

@@ -9,7 +9,7 @@
 //! Not here: which records are read (`hosts/execute/tap.rs`).
 
 use crate::common::language::TailRecord;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::cmp::Reverse;
@@ -104,7 +104,7 @@ impl Pairs {
 
 /// The newest `max` passages, the newest first.
 pub fn newest(mut passages: Vec<Passage>, max: usize) -> Vec<Passage> {
-    passages.sort_by_key(|passage| Reverse(passage.at_ms()));
+    passages.order_by_key(|passage| Reverse(passage.at_ms()));
     passages.truncate(max);
     passages
 }
@@ -124,7 +124,7 @@ fn traits(record: &Tapped) -> SortedSet<String> {
 pub fn pair(mut read: Vec<Tapped>, written: &[Tapped], behind_ms: i64) -> Pairs {
     let keys: SortedSet<&String> = written.iter().filter_map(|record| record.key.as_ref()).collect();
     read.retain(|record| record.key.is_some());
-    read.sort_by(|one, other| (&one.key, one.timestamp).cmp(&(&other.key, other.timestamp)));
+    read.order_by(|one, other| (&one.key, one.timestamp).cmp(&(&other.key, other.timestamp)));
     let told = |record: &Tapped| record.key.as_ref().filter(|key| keys.contains(*key)).map(|_| traits(record));
     let read_traits: Vec<Option<SortedSet<String>>> = read.iter().map(told).collect();
     let mut used: SortedSet<usize> = SortedSet::new();

@@ -10,6 +10,7 @@ use crate::engine::group::offsets::lag;
 use crate::engine::group::snapshot::{SHARE, STREAMS};
 use crate::engine::share::snapshot::ShareStretch;
 use crate::protocol::telemetry::Measured;
+use crate::sorted::Sorting;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -296,7 +297,7 @@ impl GroupDetail {
         let is_new = now_ms.saturating_sub(self.since_ms) < STANDS_MS;
         let stands = |one: &&GroupPartition| one.owner.is_some() && one.stands_ms >= STANDS_MS && !is_new;
         let mut standing: Vec<&GroupPartition> = self.partitions.iter().filter(stands).collect();
-        standing.sort_by_key(|one| std::cmp::Reverse(one.stands_ms));
+        standing.order_by_key(|one| std::cmp::Reverse(one.stands_ms));
         standing
     }
 

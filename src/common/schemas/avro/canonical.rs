@@ -3,6 +3,7 @@
 
 use super::super::json::Json;
 use super::{Avro, full_name, primitive, space_of};
+use crate::sorted::Sorting;
 
 /// The fields of a type that the specification defines, in their canonical order.
 const OF_TYPES: [&str; 11] =
@@ -27,7 +28,7 @@ fn others<'a>(json: &'a Json, known: &'a [&str], sorts: bool) -> Vec<(String, Js
     let mut others: Vec<(String, Json)> = json.fields().iter().filter(is_other).cloned().collect();
     if sorts {
         others.iter_mut().for_each(|(_, value)| *value = value.sorted());
-        others.sort_by(|(one, _), (other, _)| one.cmp(other));
+        others.order_by(|(one, _), (other, _)| one.cmp(other));
     }
     others
 }

@@ -5,7 +5,7 @@
 
 use super::super::{Difference, Roles};
 use super::Protobuf;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use prost_reflect::prost_types::field_descriptor_proto::Label;
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor};
 use std::collections::HashSet;
@@ -147,7 +147,7 @@ impl Comparison<'_> {
             let mut origins: Vec<String> =
                 known.iter().map(|field| oneof(field).unwrap_or_else(|| format!("/{}", field.number()))).collect();
             let moved = known.iter().filter(|field| oneof(field).is_none()).count();
-            origins.sort_unstable();
+            origins.order();
             origins.dedup();
             if origins.len() > 1 {
                 let kind = if moved > 1 { "MULTIPLE_FIELDS_MOVED_TO_ONEOF" } else { "FIELD_MOVED_TO_EXISTING_ONEOF" };

@@ -7,7 +7,7 @@ use super::super::{Compatibility, Json, Needed, Reference, Schema, SchemaKind, T
 use super::entries::{Entry, Key, field};
 use super::index::Index;
 use super::request::{Deleted, Registration};
-use crate::sorted::{LargeMap, SortedMap};
+use crate::sorted::{LargeMap, SortedMap, Sorting};
 use std::sync::Arc;
 
 /// Why a request was refused.
@@ -203,7 +203,7 @@ impl State {
         if is_last {
             ids.extend(self.index.referrers(subject, LATEST, deleted));
         }
-        ids.sort_unstable();
+        ids.order();
         ids.dedup();
         ids
     }

@@ -10,6 +10,7 @@ use crate::engine::controller::record::PartitionState;
 use crate::engine::controller::topics::check_assignment;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::sorted::Sorting;
 use kafka_protocol::messages::alter_partition_reassignments_request::ReassignablePartition;
 use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
@@ -78,7 +79,7 @@ fn alter_one(
     draft.change(id, rules, |change| {
         change.adding = target.iter().copied().filter(|replica| !original.contains(replica)).collect();
         change.removing = before.replicas.iter().copied().filter(|replica| !target.contains(replica)).collect();
-        change.removing.sort_unstable();
+        change.removing.order();
         change.replicas = target.iter().chain(&change.removing).copied().collect();
     });
     Ok(())

@@ -5,7 +5,7 @@ use crate::engine::group::consumer::record::{GroupEpoch, Partitions};
 use crate::engine::group::image::put;
 use crate::engine::group::share::record::{ShareCurrent, ShareGroupRecord, ShareMember, States};
 use crate::protocol::ids::PartitionId;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use std::sync::Arc;
 
 /// See the module.
@@ -74,7 +74,7 @@ impl ShareImage {
         let topics = states.initialized.iter().chain(&states.initializing);
         let mut all: Vec<PartitionId> =
             topics.flat_map(|(id, of)| of.partitions.iter().map(|number| PartitionId::new(*id, *number))).collect();
-        all.sort_unstable();
+        all.order();
         all.dedup();
         all
     }

@@ -12,7 +12,7 @@
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::group::image::metadata_hash;
 use crate::protocol::messages::streams::{Subtopology, TopicInfo, Topology};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use std::sync::Arc;
@@ -126,7 +126,7 @@ pub fn configure(topology: &Topology, metadata: &MetadataImage) -> Result<Config
     }
     if !configured.missing.is_empty() {
         let mut names: Vec<&str> = configured.missing.iter().map(|topic| topic.name.as_str()).collect();
-        names.sort_unstable();
+        names.order();
         let detail = format!("Internal topics are missing: [{}]", names.join(", "));
         configured.obstacle = Some(Obstacle::MissingInternal(detail));
     }

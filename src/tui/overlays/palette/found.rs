@@ -6,6 +6,7 @@
 use super::words::{Meaning, WORDS};
 use crate::common::language::{CommandDoc, Completion, CompletionValue};
 use crate::common::lessons::lessons;
+use crate::sorted::Sorting;
 use crate::tui::keymap;
 use crate::tui::screens::Screen;
 use nucleo_matcher::pattern::{CaseMatching, Normalization, Pattern};
@@ -136,7 +137,7 @@ pub(super) fn names(commands: &[CommandDoc], line: &str) -> Vec<Found> {
     for doc in commands {
         let mut letters = Vec::new();
         let score = pattern.indices(Utf32Str::new(&doc.name, &mut characters), &mut matcher, &mut letters);
-        letters.sort_unstable();
+        letters.order();
         match (rank(&doc.name, &lower, is_ended), score) {
             (Some(rank), _) => found.push((score.unwrap_or(0), command(doc, letters, rank))),
             (None, Some(score)) => found.push((score + 1_000, command(doc, letters, Rank::Like))),
@@ -153,7 +154,7 @@ pub(super) fn names(commands: &[CommandDoc], line: &str) -> Vec<Found> {
             found.push((0, meant(word, *meaning, Rank::Part)));
         }
     }
-    found.sort_by(|(a, left), (b, right)| {
+    found.order_by(|(a, left), (b, right)| {
         let order = left.rank.cmp(&right.rank);
         let order = if left.rank == Rank::Like { order } else { order.then(right.only_reads.cmp(&left.only_reads)) };
         order.then(b.cmp(a)).then_with(|| left.text.len().cmp(&right.text.len()))

@@ -6,6 +6,7 @@
 use super::FaultsPane;
 use super::view::{foretold, mark};
 use crate::common::picture::view::{ActiveFault, BrokerState, ClusterView, Point, PointKind, Weight};
+use crate::sorted::Sorting;
 use crate::tui::glyphs;
 use crate::tui::keymap::key_for_command;
 use crate::tui::list::first_in_sight;
@@ -154,7 +155,7 @@ fn shared_rows(points: &[&Point], width: u16, room: usize) -> Vec<u16> {
         points.iter().map(|point| u16::try_from(lines_of(point, width).len()).unwrap_or(1).max(1)).collect();
     let mut rows = vec![1; points.len()];
     let mut order: Vec<usize> = (0..points.len()).collect();
-    order.sort_by_key(|at| std::cmp::Reverse(weight(points[*at].kind)));
+    order.order_by_key(|at| std::cmp::Reverse(weight(points[*at].kind)));
     let mut left = room.saturating_sub(points.len());
     while let Some(at) = order.iter().copied().filter(|at| rows[*at] < wanted[*at]).min_by_key(|at| rows[*at])
         && left > 0

@@ -5,6 +5,7 @@
 use super::view::{DOING_CELLS, LIST_CELLS, has_list, in_view, list_rows};
 use super::{GroupsPane, GroupsScreen, shared};
 use crate::common::picture::view::{GroupDetail, GroupPartition, GroupsView, PartitionName};
+use crate::sorted::Sorting;
 use crate::tui::layout::{Frame, Height};
 use crate::tui::pen::width;
 use ratatui::layout::{Position, Rect};
@@ -146,7 +147,7 @@ impl Grid {
 /// The rows of the lag table, the largest lag first.
 pub(super) fn by_lag(group: &GroupDetail) -> Vec<&GroupPartition> {
     let mut rows: Vec<_> = group.partitions.iter().collect();
-    rows.sort_by_key(|one| std::cmp::Reverse(one.lag()));
+    rows.order_by_key(|one| std::cmp::Reverse(one.lag()));
     rows
 }
 

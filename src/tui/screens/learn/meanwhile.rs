@@ -5,7 +5,7 @@
 
 use crate::common::language::times::{beside_kafka, kafka};
 use crate::common::picture::view::{BrokerCard, ClusterView, WireEnd, WireMessage, WireState, short_client};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use crate::tui::glyphs;
 use crate::tui::numbers::span_ms;
 use crate::tui::pen::{Pen, Piece, cut_middle, piece, width};
@@ -148,7 +148,7 @@ fn clients(view: &ClusterView) -> Vec<(Arc<str>, Progress)> {
         }
     }
     let mut clients: Vec<(Arc<str>, Progress)> = clients.into_iter().collect();
-    clients.sort_by_key(|(_, progress)| (progress.failed == 0, progress.awaits.is_none()));
+    clients.order_by_key(|(_, progress)| (progress.failed == 0, progress.awaits.is_none()));
     clients
 }
 

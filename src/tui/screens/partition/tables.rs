@@ -4,6 +4,7 @@
 
 use super::view::joined;
 use crate::common::picture::view::{BrokerId, ReplicaRole, XrayProducer, XrayView};
+use crate::sorted::Sorting;
 use crate::tui::glyphs;
 use crate::tui::layout::{Frame, Width};
 use crate::tui::numbers::{UNKNOWN, offset, plural};
@@ -47,7 +48,7 @@ fn epochs(pen: &mut Pen<'_>, xray: &XrayView, area: Rect) {
     let Some(of_leader) = xray.of_leader().or(xray.replicas.first()) else { return };
     let mut all: Vec<i32> =
         xray.replicas.iter().flat_map(|replica| replica.epochs.iter().map(|(epoch, _)| *epoch)).collect();
-    all.sort_unstable();
+    all.order();
     all.dedup();
     if all.is_empty() {
         let why = if xray.is_outside { "only brokers exchange them" } else { "no broker has reported yet" };
@@ -130,7 +131,7 @@ fn sets(pen: &mut Pen<'_>, xray: &XrayView, area: Rect) {
     let ids = |brokers: &[BrokerId]| if brokers.is_empty() { UNKNOWN.to_owned() } else { joined(brokers) };
     let elr_note = if xray.elr.is_empty() { "none needed" } else { "complete, may lead (KIP-966)" };
     let mut near: Vec<BrokerId> = xray.near_readers.iter().map(|reader| reader.broker).collect();
-    near.sort_unstable();
+    near.order();
     near.dedup();
     let mut names: Vec<&str> = xray.near_readers.iter().map(|reader| &*reader.client).collect();
     names.dedup();

@@ -13,7 +13,7 @@ use super::plan::{NodePlace, Plan};
 use super::view::tapped;
 use super::{details, records};
 use crate::common::picture::view::{ClusterView, Edge, Pipelines};
-use crate::sorted::SortedSet;
+use crate::sorted::{SortedSet, Sorting};
 use crate::tui::glyphs;
 use crate::tui::layout::Frame;
 use crate::tui::list::{Window, window};
@@ -55,14 +55,14 @@ pub(super) fn neighbours(plan: &Plan, node: &Node, forward: bool) -> Vec<Node> {
         }
     }
     let mut places: Vec<&NodePlace> = found.iter().map(|place| &plan.places[*place]).collect();
-    places.sort_by_key(|place| place.row);
+    places.order_by_key(|place| place.row);
     places.into_iter().filter_map(|place| place.node.clone()).collect()
 }
 
 /// All items with a place, in the direction of the data.
 pub(super) fn rows(plan: &Plan) -> Vec<Row> {
     let mut begins: Vec<&NodePlace> = plan.places.iter().filter(|place| place.node.is_some()).collect();
-    begins.sort_by_key(|place| (place.column, place.row));
+    begins.order_by_key(|place| (place.column, place.row));
     let mut rows: Vec<Row> = Vec::new();
     for node in begins.into_iter().filter_map(|place| place.node.clone()) {
         let mut open = vec![Row { node, from: None, depth: 0 }];

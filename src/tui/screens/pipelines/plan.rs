@@ -11,7 +11,7 @@
 
 use super::Node;
 use crate::common::picture::view::Pipelines;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 
 /// How often the rows are aligned, in each direction.
 const SWEEPS: usize = 3;
@@ -84,10 +84,10 @@ fn graph(pipelines: &Pipelines) -> (Graph, usize) {
             let waits = edges.clone().filter_map(|edge| edge.waits).max();
             std::cmp::Reverse((waits, edges.filter_map(|edge| edge.records_per_s).sum::<u64>()))
         };
-        applications.sort_by_key(busy);
+        applications.order_by_key(busy);
         left_out = applications.len().saturating_sub(NODES_MAX / 2);
         applications.truncate(NODES_MAX / 2);
-        applications.sort_unstable();
+        applications.order();
     }
     let mut numbers: SortedMap<Node, usize> = SortedMap::new();
     let mut graph = Graph { nodes: Vec::new(), edges: Vec::new() };
@@ -264,7 +264,7 @@ impl Plan {
             if rows.is_empty() { self.places[number].row * 2 } else { rows.iter().sum::<usize>() * 2 / rows.len() }
         };
         let mut wishes: Vec<(usize, usize)> = column.iter().map(|number| (wish(*number), *number)).collect();
-        wishes.sort_by_key(|(wish, _)| *wish);
+        wishes.order_by_key(|(wish, _)| *wish);
         let mut free = 0;
         for (at, (wish, number)) in wishes.into_iter().enumerate() {
             let row = (wish / 2).max(free);

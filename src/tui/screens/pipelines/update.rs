@@ -6,6 +6,7 @@ use super::canvas::Grid;
 use super::plan::{NodePlace, Plan};
 use super::{Node, Question, Tapping, list, view};
 use crate::common::language::{self as wish, Command, Reply};
+use crate::sorted::Sorting;
 use crate::tui::layout::Frame;
 use crate::tui::list::Move;
 use crate::tui::model::Model;
@@ -52,7 +53,7 @@ fn next(plan: &Plan, selected: &Node, to: Move) -> Option<Node> {
         }
         _ => {
             let mut column: Vec<&NodePlace> = nodes().filter(|place| place.column == here.column).collect();
-            column.sort_by_key(|place| place.row);
+            column.order_by_key(|place| place.row);
             let at = column.iter().position(|place| place.row == here.row)?;
             column.get(to.lead(at, column.len(), 5)).copied()
         }

@@ -17,6 +17,7 @@ use super::{keys, lanes, lists};
 use crate::common::picture::view::{
     Ballot, BrokerId, ClockMode, ClusterView, QuorumReplica, QuorumStanding, QuorumView, Reach, Vote,
 };
+use crate::sorted::Sorting;
 use crate::tui::draw::armed_hint;
 use crate::tui::glyphs;
 use crate::tui::keymap::Keys;
@@ -388,7 +389,7 @@ fn ballot_bar(pen: &mut Pen<'_>, ballot: &Ballot, area: Rect, each: u16, needed:
     };
     pen.pieces(area.x, area.y, TALLY_CELLS - 1, &tally);
     let mut votes: Vec<&(BrokerId, Vote)> = ballot.votes.iter().collect();
-    votes.sort_unstable_by_key(|(voter, vote)| (rank(vote), *voter != ballot.candidate, *voter));
+    votes.order_by_key(|(voter, vote)| (rank(vote), *voter != ballot.candidate, *voter));
     for (at, (voter, vote)) in (0u16..).zip(votes) {
         let after_mark = u16::from(at >= needed.0);
         let x = area.x + TALLY_CELLS + at * each + after_mark;

@@ -11,6 +11,7 @@ use crate::common::picture::messages::CAPACITY;
 use crate::common::picture::view::{
     BrokerId, ClusterView, QuorumRole, TimelineEvent, WireEnd, WireMessage, WireState, WireView, short_client,
 };
+use crate::sorted::Sorting;
 use crate::tui::glyphs;
 use crate::tui::model::Model;
 use crate::tui::numbers::span_ms;
@@ -62,17 +63,17 @@ impl Lanes {
                 clients.push(end.clone());
             }
         }
-        clients.sort_unstable_by_key(|end| (usize::MAX - uses(end), end.clone()));
+        clients.order_by_key(|end| (usize::MAX - uses(end), end.clone()));
         let mut brokers: Vec<WireEnd> = view.brokers.iter().map(|card| WireEnd::Broker(card.id)).collect();
-        brokers.sort_unstable_by_key(|end| (usize::MAX - uses(end), end.clone()));
+        brokers.order_by_key(|end| (usize::MAX - uses(end), end.clone()));
         brokers.truncate(most - usize::from(!clients.is_empty()));
         let room_for_clients = most - brokers.len();
         if clients.len() > room_for_clients {
             clients.truncate(room_for_clients.saturating_sub(1));
             clients.push(WireEnd::Client(OTHERS.into()));
         }
-        clients.sort_unstable();
-        brokers.sort_unstable();
+        clients.order();
+        brokers.order();
         let ends: Vec<WireEnd> = clients.into_iter().chain(brokers).collect();
         let step = room / u16::try_from(ends.len().max(1)).unwrap_or(1);
         let shift_us = match view.host.world {

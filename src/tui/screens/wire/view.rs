@@ -13,6 +13,7 @@
 
 use super::{decode, keys, ladder};
 use crate::common::picture::view::{ClockMode, ClusterView, WireMessage, WireState, WireView};
+use crate::sorted::Sorting;
 use crate::tui::keymap::Keys;
 use crate::tui::layout::{Frame, Height, Width};
 use crate::tui::model::Model;
@@ -145,7 +146,7 @@ pub(super) fn in_flight(wire: &WireView) -> Vec<&WireMessage> {
         WireState::InFlight(Some(at_us)) => at_us,
         _ => u64::MAX,
     };
-    messages.sort_unstable_by_key(|message| (arrives(message), message.id));
+    messages.order_by_key(|message| (arrives(message), message.id));
     messages
 }
 

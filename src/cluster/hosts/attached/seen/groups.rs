@@ -17,7 +17,7 @@ use crate::engine::time::Instant;
 use crate::protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, TopicId};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeResponse, DescribeGroupsResponse, ListGroupsResponse, OffsetFetchResponse,
     consumer_group_describe_response as newer, describe_groups_response as classic,
@@ -98,7 +98,7 @@ fn classic_member(told: &classic::DescribedGroupMember, is_consumers: bool) -> M
     let subscribes = decode_subscription(told.member_metadata.clone()).filter(|_| is_consumers);
     let mut subscribes: Vec<Arc<str>> =
         subscribes.into_iter().flat_map(|told| told.topics).map(|topic| Arc::from(topic.as_str())).collect();
-    subscribes.sort_unstable();
+    subscribes.order();
     MemberSnapshot {
         member: Arc::from(told.member_id.as_str()),
         instance: told.group_instance_id.as_ref().map(|id| Arc::from(id.as_str())),

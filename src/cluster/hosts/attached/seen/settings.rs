@@ -6,7 +6,7 @@ use crate::common::admin::rights::{Resource, Right};
 use crate::common::picture::view::{Part, SetBy, TopicSetting};
 use crate::engine::controller::config_table::{self, Scope};
 use crate::engine::controller::record::ConfigResource;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use kafka_protocol::messages::DescribeConfigsResponse;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
 use std::sync::{Mutex, PoisonError};
@@ -84,7 +84,7 @@ impl Seen {
     fn take_topic_settings(&mut self, result: &DescribeConfigsResult) {
         let name = result.resource_name.to_string();
         let mut settings: Vec<TopicSetting> = result.configs.iter().filter_map(setting).collect();
-        settings.sort_unstable_by_key(|setting| (setting.set_by, setting.name));
+        settings.order_by_key(|setting| (setting.set_by, setting.name));
         let before = self.settings.insert(name.clone(), settings.as_slice().into());
         for setting in before.iter().flat_map(|_| &settings) {
             let old = before.iter().flat_map(|before| before.iter()).find(|old| old.name == setting.name);

@@ -20,7 +20,7 @@ use crate::common::picture::view::Part;
 use crate::engine::controller::record::PartitionState;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use question::Question;
 use std::sync::Arc;
 
@@ -395,7 +395,7 @@ impl Survey {
             (self.asked.get(&question).map_or(0, |at_ms| at_ms + self.period_ms(question, look_ms)), question)
         };
         let mut agenda: Vec<(u64, Question)> = questions.into_iter().filter(is_free).map(due).collect();
-        agenda.sort_unstable();
+        agenda.order();
         agenda
     }
 

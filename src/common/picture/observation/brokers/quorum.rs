@@ -16,7 +16,7 @@ use crate::common::picture::view::{
 use crate::engine::observe::{BrokerSnapshot, EventId, QuorumRole, QuorumSnapshot};
 use crate::engine::quorum::{QuorumRequest, RecentRecord, VoteAnswer, VoteRefusal};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::LargeMap;
+use crate::sorted::{LargeMap, Sorting};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -193,7 +193,7 @@ fn parts_at(log: &QuorumReplica, leader: &QuorumReplica) -> Option<i64> {
     let until = log.log_end.min(leader.log_end);
     let firsts = log.epochs.iter().chain(&leader.epochs).map(|(_, first)| *first);
     let mut bounds: Vec<i64> = firsts.chain([from]).filter(|at| (from..until).contains(at)).collect();
-    bounds.sort_unstable();
+    bounds.order();
     let differs = |at: &i64| match (log.epoch_at(*at), leader.epoch_at(*at)) {
         (Some(ours), Some(theirs)) => ours != theirs,
         // Older than the reported epochs of either log.
@@ -277,7 +277,7 @@ impl Observer {
         let voters = self.voters();
         let mut replicas: Vec<QuorumReplica> =
             self.brokers.values().map(|broker| self.replica(broker, &voters)).collect();
-        replicas.sort_unstable_by_key(|replica| (!replica.is_voter, replica.broker));
+        replicas.order_by_key(|replica| (!replica.is_voter, replica.broker));
         if let Some(leader) = replicas.iter().find(|replica| Some(replica.broker) == self.controller).cloned() {
             for replica in replicas.iter_mut().filter(|replica| replica.standing != QuorumStanding::Unknown) {
                 replica.cut_at = parts_at(replica, &leader).filter(|_| replica.broker != leader.broker);
@@ -328,9 +328,7 @@ impl Observer {
             .filter_map(|broker| Some((broker, broker.quorum.as_deref()?)))
             .filter(|(_, known)| matches!(known.role, QuorumRole::Candidate | QuorumRole::Prospective))
             .collect();
-        nominees.sort_unstable_by_key(|(broker, known)| {
-            std::cmp::Reverse((known.epoch, known.votes_granted.len(), broker.id))
-        });
+        nominees.order_by_key(|(broker, known)| std::cmp::Reverse((known.epoch, known.votes_granted.len(), broker.id)));
         nominees
     }
 
@@ -408,7 +406,7 @@ impl Observer {
             }
         }
         let mut votes: Vec<_> = votes.into_iter().collect();
-        votes.sort_unstable_by_key(|(candidate, votes)| (std::cmp::Reverse(*votes), *candidate));
+        votes.order_by_key(|(candidate, votes)| (std::cmp::Reverse(*votes), *candidate));
         votes
     }
 
@@ -436,7 +434,7 @@ impl Observer {
         let known = self.brokers.values().filter_map(|broker| Some((broker.id, broker.quorum.as_ref()?)));
         let mut notes: Vec<VoteNote> =
             known.flat_map(|(voter, known)| known.answers.iter().map(move |answer| told(voter, answer))).collect();
-        notes.sort_by_key(|note| (std::cmp::Reverse(note.at_ms), note.voter));
+        notes.order_by_key(|note| (std::cmp::Reverse(note.at_ms), note.voter));
         notes.truncate(ANSWERS_MAX);
         notes
     }
@@ -461,7 +459,7 @@ impl Observer {
                 messages.push((request, QuorumMessage { from: broker.id, to: *to, name, detail, lost }));
             }
         }
-        messages.sort_by_key(|(request, message)| (**request, message.from, message.to));
+        messages.order_by_key(|(request, message)| (**request, message.from, message.to));
         let mut messages: Vec<QuorumMessage> = messages.into_iter().map(|(_, message)| message).collect();
         // A request can be sent again before the first one has timed out.
         messages.dedup();

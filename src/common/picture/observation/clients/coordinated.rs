@@ -11,7 +11,7 @@ use crate::common::picture::view::{GroupsRequest, GroupsView, OpenTransaction, T
 use crate::engine::observe::BrokerSnapshot;
 use crate::engine::share::snapshot::SharePartitionSnapshot;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -147,7 +147,7 @@ impl Coordinated {
     ) -> Vec<CompletionValue> {
         let mut found: Vec<&KnownTransaction> =
             self.transactions(lives).filter(|known| known.id.starts_with(start)).collect();
-        found.sort_unstable_by(|a, b| a.id.cmp(&b.id));
+        found.order_by(|a, b| a.id.cmp(&b.id));
         let value = |known: &KnownTransaction| {
             let note = if known.is_open { "open" } else { "no open transaction" };
             CompletionValue { text: known.id.to_string(), note: note.to_owned(), refused: false }
@@ -205,7 +205,7 @@ fn keep_first(all: &mut Vec<(BrokerId, &KnownTransaction)>, count: usize, wall_m
         all.select_nth_unstable_by(count, order);
         all.truncate(count);
     }
-    all.sort_unstable_by(order);
+    all.order_by(order);
 }
 
 /// Keeps the old list if it has not changed, because copies share it.

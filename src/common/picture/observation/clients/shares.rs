@@ -8,6 +8,7 @@ use super::coordinated::Coordinated;
 use crate::common::language::predicate::SharedFacts;
 use crate::common::picture::view::{GroupPartition, GroupsView, PartitionName, SharedPartition};
 use crate::engine::share::snapshot::{SharePartitionSnapshot, ShareRecordState, ShareStretch};
+use crate::sorted::Sorting;
 
 impl Observer {
     /// Adds the records of share groups to the groups in view.
@@ -23,7 +24,7 @@ impl Observer {
                 detail.partitions.push(blank(one.name.clone()));
             }
         }
-        detail.partitions.sort_by(|left, right| left.name.cmp(&right.name));
+        detail.partitions.order_by(|left, right| left.name.cmp(&right.name));
     }
 
     /// The facts about a share group for predicates; `None` if no leader reports it.
@@ -36,7 +37,7 @@ impl Observer {
 fn shared_by(coordinated: &Coordinated, partitions: &Partitions, lives: &Lives, group: &str) -> Vec<SharedPartition> {
     let reports = reports(coordinated, partitions, lives, group);
     let mut all: Vec<_> = reports.map(|(one, of)| shared(one, of.name.clone(), of.high_watermark)).collect();
-    all.sort_by(|left, right| left.name.cmp(&right.name));
+    all.order_by(|left, right| left.name.cmp(&right.name));
     all
 }
 

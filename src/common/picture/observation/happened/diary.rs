@@ -10,6 +10,7 @@ use crate::common::picture::census::snake_case;
 use crate::common::picture::view::{EventKind as Shown, PartitionName, wall_at};
 use crate::engine::observe::{EventKind, GroupEvent};
 use crate::protocol::ids::BrokerId;
+use crate::sorted::Sorting;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
 
@@ -70,7 +71,7 @@ impl Observer {
         let now = (self.moment.at_ms, self.moment.wall_ms);
         let mut entries: Vec<&Entry> = self.facts.diary.0.iter().collect();
         // Events of the host arrive at once, and those of brokers a little later.
-        entries.sort_by_key(|entry| entry.at_ms);
+        entries.order_by_key(|entry| entry.at_ms);
         let row = |entry: &&Entry| {
             let of_partition = entry.partition.as_ref().map(|name| &*name.topic);
             json!({

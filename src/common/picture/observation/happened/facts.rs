@@ -11,7 +11,7 @@ use super::diary::Diary;
 use crate::common::picture::view::{EventKind, PartitionName, Timeline, TimelineEvent};
 use crate::engine::observe::EventId;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{LargeMap, SortedSet};
+use crate::sorted::{LargeMap, SortedSet, Sorting};
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -421,7 +421,7 @@ impl Facts {
         let shown: Vec<&Fact> = self.ring.iter().filter(is_shown).collect();
         let dropped = shown.len().saturating_sub(TIMELINE_MAX);
         let mut events: Vec<TimelineEvent> = shown[dropped..].iter().map(|fact| fact.told(now_ms)).collect();
-        events.sort_by_key(|event| event.at_ms);
+        events.order_by_key(|event| event.at_ms);
         Timeline {
             end_ms: now_ms,
             window_ms,

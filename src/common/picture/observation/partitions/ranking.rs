@@ -9,6 +9,8 @@
 
 use std::sync::Arc;
 
+use crate::sorted::Sorting;
+
 /// The maximum number of members of a chunk; a longer one is halved.
 const CHUNK_MAX: usize = 512;
 
@@ -30,7 +32,7 @@ impl<K: Ord> FromIterator<K> for Ranking<K> {
     /// Creates a ranking of many members.
     fn from_iter<I: IntoIterator<Item = K>>(members: I) -> Ranking<K> {
         let mut members: Vec<K> = members.into_iter().collect();
-        members.sort_unstable();
+        members.order();
         members.dedup();
         let len = members.len();
         let mut chunks = Vec::with_capacity(len / (CHUNK_MAX / 2) + 1);
@@ -89,7 +91,7 @@ impl<K: Ord + Clone> Ranking<K> {
     /// Its size in memory, without what it shares with another and what its members point to.
     pub(in super::super) fn bytes_beyond(&self, other: &Ranking<K>) -> usize {
         let mut theirs: Vec<*const Vec<K>> = other.chunks.iter().map(Arc::as_ptr).collect();
-        theirs.sort_unstable();
+        theirs.order();
         let own = self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
         self.chunks.capacity() * size_of::<usize>() + own.map(|chunk| chunk.capacity() * size_of::<K>()).sum::<usize>()
     }

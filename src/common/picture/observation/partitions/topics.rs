@@ -20,7 +20,7 @@ use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::placement::Placer;
 use crate::engine::controller::record::ConfigResource;
 use crate::engine::prng::Prng;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -305,7 +305,7 @@ fn settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<
         Some(TopicSetting { name: def.name, value: entry.value, set_by, default: def.default, doc: def.doc })
     };
     let mut settings: Vec<TopicSetting> = entries.into_iter().filter_map(setting).collect();
-    settings.sort_unstable_by_key(|setting| (setting.set_by, setting.name));
+    settings.order_by_key(|setting| (setting.set_by, setting.name));
     settings
 }
 

@@ -16,7 +16,7 @@ use crate::engine::io::{LogInfo, LogRead};
 use crate::engine::observe::{BatchHead, BrokerSnapshot, Inside, ReplicaRole, Stretch};
 use crate::engine::replica::moves::current_logs;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, Sorting};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -129,7 +129,7 @@ fn shared_end(own: &[(i32, i64)], own_end: i64, leader: &[(i32, i64)], leader_en
     let end = own_end.min(leader_end);
     let mut borders: Vec<i64> =
         own.iter().chain(leader).map(|(_, start)| *start).filter(|start| *start < end).collect();
-    borders.sort_unstable();
+    borders.order();
     let differ = |offset: &i64| match (epoch_at(own, *offset), epoch_at(leader, *offset)) {
         (Some(own), Some(leader)) => own != leader,
         // Older than the kept epochs of either log.

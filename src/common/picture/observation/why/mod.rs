@@ -20,6 +20,7 @@ use crate::common::picture::view::{BrokerState, EventKind, PartitionSeverity, Wh
 use crate::engine::observe::EventId;
 use crate::engine::time::span;
 use crate::protocol::ids::BrokerId;
+use crate::sorted::Sorting;
 
 /// How long a loss that is over is still explained while there is no other problem, in milliseconds.
 const ASKED_MS: u64 = 120_000;
@@ -335,7 +336,7 @@ impl Observer {
             }
         }
         // At the same time, new leaders come before smaller ISRs.
-        why.steps.sort_by_key(|step| (step.at_ms, step.kind == IsrShrunk));
+        why.steps.order_by_key(|step| (step.at_ms, step.kind == IsrShrunk));
     }
 
     /// Adds the cause of a broker's silence as the first step: the leader that shrinks the ISR does not know it.

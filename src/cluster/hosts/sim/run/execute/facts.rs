@@ -19,6 +19,7 @@ use crate::engine::group;
 use crate::engine::observe::Scope;
 use crate::engine::share::snapshot::SharePartitionSnapshot;
 use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::sorted::Sorting;
 use std::sync::Arc;
 
 /// The metadata of the broker that has applied most of it; while none runs, what was known before.
@@ -80,7 +81,7 @@ pub(super) fn pipelines(world: &World) -> Pipelines {
             })
         }));
     }
-    groups.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+    groups.order_by(|one, other| one.name.cmp(&other.name));
     let moment = Moment { at_ms: world.now.as_millis(), wall_ms: wall(world.now).0, clock: ClockMode::default() };
     draw(&Sight { moment, flows: &world.flows(), image, groups: &groups, topic: &|_| None, samples: 0 })
 }

@@ -22,7 +22,7 @@ use crate::engine::observe::EventId;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::telemetry::Measured;
-use crate::sorted::{SortedMap, SortedSet};
+use crate::sorted::{SortedMap, SortedSet, Sorting};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -236,7 +236,7 @@ impl Groups {
         let passes = |name: &str| wanted.is_empty() || name.to_lowercase().contains(&wanted) != is_inverted;
         let mut shown: Vec<(&Arc<str>, &Arc<Known>)> = self.known.iter().filter(|(name, _)| passes(name)).collect();
         if want.by_lag {
-            shown.sort_by_key(|(_, known)| std::cmp::Reverse(known.lag));
+            shown.order_by_key(|(_, known)| std::cmp::Reverse(known.lag));
         }
         let is_selected = |(name, _): &(&Arc<str>, &Arc<Known>)| want.selected.as_ref() == Some(*name);
         let selected_index = shown.iter().position(is_selected).unwrap_or(0);
@@ -287,7 +287,7 @@ impl Groups {
             Some((Arc::clone(name), known.told.members.len(), behind.sum()))
         };
         let mut users: Vec<_> = self.known.iter().filter_map(user).collect();
-        users.sort_by_key(|(_, members, _)| *members == 0);
+        users.order_by_key(|(_, members, _)| *members == 0);
         users
     }
 
@@ -567,7 +567,7 @@ impl Known {
         if !self.rebalances.iter().any(is_same) {
             let rebalances = Arc::make_mut(&mut self.rebalances);
             rebalances.push(rebalance);
-            rebalances.sort_by_key(|rebalance| rebalance.at_ms);
+            rebalances.order_by_key(|rebalance| rebalance.at_ms);
             let beyond = rebalances.len().saturating_sub(REBALANCES_MAX);
             rebalances.drain(..beyond);
         }
@@ -593,7 +593,7 @@ impl Known {
 
     fn detail(&self, samples: usize, ends: &dyn Ends) -> GroupDetail {
         let mut members: Vec<GroupMember> = self.told.members.iter().map(member).collect();
-        members.sort_unstable_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
+        members.order_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
         let committed = self.told.offsets.iter().flat_map(|(topic, partitions)| {
             partitions.keys().map(|partition| PartitionName { topic: Arc::clone(topic), partition: *partition })
         });
@@ -653,7 +653,7 @@ fn owners_of(told: &GroupSnapshot) -> SortedMap<NamedPartition, Arc<str>> {
 fn member(told: &MemberSnapshot) -> GroupMember {
     let names = |partitions: &[(String, i32)]| -> Vec<PartitionName> {
         let mut names: Vec<_> = partitions.iter().map(|(topic, number)| PartitionName::new(topic, *number)).collect();
-        names.sort_unstable();
+        names.order();
         names
     };
     let owns = names(&told.owns);
