@@ -8,6 +8,7 @@
 use super::manual::conditions;
 use super::{Command, access};
 use crate::common::language::{ArgumentDoc, CommandDoc, split_words};
+use crate::sorted::Sorting;
 use clap::{FromArgMatches, Subcommand};
 use std::sync::LazyLock;
 
@@ -673,6 +674,11 @@ fn walk(command: &clap::Command, path: &str, visit: &mut impl FnMut(&str, &clap:
 
 /// Every verb with its texts, in the order of the manual.
 pub fn catalogue() -> Vec<CommandDoc> {
+    static DOCS: LazyLock<Vec<CommandDoc>> = LazyLock::new(read_from_grammar);
+    DOCS.clone()
+}
+
+fn read_from_grammar() -> Vec<CommandDoc> {
     let mut grammar = grammar();
     let mut docs = Vec::new();
     walk(&grammar, "", &mut |name, verb| docs.push(doc(name, verb)));
@@ -682,7 +688,7 @@ pub fn catalogue() -> Vec<CommandDoc> {
         let command = grammar.try_get_matches_from_mut(words).and_then(|matches| Command::from_arg_matches(&matches));
         doc.only_reads = command.is_ok_and(|command| command.only_reads());
     }
-    docs.sort_by_key(|doc| texts().position(|text| text.name == doc.name));
+    docs.order_by_key(|doc| texts().position(|text| text.name == doc.name));
     docs
 }
 

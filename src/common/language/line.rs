@@ -156,7 +156,12 @@ fn nearest_verb(said: &str, next: Option<&str>, grammar: &clap::Command) -> Stri
         return meant.clone();
     }
     // Of a short word no more than one letter may be wrong: `set` is no `step`.
-    let near = |said: &str, name: &str| Some(edit_distance(said, name)).filter(|wrong| *wrong <= 1 + said.len() / 5);
+    let near = |said: &str, name: &str| {
+        let allowed = 1 + said.len() / 5;
+        // The lengths rule out most names, and every name for a long pasted text.
+        let may_be_near = said.chars().count().abs_diff(name.chars().count()) <= allowed;
+        may_be_near.then(|| strsim::osa_distance(said, name)).filter(|wrong| *wrong <= allowed)
+    };
     let distance = |name: &String| {
         let last = name.rsplit(' ').next().unwrap_or(name);
         let longer = with_next.as_ref().and_then(|longer| near(longer, name)).map(|wrong| 2 * wrong);
@@ -168,23 +173,4 @@ fn nearest_verb(said: &str, next: Option<&str>, grammar: &clap::Command) -> Stri
     };
     let nearest = names.iter().filter_map(|name| Some((distance(name)?, name))).min_by_key(|(distance, _)| *distance);
     nearest.map_or_else(String::new, |(_, name)| name.clone())
-}
-
-/// How many letters have to be changed, added, taken away or swapped with their neighbour (optimal string alignment).
-fn edit_distance(left: &str, right: &str) -> usize {
-    let left: Vec<char> = left.chars().collect();
-    let right: Vec<char> = right.chars().collect();
-    let mut rows: Vec<Vec<usize>> = vec![(0..=right.len()).collect()];
-    for (i, a) in left.iter().enumerate() {
-        let mut row = vec![i + 1];
-        for (j, b) in right.iter().enumerate() {
-            let mut best = (rows[i][j] + usize::from(a != b)).min(rows[i][j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && *a == right[j - 1] && left[i - 1] == *b {
-                best = best.min(rows[i - 1][j - 1] + 1);
-            }
-            row.push(best);
-        }
-        rows.push(row);
-    }
-    rows[left.len()][right.len()]
 }
