@@ -4,11 +4,11 @@
 //!
 //! A run ends at the first rule that breaks, and a hunt with the first run that shows its mutant.
 
+use crate::support::on_all_cores;
 use kafkarium::cluster::hosts::sim::run::Options;
 use kafkarium::cluster::hosts::sim::run::mutants::{Recorded, hunt, recorded};
 use kafkarium::engine::mutant::Mutant;
 use kafkarium::sorted::LargeMap;
-use std::collections::VecDeque;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Mutex;
@@ -54,7 +54,7 @@ fn telling(table: &str, recorded: &LargeMap<Mutant, Recorded>) -> Vec<Mutant> {
 }
 
 /// The recorded seeds first: those that take longest come before the short hunts on new ones.
-fn errands(recorded: &LargeMap<Mutant, Recorded>, telling: &[Mutant]) -> VecDeque<Errand> {
+fn errands(recorded: &LargeMap<Mutant, Recorded>, telling: &[Mutant]) -> Vec<Errand> {
     let wanted = std::env::var("MUTANT_SEEDS").ok().map(|count| count.parse().expect("MUTANT_SEEDS is a number"));
     let new: Vec<u64> = (FIRST_NEW_SEED..FIRST_NEW_SEED + wanted.unwrap_or(0)).collect();
     let meant = recorded.iter().filter(|(mutant, _)| wanted.is_some() || telling.contains(mutant));
@@ -79,19 +79,12 @@ fn the_simulator_finds_mutants_by_their_checkers() {
     let unknown: Vec<&str> =
         Mutant::all().filter(|mutant| !recorded.contains_key(mutant)).map(|mutant| mutant.name()).collect();
     assert!(unknown.is_empty(), "docs/mutants.md does not know {unknown:?}");
-    let (errands, missed) = (Mutex::new(errands(&recorded, &telling(&table, &recorded))), Mutex::new(Vec::new()));
-    std::thread::scope(|scope| {
-        for _ in 0..std::thread::available_parallelism().map_or(1, Into::into) {
-            scope.spawn(|| {
-                loop {
-                    let Some(errand) = errands.lock().expect("no hunter panics").pop_front() else { return };
-                    let hunt = hunt(Options { mutant: Some(errand.mutant), ..Options::of(0) }, errand.seeds);
-                    if hunt.found.is_none() {
-                        let what = (errand.mutant.name(), hunt.others);
-                        missed.lock().expect("no hunter panics").push((errand.why, what));
-                    }
-                }
-            });
+    let missed = Mutex::new(Vec::new());
+    on_all_cores(&errands(&recorded, &telling(&table, &recorded)), |errand| {
+        let hunt = hunt(Options { mutant: Some(errand.mutant), ..Options::of(0) }, errand.seeds.clone());
+        if hunt.found.is_none() {
+            let what = (errand.mutant.name(), hunt.others);
+            missed.lock().expect("no hunter panics").push((errand.why, what));
         }
     });
     let missed = missed.into_inner().expect("no hunter panics");

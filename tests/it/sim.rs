@@ -1,5 +1,6 @@
 //! The simulator: a seed repeats its run to the byte, and the rules hold under faults that really happened.
 
+use crate::support::on_all_cores;
 use kafkarium::cluster::hosts::sim::faults::Fault;
 use kafkarium::cluster::hosts::sim::run::plan_file::PlanFile;
 use kafkarium::cluster::hosts::sim::run::timeline::Timeline;
@@ -140,11 +141,11 @@ fn no_plan_that_failed_fails_again() {
     let folder = std::path::PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/plans");
     let files: Vec<_> = std::fs::read_dir(folder).expect("a folder").map(|file| file.expect("a file").path()).collect();
     assert!(!files.is_empty());
-    for path in files {
-        let plan = PlanFile::read(&std::fs::read_to_string(&path).expect("text")).expect("a plan");
+    on_all_cores(&files, |path| {
+        let plan = PlanFile::read(&std::fs::read_to_string(path).expect("text")).expect("a plan");
         let report = plan.run().finish();
         assert!(report.failure.is_none(), "kafkarium sim --plan {}: {:?}", path.display(), report.failure);
-    }
+    });
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// How long anything may take on a machine that has other things to do.
@@ -241,4 +241,18 @@ fn spawn(folder: &Path, brokers: u16, flags: &[String], first_port: u16) -> Chil
     command.args(["serve", "--data=data", "--socket=control", "--ready-file=ready"]);
     command.args([format!("--brokers={brokers}"), format!("--port={first_port}")]).args(flags);
     command.stdout(append("out")).stderr(append("err")).spawn().expect("it starts")
+}
+
+/// Runs `check` for each case, on all cores. One long loop would end last, and leave the other cores idle.
+pub fn on_all_cores<T: Sync>(cases: &[T], check: impl Fn(&T) + Sync) {
+    let next = AtomicUsize::new(0);
+    std::thread::scope(|scope| {
+        for _ in 0..std::thread::available_parallelism().map_or(1, Into::into) {
+            scope.spawn(|| {
+                while let Some(case) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    check(case);
+                }
+            });
+        }
+    });
 }

@@ -103,12 +103,17 @@ fn nobody_is_kept_waiting_for_long() {
 
 #[test]
 fn what_every_demo_says_is_so_in_the_simulator() {
-    for (name, _) in SHIPPED {
-        let demo = shipped(name).expect("it ships");
-        let mut host = SimHost::of(&demo);
-        let mut player = Player::new(Arc::new(demo));
-        while let Some(beat) = player.next(&mut host) {
-            beat.unwrap_or_else(|mismatch| panic!("{mismatch}"));
+    // In parallel: one loop would end long after the other tests.
+    std::thread::scope(|scope| {
+        for (name, _) in SHIPPED {
+            scope.spawn(move || {
+                let demo = shipped(name).expect("it ships");
+                let mut host = SimHost::of(&demo);
+                let mut player = Player::new(Arc::new(demo));
+                while let Some(beat) = player.next(&mut host) {
+                    beat.unwrap_or_else(|mismatch| panic!("{mismatch}"));
+                }
+            });
         }
-    }
+    });
 }

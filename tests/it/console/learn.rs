@@ -1,6 +1,7 @@
 //! Lessons in the console: the screen at each size, and a complete lesson played by keys in a pseudo-terminal.
 
 use super::{looks, terminal::Terminal};
+use crate::support::on_all_cores;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium::cluster::hosts::sim::run::Run;
 use kafkarium::cluster::hosts::sim::stage::Stage;
@@ -271,13 +272,13 @@ fn rows_of(lesson: &LessonView) -> Vec<String> {
 /// On a small terminal, a reader who only presses `↵` sees every line of a lesson.
 #[test]
 fn no_line_of_a_lesson_goes_by_unseen_on_a_small_terminal() {
-    let mut unseen = Vec::new();
-    for demo in lessons() {
+    on_all_cores(lessons(), |demo| {
+        let mut unseen = Vec::new();
         let mut reader = Reader::new(&demo.name, ThemeName::Dark, 80, 24);
         let mut scenes: Vec<Scene> = demo.scenes.iter().map(|_| Scene::default()).collect();
         for _ in 0..400 {
             while matches!(reader.state(), LessonState::Runs(_)) {
-                reader.stage.pass(Duration::from_millis(50));
+                reader.stage.pass(Duration::from_millis(400));
                 reader.look();
             }
             let lesson = reader.model.view.lesson.clone().expect("a lesson");
@@ -308,8 +309,8 @@ fn no_line_of_a_lesson_goes_by_unseen_on_a_small_terminal() {
                 }
             }
         }
-    }
-    assert!(unseen.is_empty(), "{} lines:\n{}", unseen.len(), unseen.join("\n"));
+        assert!(unseen.is_empty(), "{} lines:\n{}", unseen.len(), unseen.join("\n"));
+    });
 }
 
 #[test]
