@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 /// The stable sorts of the standard library, with the same results.
 ///
 /// The compiler generates `sort_by` again for each closure: about 30 functions and 5 kB each time. These methods share one copy. They
-/// sort indexes through an indirect call, and allocate unless the slice is in order, so the path of a record keeps `sort_unstable`.
+/// sort indexes through an indirect call, and allocate unless the slice is in order, so the path of a record keeps the standard sorts.
 pub trait Sorting<T> {
     /// Sorts in ascending order, like [`slice::sort`].
     fn order(&mut self)

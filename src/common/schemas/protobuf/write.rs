@@ -6,7 +6,6 @@
 
 use super::super::json::quote;
 use super::{is_duration, is_time, type_name};
-use crate::sorted::Sorting;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use prost_reflect::prost_types::{Duration, Timestamp};
@@ -180,7 +179,7 @@ fn value(found: &Value, kind: &Kind, out: &mut Out) {
             };
             // Sorted, because a map has no order and a record needs one unique text.
             let mut entries: Vec<_> = entries.iter().collect();
-            entries.order_by_key(|(key, _)| *key);
+            entries.sort_by_key(|(key, _)| *key);
             out.text.push('{');
             for (place, (key, item)) in entries.into_iter().enumerate() {
                 out.text.push_str(if place > 0 { "," } else { "" });
