@@ -14,8 +14,8 @@
 //! that was committed without it is in the log of another voter whose vote is needed. It also does not vote in an epoch
 //! that any of them has already reached, because it may have voted there before.
 //!
-//! Invariant: the store's notes are removed in the step that ends this state, or when this broker leads with what it
-//! has.
+//! Invariant: this state ends when the removal of the store's notes is synced, so a restart never brings it back. It also
+//! ends when this broker leads with what it has.
 
 use crate::engine::io::{Ctx, ReadError};
 use crate::engine::lost::{self, Loss, Losses};
@@ -48,6 +48,8 @@ pub(super) struct Doubt {
     leaderless_since: Instant,
     /// The leader's epoch, and the end of its log at the first fetch.
     asked: Option<(i32, i64)>,
+    /// The persist that removes the store's notes, once it has caught up.
+    removal_seq: Option<u64>,
 }
 
 impl Doubt {
@@ -64,6 +66,7 @@ impl Doubt {
             heard: SortedMap::new(),
             leaderless_since: now,
             asked: None,
+            removal_seq: None,
         })
     }
 }
@@ -177,13 +180,17 @@ impl Quorum {
         if asked_in != epoch {
             doubt.asked = Some((epoch, leader_end));
         }
-        if is_settled && persisted_end >= committed {
-            let is_log = doubt.loss.is_some();
-            self.doubt = None;
+        if is_settled && persisted_end >= committed && doubt.removal_seq.is_none() {
             remove_notes(cx);
-            if is_log {
-                cx.emit(EventKind::LogWhole { partition: PartitionId::METADATA });
-            }
+            doubt.removal_seq = Some(cx.persist_seq());
+        }
+    }
+
+    /// Ends the doubt if the removal of the notes is among the writes up to `seq`.
+    pub(super) fn end_doubt_if_persisted(&mut self, cx: &mut Ctx, seq: u64) {
+        let ended = self.doubt.take_if(|doubt| doubt.removal_seq.is_some_and(|removal| removal <= seq));
+        if ended.is_some_and(|doubt| doubt.loss.is_some()) {
+            cx.emit(EventKind::LogWhole { partition: PartitionId::METADATA });
         }
     }
 

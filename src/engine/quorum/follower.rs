@@ -77,7 +77,8 @@ impl Quorum {
         let gives_up = !(self.elects() && self.is_stopping) && follower.fetch != Fetch::AwaitsPersist;
         if gives_up && cx.now >= follower.deadline {
             let why = if follower.leader_resigned { "the leader resigned" } else { "fetch timeout" };
-            if self.elects() {
+            // Followers name their lost leader to each other, so a voter in doubt may never stay unattached.
+            if self.elects() || self.overrules_doubt(cx) {
                 self.become_prospective(cx, rpc, why);
             } else {
                 let epoch = self.epoch();

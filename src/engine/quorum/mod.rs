@@ -293,6 +293,7 @@ impl Quorum {
     /// What was written up to a sequence number is safe.
     pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc, seq: u64) {
         self.log.on_persisted(seq);
+        self.end_doubt_if_persisted(cx, seq);
         self.election_seq = self.election_seq.filter(|waits_for| *waits_for > seq);
         while self.deferred.front().is_some_and(|deferred| deferred.seq <= seq) {
             let Deferred { to, correlation_id, response, .. } = self.deferred.pop_front().expect("there is one");

@@ -146,6 +146,42 @@ fn when_most_are_damaged_the_one_that_is_whole_leads_in_the_end() {
     world.until(SECOND, "all have caught up", all_are_whole);
 }
 
+/// The last leader, the intact voter and the one with the longest log are the same or different ones.
+#[test]
+fn voters_in_doubt_and_one_intact_voter_elect_the_one_with_the_longest_log() {
+    let roles = (1..=3).flat_map(|intact| (1..=3).map(move |longest| (3, id(intact), id(longest))));
+    for (voters, intact, longest) in roles.chain([(5, id(3), id(2))]) {
+        let (mut world, _) = with_leader(voters);
+        kill_all(&mut world);
+        let end = world.nodes[&longest].synced_end;
+        for (broker, node) in world.nodes.iter_mut() {
+            if *broker != longest {
+                node.harness.store.write(StorageOp::Truncate { log: LogId::METADATA, end_offset: end - 1 });
+            }
+            if *broker != intact {
+                // The stored election stays, with its leader.
+                let losses = Losses { values: Some("a short file".to_owned()), ..Losses::default() };
+                losses.to_ops().into_iter().for_each(|op| node.harness.store.write(op));
+            }
+        }
+        world.start_all();
+        let what = format!("{intact} is intact, and {longest} leads");
+        world.until(20 * SECOND, &what, |world| world.leader() == Some(longest));
+    }
+}
+
+#[test]
+fn the_doubt_lasts_until_a_restart_cannot_bring_it_back() {
+    let (mut world, leader) = with_leader(3);
+    kill_all(&mut world);
+    damage(&mut world, leader, 2);
+    world.start_all();
+    world.until(5 * SECOND, "it has caught up", |world| !world.quorum(leader).is_in_doubt());
+    world.power_loss_of_all_unsynced(leader);
+    world.start(leader);
+    assert!(!world.quorum(leader).is_in_doubt());
+}
+
 #[test]
 fn a_single_voter_leads_at_once_with_what_it_has_and_says_so() {
     let mut world = World::started(1, 1, 0);
