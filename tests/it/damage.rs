@@ -1,7 +1,8 @@
 //! What a disk does to files, and what is left of them: every record that was acknowledged can be read, or is named as lost.
 
+use crate::crash_points::{is_exhaustive, record, sample};
 use crate::formats::{Contents, config, contents};
-use crate::support::{PATIENCE, Server, number};
+use crate::support::{PATIENCE, Server, number, on_all_cores};
 use bytes::Bytes;
 use kafkarium::cluster::store::{BrokerStore, Crash, StoreOptions, ignore_notes};
 use kafkarium::engine::io::{LogRead, LogStore, StorageOp};
@@ -261,6 +262,33 @@ fn what_a_disk_loses_of_a_store_is_named() {
         cost += missing;
     }
     println!("{count} damages cost {cost} batches");
+}
+
+/// A kill during the start that finds damage must not remove the signs of it before the loss is noted.
+#[test]
+fn a_kill_during_a_repair_hides_no_loss() {
+    let templates = [true, false].map(|is_closed| written(&mut Prng::new(1), is_closed));
+    let mut cases = Vec::new();
+    for seed in 0..if is_exhaustive() { 60 } else { 2 } {
+        let (files, written) = &templates[usize::from(seed % 2 == 1)];
+        let mut files = files.clone();
+        let damage = if seed < 2 {
+            files.0.insert("store.redb".into(), b"no database".to_vec());
+            "no database".to_owned()
+        } else {
+            files.damage(&mut Prng::new(seed), |_| true)
+        };
+        let folder = tempfile::tempdir().expect("a folder");
+        files.write(folder.path());
+        let open = |folder: &Path| BrokerStore::open(folder, StoreOptions::default(), ignore_notes()).expect("opens");
+        let points = sample(record(folder.path(), |_| drop(open(folder.path()).close())), 40);
+        on_all_cores(&points, |point| {
+            let folder = point.restore();
+            check(&open(folder.path()), written, &format!("seed {seed}, {damage}, {}", point.name));
+        });
+        cases.push(points.len());
+    }
+    println!("{} repairs have {} crash points", cases.len(), cases.iter().sum::<usize>());
 }
 
 /// A cluster's folder, and the records that its clients know to be there.

@@ -2,7 +2,10 @@
 //!
 //! `KAFKARIUM_WRITE_FORMAT=NAME KAFKARIUM=PROGRAM cargo test --test it formats::write` makes one with a program, `NAME` being its commit.
 
-use crate::support::{PATIENCE, Server, eventually};
+use crate::crash_points::{record, sample};
+use crate::live::crash_points::{reports_damage, start};
+use crate::support::{PATIENCE, Server, eventually, on_all_cores};
+use kafkarium::cluster::hosts::options::ClusterOptions;
 use kafkarium::sorted::LargeMap;
 use rdkafka::admin::{
     AdminClient, AdminOptions, ConfigSource, NewTopic, OwnedResourceSpecifier, ResourceSpecifier, TopicReplication,
@@ -164,14 +167,18 @@ fn unpack(archive: &Path, into: &Path) -> Contents {
     serde_json::from_slice(&std::fs::read(into.join("contents.json")).expect("there")).expect("contents")
 }
 
-#[test]
-fn what_every_format_stored_opens_whole() {
+fn archives() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/formats");
     let archives = std::fs::read_dir(folder).expect("there").map(|entry| entry.expect("readable").path());
     let archives: Vec<PathBuf> =
         archives.filter(|path| path.extension().is_some_and(|ending| ending == "zst")).collect();
     assert!(archives.len() >= 2, "{archives:?}");
-    for archive in archives {
+    archives
+}
+
+#[test]
+fn what_every_format_stored_opens_whole() {
+    for archive in archives() {
         let mut expected = Contents::new();
         let mut server = Server::start_on(3, &[], |home| expected = unpack(&archive, home));
         let expected = lasting(expected);
@@ -180,6 +187,24 @@ fn what_every_format_stored_opens_whole() {
         server.stop_process();
         server.start_process();
         assert_eq!(lasting(contents(&server.bootstrap())), expected, "{archive:?}, stored anew");
+    }
+}
+
+#[test]
+fn a_kill_during_a_conversion_loses_nothing() {
+    for archive in archives() {
+        let home = tempfile::tempdir().expect("a folder");
+        let expected = lasting(unpack(&archive, home.path()));
+        let (folder, options) = (home.path().join("data").canonicalize().expect("a path"), ClusterOptions::default());
+        let points = sample(record(&folder, |_| start(&folder, &options, "the conversion").shut_down()), 2);
+        on_all_cores(&points[1..], |point| {
+            let (folder, what) = (point.restore(), format!("{archive:?}, {}", point.name));
+            let cluster = start(folder.path(), &options, &what);
+            assert_eq!(lasting(contents(&cluster.bootstrap_servers())), expected, "{what}");
+            cluster.shut_down();
+            assert!(!reports_damage(&cluster), "{what}");
+        });
+        println!("{archive:?} opens from {} crash points", points.len() - 1);
     }
 }
 

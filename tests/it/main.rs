@@ -4,6 +4,7 @@
 mod attached;
 mod cli;
 mod console;
+mod crash_points;
 mod damage;
 mod docs;
 mod facts;

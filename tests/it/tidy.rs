@@ -156,6 +156,23 @@ fn the_core_is_pure() {
     report("impurities in the core", &found);
 }
 
+/// Otherwise the tests of crash points would miss the change.
+#[test]
+fn one_module_changes_the_files_of_a_data_folder() {
+    let users = ["src/cluster/store", "src/cluster/hosts/data_dir.rs", "src/cluster/hosts/live/roster.rs"];
+    let calls = ["fs::write", "fs::rename", "fs::remove", "fs::create", "fs::copy", "File::create", "OpenOptions"];
+    let mut found = Vec::new();
+    for (path, text) in rust_files("src/cluster") {
+        let is_exempt = path.ends_with("store/files.rs") || path.ends_with("tests.rs");
+        if users.iter().any(|user| path.starts_with(user)) && !is_exempt {
+            let code = text.split("#[cfg(test)]").next().unwrap_or_default().replace("DataFile", "");
+            let used = calls.iter().filter(|call| code.contains(*call));
+            found.extend(used.map(|call| format!("{}: {call}", path.display())));
+        }
+    }
+    report("calls that belong to store/files.rs", &found);
+}
+
 #[test]
 fn only_a_simulated_world_plants_bugs() {
     // The command language has their names; live hosts refuse the verb.

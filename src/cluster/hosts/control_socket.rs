@@ -134,7 +134,9 @@ impl Drop for ControlServer {
 /// there. Then it gets its name, unless the name was taken meanwhile. (A umask would be simpler, but it also affects
 /// the files of all other threads.)
 fn bind_private(path: &Path) -> io::Result<UnixListener> {
-    let nursery = path.with_file_name(format!(".k{}", std::process::id()));
+    // A killed process may have left its folder, and in a container every start has the same process id.
+    let mut names = (std::process::id()..).map(|number| path.with_file_name(format!(".k{number}")));
+    let nursery = names.find(|name| name.symlink_metadata().is_err()).expect("a folder has fewer files than that");
     DirBuilder::new().mode(0o700).create(&nursery)?;
     let born = nursery.join("s");
     let listener = (|| {
@@ -362,6 +364,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let path = folder.path().join("control.sock");
         drop(UnixListener::bind(&path).expect("bound, and left behind"));
+        std::fs::create_dir(folder.path().join(format!(".k{}", std::process::id()))).expect("left behind too");
         let living = ControlServer::bind(&path, Arc::new(Echo)).expect("the dead one is replaced");
         let Err(error) = ControlServer::bind(&path, Arc::new(Echo)) else { panic!("two at one path") };
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);

@@ -1,19 +1,20 @@
 //! The data folder of a cluster: finds, creates, marks and locks it.
 //!
 //! Invariants: a [`DataDir`] holds the lock, an advisory lock on the file `lock`, which ends with the process. A folder
-//! with other files is never used or emptied. Only the user can read the folder (0700). An ephemeral folder is removed
+//! with other files is never used or emptied. Only the user can read the files in it. An ephemeral folder is removed
 //! when its [`DataDir`] is dropped; if the process was killed, the next one removes it.
 //!
 //! Not here: the brokers' data (`store`).
 
 use super::options::DataPlace;
+use crate::cluster::store::files::{self, DataFile};
 use crate::cluster::store::kept;
 use crate::sorted::SortedSet;
 use etcetera::BaseStrategy;
 use serde::{Deserialize, Serialize};
-use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
-use std::io::{self, Read, Seek, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::fs::{self, File, TryLockError};
+use std::io::{self, Read};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -24,6 +25,8 @@ const MARK: &str = "kafkarium.json";
 const LOCK: &str = "lock";
 /// The brokers of the cluster (`live/roster.rs`): proof that a folder is ours if its mark is damaged.
 const ROSTER: &str = "cluster.json";
+/// Exists while the folder is emptied: the next process completes a reset that a kill has interrupted.
+const RESETTING: &str = "resetting";
 /// The default name of the control socket.
 const SOCKET: &str = "control.sock";
 /// The layout this program writes; it reads every one up to [`DIRS_FORMAT`] (docs/storage.md lists them).
@@ -111,7 +114,7 @@ struct Mark {
 #[derive(Debug)]
 pub struct DataDir {
     folder: PathBuf,
-    lock: File,
+    lock: DataFile,
     ephemeral: bool,
     /// What the lock file says.
     holder: Holder,
@@ -139,24 +142,17 @@ impl DataDir {
     }
 
     fn take(folder: &Path, ephemeral: bool) -> Result<DataDir, DataDirError> {
-        DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(failed(folder))?;
+        files::create_folder(folder).map_err(failed(folder))?;
         let folder = folder.canonicalize().map_err(failed(folder))?;
         check_mark(&folder)?;
         let path = folder.join(LOCK);
-        let mut options = OpenOptions::new();
-        let mut lock = options
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .mode(0o600)
-            .open(&path)
-            .map_err(failed(&path))?;
-        match lock.try_lock() {
+        let lock = DataFile::open_or_create(&path).map_err(failed(&path))?;
+        match lock.as_file().try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
                 let mut text = String::new();
-                let holder = lock.read_to_string(&mut text).ok().and_then(|_| serde_json::from_str(&text).ok());
+                let holder =
+                    lock.as_file().read_to_string(&mut text).ok().and_then(|_| serde_json::from_str(&text).ok());
                 return Err(DataDirError::InUse { folder, holder: holder.unwrap_or_default() });
             }
             Err(TryLockError::Error(error)) => return Err(failed(&path)(error)),
@@ -164,6 +160,9 @@ impl DataDir {
         write_mark(&folder, false)?;
         let mut held = DataDir { folder, lock, ephemeral, holder: Holder::default(), link: None };
         held.tell(None)?;
+        if held.folder.join(RESETTING).exists() {
+            held.reset()?;
+        }
         Ok(held)
     }
 
@@ -199,8 +198,7 @@ impl DataDir {
         let path = self.folder.join(LOCK);
         let text = serde_json::to_string(&self.holder).expect("plain data is always JSON");
         self.lock.set_len(0).map_err(failed(&path))?;
-        self.lock.rewind().map_err(failed(&path))?;
-        self.lock.write_all(text.as_bytes()).map_err(failed(&path))
+        self.lock.write_all_at(text.as_bytes(), 0).map_err(failed(&path))
     }
 
     /// Lets [`running_sockets`] find the folder at any path, while it is held.
@@ -213,9 +211,9 @@ impl DataDir {
         sweep(&runtime);
         let link = runtime.join(format!("{}-folder", std::process::id()));
         // A dead process may have had the same number.
-        let _ = fs::remove_file(&link);
+        let _ = files::remove_file(&link);
         // Where it cannot be, the folder has to be named.
-        let made = DirBuilder::new().recursive(true).mode(0o700).create(&runtime);
+        let made = files::create_folder(&runtime);
         if made.and_then(|()| std::os::unix::fs::symlink(&self.folder, &link)).is_ok() {
             self.link = Some(link);
         }
@@ -228,28 +226,30 @@ impl DataDir {
 
     /// Deletes everything in the folder except its mark and its lock: the next start creates a new cluster.
     pub fn reset(&self) -> Result<(), DataDirError> {
+        let resetting = self.folder.join(RESETTING);
+        let sync = || files::sync_folder(&self.folder);
+        DataFile::open_or_create(&resetting).and_then(|_| sync()).map_err(failed(&resetting))?;
         for entry in fs::read_dir(&self.folder).map_err(failed(&self.folder))? {
             let entry = entry.map_err(failed(&self.folder))?;
-            if entry.file_name() == LOCK || entry.file_name().to_string_lossy().starts_with(MARK) {
-                continue;
+            let (name, path) = (entry.file_name(), entry.path());
+            if name != LOCK && name != RESETTING && !name.to_string_lossy().starts_with(MARK) {
+                files::remove_all(&path).map_err(failed(&path))?;
             }
-            let path = entry.path();
-            // `file_type` does not follow links: what a link points to is not ours to delete.
-            let folder = entry.file_type().map_err(failed(&path))?.is_dir();
-            if folder { fs::remove_dir_all(&path) } else { fs::remove_file(&path) }.map_err(failed(&path))?;
         }
-        put_mark(&self.folder, FORMAT)
+        put_mark(&self.folder, FORMAT)?;
+        // If the file came back after a power loss, the next cluster would be deleted.
+        files::remove_file(&resetting).and_then(|()| sync()).map_err(failed(&resetting))
     }
 }
 
 impl Drop for DataDir {
     fn drop(&mut self) {
         if let Some(link) = &self.link {
-            let _ = fs::remove_file(link);
+            let _ = files::remove_file(link);
         }
         if self.ephemeral {
             // No program needs the error; the next ephemeral start removes the rest.
-            let _ = fs::remove_dir_all(&self.folder);
+            let _ = files::remove_all(&self.folder);
         } else {
             // The lock ends with the file; the name of its holder should not outlive it.
             let _ = self.lock.set_len(0);
@@ -290,7 +290,7 @@ fn write_mark(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> {
     let known = kept::read::<Mark>(&path).ok().flatten().map(|mark| mark.format);
     let has_log_dirs = has_log_dirs || known == Some(DIRS_FORMAT) || known.is_none() && has_log_dirs_in(folder);
     let format = if has_log_dirs { DIRS_FORMAT } else { FORMAT };
-    if known == Some(format) && kept::copy_of(&path).exists() {
+    if known == Some(format) && kept::matches_copy(&path) {
         return Ok(());
     }
     put_mark(folder, format)
@@ -380,11 +380,11 @@ fn sweep(runtime: &Path) {
         let folder = entry.path();
         if folder.is_symlink() {
             if !is_held(&folder) {
-                let _ = fs::remove_file(&folder);
+                let _ = files::remove_file(&folder);
             }
         } else if folder.join(MARK).is_file() && folder.join(LOCK).is_file() && !is_held(&folder) {
             // Best effort: a folder that cannot be removed is no reason not to start.
-            let _ = fs::remove_dir_all(&folder);
+            let _ = files::remove_all(&folder);
         }
     }
 }

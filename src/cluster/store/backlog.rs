@@ -14,6 +14,7 @@
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`waiting.rs`).
 
 use crate::cluster::store::faults::Shared;
+use crate::cluster::store::files;
 use crate::cluster::store::journal::{Encoder, Segment, SegmentFile};
 use crate::cluster::store::pace::{Load, PACE, Pace};
 use crate::cluster::store::tail::OpNumber;
@@ -412,13 +413,13 @@ impl Journal {
             match segment.retire() {
                 Ok(path) => self.spare.push(path),
                 // A file that cannot be retired or removed does no harm: its writes are flushed, replay skips them.
-                Err(_) => drop(std::fs::remove_file(path)),
+                Err(_) => drop(files::remove_file(&path)),
             }
         }
         if self.spare.len() > SPARE_SEGMENTS {
             let room = free_bytes(&self.directory) / SPARE_DISK_PART / u64::from(options.log_dirs);
-            let files = usize::try_from(room.min(options.spare_bytes) / options.flush_bytes).unwrap_or(usize::MAX);
-            self.spare_max = files.max(SPARE_SEGMENTS);
+            let count = usize::try_from(room.min(options.spare_bytes) / options.flush_bytes).unwrap_or(usize::MAX);
+            self.spare_max = count.max(SPARE_SEGMENTS);
         }
     }
 
@@ -431,7 +432,7 @@ impl Journal {
     pub fn remove_unused_files(&mut self) {
         let current = self.is_empty().then(|| self.current.path().to_owned());
         for path in self.spare.drain(..).chain(current) {
-            drop(std::fs::remove_file(path));
+            drop(files::remove_file(&path));
         }
     }
 

@@ -2,7 +2,7 @@
 //! named value is in.
 //!
 //! Invariants: a step counts as persisted when every directory that it wrote to has persisted it, and all earlier steps. The first directory knows how many
-//! there are, so one that is missing counts as lost, not as empty. Notes about losses are in every directory.
+//! there are, so one that is missing counts as lost, not as empty. Notes about losses are read from every directory, and removed in all.
 //!
 //! Not here: the choice of a log's directory (`engine/replica/dirs.rs`).
 
@@ -93,15 +93,15 @@ impl DirStores {
         for dir in LogDir::all(options.log_dirs) {
             let folder = folder_of(directory, dir);
             let is_new = dir != LogDir::FIRST && is_empty(&folder);
-            let mut store = DiskStore::open(&folder, options.clone(), stores.notes_of(dir, notify))?;
             let is_missing = is_new && dir.0 <= stores.known_count();
+            if is_missing {
+                stores.note_missing(dir, &folder)?;
+            }
+            let mut store = DiskStore::open(&folder, options.clone(), stores.notes_of(dir, notify))?;
             if is_new && !is_missing {
                 store.set_clean();
             }
             stores.stores.push(store);
-            if is_missing {
-                stores.note_missing(dir, &folder);
-            }
         }
         if stores.known_count() != options.log_dirs {
             stores.write(StorageOp::PutMeta { key: COUNT.to_owned(), value: Bytes::from(vec![options.log_dirs]) });
@@ -114,9 +114,12 @@ impl DirStores {
         self.stores.first().and_then(|first| first.meta(COUNT)).and_then(|value| value.first().copied()).unwrap_or(0)
     }
 
-    fn note_missing(&mut self, dir: LogDir, folder: &Path) {
+    /// Stores the note in the first directory, before the missing one gets files and is not empty any more.
+    fn note_missing(&mut self, dir: LogDir, folder: &Path) -> Result<(), StoreError> {
         let why = format!("log directory {} was empty: {}", dir.0, folder.display());
-        Losses { everything: Some(why), ..Losses::default() }.to_ops().into_iter().for_each(|op| self.write(op));
+        let first = &mut self.stores[0];
+        Losses { everything: Some(why), ..Losses::default() }.to_ops().into_iter().for_each(|op| first.write(op));
+        first.sync_at_start()
     }
 
     fn write_in(&mut self, place: usize, op: StorageOp) {

@@ -176,6 +176,17 @@ impl DiskStore {
         }
     }
 
+    /// Syncs everything written so far on this thread. Only before the first [`DiskStore::persist`].
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn sync_at_start(&mut self) -> Result<(), StoreError> {
+        let ops = std::mem::take(&mut self.unpersisted);
+        let written = unpoisoned(&self.journal).append(ops, Sync::Votes, &self.options, &self.shared);
+        drop(self.jobs.send(Job::Armed));
+        written.map_err(|error| StoreError::Io { path: self.directory.clone(), error })
+    }
+
     /// A new log directory has lost nothing: it counts as cleanly closed.
     pub fn set_clean(&mut self) {
         self.was_clean = true;
@@ -213,7 +224,9 @@ impl DiskStore {
                 let synced = self.shared.synced_op.load(Ordering::Acquire);
                 // Writes before synced votes count as written by the operating system in time.
                 let segments = flushing.iter_mut().chain(journal.segments_mut());
-                for segment in segments.filter(|segment| segment.next_op() > synced + 1) {
+                let unsynced: Vec<_> = segments.filter(|segment| segment.next_op() > synced + 1).collect();
+                // The newest first, so that a kill meanwhile leaves no gap.
+                for segment in unsynced.into_iter().rev() {
                     segment.lose_power().map_err(failed)?;
                 }
                 synced

@@ -7,6 +7,7 @@
 //! Not here: the broker's reaction to a failed store.
 
 use crate::cluster::store::dirs;
+use crate::cluster::store::files::DataFile;
 use crate::cluster::store::journal::{Places, Replay, Segment, SegmentHead};
 use crate::cluster::store::recovery::DATABASE;
 use crate::cluster::store::redb::{LogRow, Tables};
@@ -237,9 +238,9 @@ pub(super) fn corrupt_segment(path: &Path) -> io::Result<bool> {
     use std::os::unix::fs::FileExt;
     let Some(replay) = read_segment(path)? else { return Ok(false) };
     let at = (replay.end - 1) as u64;
-    let file = std::fs::OpenOptions::new().read(true).write(true).open(path)?;
+    let file = DataFile::open(path)?;
     let mut byte = [0];
-    file.read_exact_at(&mut byte, at)?;
+    file.as_file().read_exact_at(&mut byte, at)?;
     // A second damage must not undo the first.
     file.write_all_at(&[byte[0].wrapping_add(1)], at)?;
     Ok(true)
@@ -262,15 +263,4 @@ pub(super) fn segment_paths(directory: &Path) -> io::Result<Vec<PathBuf>> {
     }
     paths.sort_unstable();
     Ok(paths)
-}
-
-/// Replaces the disk: deletes everything that a broker has written. The broker must not run.
-///
-/// # Errors
-/// The disk's error.
-pub fn wipe(directory: &Path) -> io::Result<()> {
-    match std::fs::remove_dir_all(directory) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
 }

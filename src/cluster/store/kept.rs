@@ -4,11 +4,11 @@
 //! file. If the two copies differ, the newest one with a correct checksum counts. Files of 0adaa24 have neither
 //! checksum nor copy, and are read as they are.
 
+use crate::cluster::store::files::{self, DataFile};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::ffi::OsString;
-use std::fs::File;
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// What a file with a checksum begins with; eight hexadecimal digits and [`SUM_END`] follow.
@@ -21,16 +21,21 @@ const SUM_END: &str = "\",";
 /// The disk's error; the old file remains then.
 pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let next = with(path, ".next");
-    let mut file = File::create(&next)?;
-    file.write_all(bytes)?;
-    file.sync_data()?;
-    std::fs::rename(&next, path)?;
-    path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
+    let file = DataFile::create(&next)?;
+    file.write_all_at(bytes, 0)?;
+    file.as_file().sync_data()?;
+    files::rename(&next, path)?;
+    path.parent().map_or(Ok(()), files::sync_folder)
 }
 
 /// The path of a file's copy.
 pub fn copy_of(path: &Path) -> PathBuf {
     with(path, ".copy")
+}
+
+/// Whether a file and its copy are the same. After a kill between their writes, or after damage, they are not.
+pub fn matches_copy(path: &Path) -> bool {
+    matches!((std::fs::read(path), std::fs::read(copy_of(path))), (Ok(file), Ok(copy)) if file == copy)
 }
 
 /// Writes a value, and a copy of it.

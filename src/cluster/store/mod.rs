@@ -13,6 +13,7 @@ mod backlog;
 mod dirs;
 mod disk;
 mod faults;
+pub mod files;
 mod flush;
 mod journal;
 pub mod kept;
@@ -27,7 +28,7 @@ mod tail;
 mod trimmed;
 mod waiting;
 
-pub use faults::{DamagedBatch, corrupt_flushed, corrupt_tail, wipe};
+pub use faults::{DamagedBatch, corrupt_flushed, corrupt_tail};
 pub use memory::MemoryStore;
 pub use recovery::compact;
 pub use redb::DatabaseError;
@@ -476,6 +477,6 @@ pub fn panic_message(panic: &(dyn Any + Send)) -> String {
 }
 
 /// Takes a lock even after a panic: every change under it is complete at once, so its data is valid.
-fn unpoisoned<T>(lock: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+fn unpoisoned<T: ?Sized>(lock: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -9,15 +9,16 @@
 //! Invariants: a checksum is written before the database's first block refers to its block, so checksums match after
 //! any end of the process. A damaged page of checksums loses the protection, and no data.
 
+use crate::cluster::store::files::{self, DataFile};
 use crate::cluster::store::unpoisoned;
 use crate::sorted::LargeSet;
 use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io;
 use std::ops::Bound;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 /// What a checksum covers, in bytes: redb's smallest page.
@@ -35,7 +36,8 @@ const COPIES: usize = 2;
 #[derive(Debug)]
 pub struct CheckedFile {
     file: FileBackend,
-    sums_file: File,
+    path: PathBuf,
+    sums_file: DataFile,
     sums: Mutex<Sums>,
 }
 
@@ -58,29 +60,33 @@ impl CheckedFile {
     /// # Errors
     /// The disk's error.
     pub fn open(path: &Path) -> io::Result<CheckedFile> {
-        let open = |path: &Path| OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path);
-        let (file, sums_file) = (open(path)?, open(&path.with_extension("sums"))?);
-        let is_new = file.metadata()?.len() == 0;
+        let (file, sums_file) = (DataFile::open_or_create(path)?, DataFile::open_or_create(&sums_of(path))?);
+        let length = file.as_file().metadata()?.len();
+        let is_new = length == 0;
         let mut sums = if is_new { Sums::default() } else { Sums::read(&sums_file, &file)? };
         if is_new {
             sums_file.set_len(0)?;
         }
-        let blocks = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX) / BLOCK;
-        sums.of_blocks.resize(blocks, 0);
-        let file = FileBackend::new(file).map_err(io::Error::other)?;
-        Ok(CheckedFile { file, sums_file, sums: Mutex::new(sums) })
+        sums.of_blocks.resize(block_of(length), 0);
+        let file = FileBackend::new(file.as_file().try_clone()?).map_err(io::Error::other)?;
+        Ok(CheckedFile { file, path: path.to_owned(), sums_file, sums: Mutex::new(sums) })
     }
 }
 
+/// The path of a database's checksums.
+pub fn sums_of(database: &Path) -> PathBuf {
+    database.with_extension("sums")
+}
+
 impl Sums {
-    fn read(sums_file: &File, file: &File) -> io::Result<Sums> {
-        let bytes = read_all(sums_file)?;
+    fn read(sums_file: &DataFile, file: &DataFile) -> io::Result<Sums> {
+        let bytes = read_all(sums_file.as_file())?;
         let mut sums = Sums::default();
         let mut copies: Vec<(u64, &[u8])> = bytes.chunks(BLOCK).take(COPIES).filter_map(copy_in).collect();
         copies.sort_unstable();
         if let Some((copy, newest)) = copies.last() {
             let mut found = vec![0; newest.len()];
-            file.read_exact_at(&mut found, 0)?;
+            file.as_file().read_exact_at(&mut found, 0)?;
             // The process may have ended between writing the copy and the block.
             if !copies.iter().any(|(_, known)| found.starts_with(known)) {
                 file.write_all_at(newest, 0)?;
@@ -110,7 +116,7 @@ impl Sums {
     }
 
     /// Writes the checksums that their file does not have.
-    fn write(&mut self, to: &File) -> io::Result<()> {
+    fn write(&mut self, to: &DataFile) -> io::Result<()> {
         for page in std::mem::take(&mut self.changed) {
             let values = &self.of_blocks[(page * SUMS).min(self.of_blocks.len())..];
             let mut bytes = Vec::with_capacity(BLOCK);
@@ -124,7 +130,7 @@ impl Sums {
     }
 
     /// Writes a copy of the first block, in the place of the older one.
-    fn write_copy(&mut self, offset: usize, data: &[u8], to: &File) -> io::Result<()> {
+    fn write_copy(&mut self, offset: usize, data: &[u8], to: &DataFile) -> io::Result<()> {
         let end = offset + data.len();
         if end > COPY_MAX {
             return Ok(());
@@ -201,14 +207,14 @@ impl StorageBackend for CheckedFile {
             self.sums_file.set_len(((blocks.div_ceil(SUMS) + COPIES) * BLOCK) as u64)?;
         }
         drop(sums);
-        self.file.set_len(len)
+        files::change(&self.path, || self.file.set_len(len))
     }
 
     fn sync_data(&self) -> io::Result<()> {
         let mut sums = unpoisoned(&self.sums);
         sums.write(&self.sums_file)?;
         if std::mem::take(&mut sums.is_unsynced) {
-            self.sums_file.sync_data()?;
+            self.sums_file.as_file().sync_data()?;
         }
         drop(sums);
         self.file.sync_data()
@@ -224,7 +230,7 @@ impl StorageBackend for CheckedFile {
             sums.set(offset, data);
         }
         drop(sums);
-        self.file.write(offset, data)
+        files::change(&self.path, || self.file.write(offset, data))
     }
 
     fn close(&self) -> io::Result<()> {

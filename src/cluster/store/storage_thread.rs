@@ -9,6 +9,7 @@
 
 use crate::cluster::store::backlog::{Journal, Sync, Task};
 use crate::cluster::store::faults::Shared;
+use crate::cluster::store::files;
 use crate::cluster::store::flush::Changes;
 use crate::cluster::store::journal::Segment;
 use crate::cluster::store::redb::{LogRow, Tables};
@@ -267,7 +268,7 @@ impl FlushThread {
                 },
                 Task::Remove(paths) => {
                     // A file that stays does no harm: the next start removes it.
-                    paths.into_iter().for_each(|path| drop(std::fs::remove_file(path)));
+                    paths.iter().for_each(|path| drop(files::remove_file(path)));
                     Job::Removed
                 }
             };

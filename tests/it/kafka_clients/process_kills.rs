@@ -18,6 +18,7 @@ fn kill_again_and_again(mode: &str, kills: u64) {
     }
     load.await_progress(&server, "after the last kill");
     let (acknowledged, gap) = load.stop();
+    assert!(!server.narration().contains("damaged"), "{}", server.narration());
     load.verify(&server);
     server.ctl("wait under-replicated = 0 --within 60s");
     replicas::assert_equal(&server, "orders", PARTITIONS);

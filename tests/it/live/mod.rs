@@ -2,6 +2,7 @@
 
 mod clients;
 mod console;
+pub mod crash_points;
 mod large;
 
 use crate::support::PATIENCE;

@@ -1,5 +1,6 @@
 //! The stores against a simple model: whatever is written, however a life ends, what comes back is what the model says.
 
+mod crash_points;
 mod load;
 
 use crate::support::PATIENCE;

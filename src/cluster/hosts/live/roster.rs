@@ -8,13 +8,12 @@
 
 use crate::cluster::hosts::options::ClusterOptions;
 use crate::cluster::hosts::racks::Racks;
-use crate::cluster::store;
+use crate::cluster::store::files::{self, DataFile};
 use crate::cluster::store::kept;
 use crate::engine::prng::Prng;
 use crate::protocol::ids::{BrokerId, DirectoryId};
 use crate::sorted::{SortedMap, Sorting};
 use serde::{Deserialize, Serialize};
-use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -111,8 +110,9 @@ impl Roster {
             }
         }
         let voters = contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
+        let is_stored = found.as_ref() == Some(&contents) && kept::matches_copy(&path);
         let mut roster = Roster { path: keeps_files.then_some(path), contents, voters };
-        if found.as_ref() != Some(&roster.contents) {
+        if !is_stored {
             roster.save()?;
         }
         let members = roster.contents.brokers.iter().map(|member| member.id);
@@ -171,11 +171,11 @@ impl Roster {
         let folder = path.parent().unwrap_or(Path::new("."));
         let mark = mark_of(folder, id);
         let failed = |error| RosterError::Io { path: mark.clone(), error };
-        File::create(&mark).and_then(|_| sync(folder)).map_err(failed)?;
-        store::wipe(&directory_of(folder, id)).map_err(failed)?;
+        DataFile::open_or_create(&mark).and_then(|_| files::sync_folder(folder)).map_err(failed)?;
+        files::remove_all(&directory_of(folder, id)).map_err(failed)?;
         self.change(id, |member| member.directory = directory)?;
         // If the mark came back after a power loss, newly written data would be deleted.
-        std::fs::remove_file(&mark).and_then(|()| sync(folder)).map_err(failed)
+        files::remove_file(&mark).and_then(|()| files::sync_folder(folder)).map_err(failed)
     }
 
     /// Stores a broker's port. A failure does no harm: the next start chooses a port again.
@@ -194,10 +194,6 @@ impl Roster {
         let Some(path) = &self.path else { return Ok(()) };
         kept::write(path, &self.contents).map_err(|error| RosterError::Io { path: path.clone(), error })
     }
-}
-
-fn sync(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
 }
 
 /// Where a broker keeps what it stores.
@@ -287,7 +283,7 @@ mod tests {
         let first = Roster::open(folder.path(), true, &options, &mut rng).expect("made");
         let store = directory_of(folder.path(), BrokerId(1));
         std::fs::create_dir(&store).expect("made");
-        File::create(mark_of(folder.path(), BrokerId(1))).expect("made");
+        DataFile::create(&mark_of(folder.path(), BrokerId(1))).expect("made");
         let again = Roster::open(folder.path(), true, &options, &mut rng).expect("read");
         let directories = |roster: &Roster| roster.members().iter().map(|member| member.directory).collect::<Vec<_>>();
         let (old, new) = (directories(&first), directories(&again));

@@ -9,7 +9,10 @@
 //! every byte is hashed once.
 //!
 //! After the last record there is an end mark: `0 u32 | crc u32 | next write u64`. A group of records is written from its 17th byte on first; then
-//! its first 16 bytes replace the end mark. So a killed process leaves the whole group or nothing of it, and anything else at the end is damage.
+//! its first 16 bytes replace the end mark. So a killed process leaves the whole group or nothing of it, or an end mark that is replaced up to the end
+//! of a page. Anything else at the end is damage.
+//!
+//! A new file has no salt in its name until it has its header. So an empty file is damage only if its name has one.
 //!
 //! Invariants: there is always an end mark, unless the disk has lost it. A file's length is a multiple of [`EXTENSION`], so a file that was cut short
 //! is detected.
@@ -27,16 +30,16 @@ pub use places::Places;
 pub use replay::{Replay, ReplayError, Replayed, SegmentHead};
 pub use segment_file::SegmentFile;
 
+use crate::cluster::store::files::{self, DataFile};
 use crate::cluster::store::tail::OpNumber;
 use crate::engine::io::StorageOp;
 use crate::protocol::ids::LogId;
 use bytes::{BufMut, Bytes, BytesMut};
 use std::collections::HashMap;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, IoSlice, Seek, SeekFrom, Write};
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -192,15 +195,14 @@ impl Encoder {
     }
 
     /// Writes what was encoded, `bytes` long, at a position: all of it or, if the process ends meanwhile, nothing that counts.
-    fn write_to(&mut self, mut file: &File, position: u64, bytes: u64) -> io::Result<()> {
+    fn write_to(&mut self, file: &DataFile, position: u64, bytes: u64) -> io::Result<()> {
         // The first piece is a record's beginning or an end mark: longer than what is held back.
         let Some(Piece::Arena(first)) = self.pieces.first_mut() else { return Ok(()) };
         let is_at_once = position / PAGE == (position + bytes - 1) / PAGE;
         let held_back = if is_at_once { 0 } else { END_MARK };
         let (start, rest) = (first.start, first.start + held_back);
         first.start = rest;
-        file.seek(SeekFrom::Start(position + held_back as u64))?;
-        self.write_pieces(file)?;
+        file.change(|file| self.write_pieces(file, position + held_back as u64))?;
         if !is_at_once {
             file.write_all_at(&self.arena[start..rest], position)?;
         }
@@ -212,7 +214,8 @@ impl Encoder {
         Ok(())
     }
 
-    fn write_pieces(&self, mut file: &File) -> io::Result<()> {
+    fn write_pieces(&self, mut file: &File, position: u64) -> io::Result<()> {
+        file.seek(SeekFrom::Start(position))?;
         for group in self.pieces.chunks(MAX_PIECES) {
             let mut slices: Vec<IoSlice> = group
                 .iter()
@@ -246,19 +249,16 @@ impl Segment {
         let salt = RandomState::new().hash_one(generation).to_le_bytes();
         let seed = Seed { generation, salt: u32::from_le_bytes([salt[0], salt[1], salt[2], salt[3]]) };
         let path = directory.join(file_name(seed));
-        let mut file = match reuse {
-            Some(old) => {
-                std::fs::rename(old, &path)?;
-                OpenOptions::new().read(true).write(true).open(&path)?
-            }
+        let (file, former_path) = match reuse {
+            Some(old) => (DataFile::open(old)?, old.to_owned()),
             None => {
-                let mut file = OpenOptions::new().read(true).write(true).create(true).truncate(true).open(&path)?;
-                file.write_all(&vec![0; PREALLOCATED])?;
-                file.set_len(EXTENSION)?;
-                file
+                let new = directory.join(format!("journal-{generation:010}-new"));
+                let file = DataFile::create(&new)?;
+                file.write_all_at(&vec![0; PREALLOCATED], 0)?;
+                (file, new)
             }
         };
-        let length = file.metadata()?.len().next_multiple_of(EXTENSION);
+        let length = file.as_file().metadata()?.len().next_multiple_of(EXTENSION);
         file.set_len(length)?;
         let mut header = Vec::with_capacity(SEGMENT_HEADER + END_MARK);
         header.put_slice(MARK);
@@ -267,8 +267,9 @@ impl Segment {
         header.put_u32_le(seed.salt);
         header.put_u32_le(crc32c::crc32c(&header));
         header.put_slice(&seed.end_mark(first_op));
-        file.seek(SeekFrom::Start(0))?;
-        file.write_all(&header)?;
+        file.write_all_at(&header, 0)?;
+        // A power loss may undo this. The header has all that a start needs.
+        files::rename(&former_path, &path)?;
         let position = SEGMENT_HEADER as u64;
         let synced = Synced { position: 0, next_op: first_op };
         let file = Arc::new(SegmentFile::new(path, file));
@@ -281,15 +282,15 @@ impl Segment {
     /// # Errors
     /// The disk's error.
     pub fn adopt(replay: &Replay, all: bool) -> io::Result<Segment> {
-        let file = OpenOptions::new().read(true).write(true).open(&replay.path)?;
+        let file = DataFile::open(&replay.path)?;
         let has_votes = replay.records.iter().any(|record| record.log == LogId::METADATA);
         let (position, next_op) = (replay.end as u64, replay.next_op());
         let is_synced = all || has_votes;
         if is_synced {
-            file.sync_data()?;
+            file.as_file().sync_data()?;
         }
         Ok(Segment {
-            length: file.metadata()?.len(),
+            length: file.as_file().metadata()?.len(),
             file: Arc::new(SegmentFile::new(replay.path.clone(), file)),
             seed: replay.seed,
             first_op: replay.first_op,
@@ -324,7 +325,7 @@ impl Segment {
     /// The disk's error; it is unknown then what is on it.
     pub fn sync(&mut self) -> io::Result<()> {
         if self.synced.position < self.position {
-            self.file.get()?.sync_data()?;
+            self.file.sync(false)?;
             self.note_synced();
         }
         Ok(())
@@ -356,12 +357,14 @@ impl Segment {
     pub fn lose_power(&mut self) -> io::Result<()> {
         if self.synced.position == 0 {
             // Not even the header was synced.
-            return std::fs::remove_file(self.path());
+            return files::remove_file(self.path());
         }
         let file = self.file.get()?;
-        file.set_len(self.synced.position)?;
-        file.set_len((self.synced.position + END_MARK as u64).next_multiple_of(EXTENSION))?;
-        file.write_all_at(&self.seed.end_mark(self.synced.next_op), self.synced.position)
+        // The end mark comes first, because the process can be killed meanwhile.
+        file.write_all_at(&self.seed.end_mark(self.synced.next_op), self.synced.position)?;
+        let end = self.synced.position + END_MARK as u64;
+        file.set_len(end)?;
+        file.set_len(end.next_multiple_of(EXTENSION))
     }
 
     /// Its file's path.

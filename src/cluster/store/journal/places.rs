@@ -45,7 +45,7 @@ impl Places {
     /// The disk's error.
     pub fn read(&self, op: OpNumber, length: usize) -> io::Result<Option<Bytes>> {
         let Some((file, at)) = self.find(op) else { return Ok(None) };
-        let read = file.get().and_then(|file| read_exactly(&file, at, length));
+        let read = file.get().and_then(|file| read_exactly(file.as_file(), at, length));
         // Its file may have been reused meanwhile.
         if self.find(op).is_none() {
             return Ok(None);

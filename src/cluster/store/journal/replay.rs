@@ -8,7 +8,7 @@
 //! another one follows it.
 
 use super::op::{self, APPEND, LAST_KIND};
-use super::{END_MARK, FIXED, MARK, PREFIX, RETIRED, SEGMENT_HEADER, Seed};
+use super::{END_MARK, FIXED, MARK, PAGE, PREFIX, RETIRED, SEGMENT_HEADER, Seed};
 use crate::cluster::store::tail::OpNumber;
 use crate::engine::io::StorageOp;
 use crate::protocol::batch::HEADER_SIZE;
@@ -169,7 +169,7 @@ impl Replay {
         let from_name = Seed { generation: generation.unwrap_or(0), salt: salt.unwrap_or(0) };
         let (format, seed, first_op) = match parse_head(head) {
             Some((format, seed, first_op)) => (format, seed, Some(first_op)),
-            // The first format's files are retired by zeros, and an empty one was never written to.
+            // The name has no salt: the file is new and has no header yet, or the first format has retired it by zeros.
             None if format == Format::First && head.iter().all(|byte| *byte == 0) => return Ok(None),
             None => match unknown_format(head) {
                 Some(unknown) => return Err(ReplayError::Unknown(unknown)),
@@ -201,7 +201,7 @@ impl Reader<'_> {
         let mut at = SEGMENT_HEADER.min(self.bytes.len());
         let (mut records, mut damage) = (Vec::new(), Vec::new());
         loop {
-            let frame = self.frame(at).or_else(|| {
+            let frame = self.frame(at).or_else(|| self.torn_end_mark(at)).or_else(|| {
                 let found = self.next_frame(at)?;
                 damage.extend(self.gap(at, Reader::number_of(&found.1)));
                 at = found.0;
@@ -236,6 +236,23 @@ impl Reader<'_> {
         let first = records.first().map(|record: &Replayed| record.number);
         let first_op = first_op.or(first).unwrap_or(0);
         Replay { path: path.to_owned(), first_op, records, damage, end: at, seed: self.seed }
+    }
+
+    /// An end mark that lies in two pages, of which a kill has left the first replaced by the length and the checksum of a
+    /// record. That record was never acknowledged.
+    fn torn_end_mark(&self, at: usize) -> Option<Frame> {
+        let replaced = usize::try_from(PAGE - at as u64 % PAGE).ok().filter(|replaced| *replaced < PREFIX)?;
+        let number = self.expected.filter(|_| self.format == Format::Current)?;
+        let found = self.bytes.get(at..at + END_MARK)?;
+        let mut torn = self.seed.end_mark(number);
+        torn[..replaced.min(4)].copy_from_slice(&found[..replaced.min(4)]);
+        if replaced > 4 {
+            let length = (&found[..4]).get_u32_le();
+            let (payload, _) = self.payload(at, length, FIXED)?;
+            let crc = self.seed.crc(length, covered(payload[FIXED - 1], payload, FIXED)?);
+            torn[4..replaced].copy_from_slice(&crc.to_le_bytes()[..replaced - 4]);
+        }
+        (found == torn).then_some(Frame::End(number))
     }
 
     /// What is missing before a write.
@@ -340,13 +357,18 @@ impl Reader<'_> {
     }
 
     fn checks_out(&self, length: u32, crc: u32, kind: u8, payload: &[u8], fixed: usize) -> bool {
-        let covered = if kind == APPEND { payload.get(..fixed + HEADER_SIZE) } else { Some(payload) };
-        let Some(covered) = covered.filter(|_| (1..=LAST_KIND).contains(&kind)) else { return false };
+        let Some(covered) = covered(kind, payload, fixed) else { return false };
         crc == match self.format {
             Format::Current => self.seed.crc(length, covered),
             Format::First => first_crc(self.seed.generation, length, covered),
         }
     }
+}
+
+/// The part of a record that its checksum covers; `None` if its kind is unknown.
+fn covered(kind: u8, payload: &[u8], fixed: usize) -> Option<&[u8]> {
+    let covered = if kind == APPEND { payload.get(..fixed + HEADER_SIZE) } else { Some(payload) };
+    covered.filter(|_| (1..=LAST_KIND).contains(&kind))
 }
 
 fn first_crc(generation: u64, length: u32, covered: &[u8]) -> u32 {

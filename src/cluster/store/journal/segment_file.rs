@@ -1,23 +1,24 @@
 //! The file of a segment, which stays open during writes and for some time after. A long load fills more segments than
 //! a process can have open files.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use crate::cluster::store::files::DataFile;
 use crate::cluster::store::unpoisoned;
 
 /// See the module.
 #[derive(Debug)]
 pub struct SegmentFile {
     path: PathBuf,
-    open: Mutex<Option<Arc<File>>>,
+    open: Mutex<Option<Arc<DataFile>>>,
 }
 
 impl SegmentFile {
     /// A file that is open.
-    pub fn new(path: PathBuf, file: File) -> SegmentFile {
+    pub fn new(path: PathBuf, file: DataFile) -> SegmentFile {
         SegmentFile { path, open: Mutex::new(Some(Arc::new(file))) }
     }
 
@@ -29,11 +30,11 @@ impl SegmentFile {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn get(&self) -> io::Result<Arc<File>> {
+    pub fn get(&self) -> io::Result<Arc<DataFile>> {
         if let Some(file) = &*unpoisoned(&self.open) {
             return Ok(Arc::clone(file));
         }
-        Ok(Arc::new(OpenOptions::new().read(true).write(true).open(&self.path)?))
+        Ok(Arc::new(DataFile::open(&self.path)?))
     }
 
     /// Syncs it, and removes it from the page cache if `evicts`.
@@ -42,9 +43,9 @@ impl SegmentFile {
     /// The disk's error.
     pub fn sync(&self, evicts: bool) -> io::Result<()> {
         let file = self.get()?;
-        file.sync_data()?;
+        file.as_file().sync_data()?;
         if evicts {
-            evict(&file);
+            evict(file.as_file());
         }
         Ok(())
     }

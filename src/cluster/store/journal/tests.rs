@@ -184,6 +184,28 @@ fn a_cut_file_is_known_as_one() {
 }
 
 #[test]
+fn an_end_mark_that_a_kill_has_replaced_in_part_ends_the_segment() {
+    let value = |length| StorageOp::PutMeta { key: "k".to_owned(), value: vec![7; length].into() };
+    let page = usize::try_from(PAGE).expect("small");
+    for replaced in 1..PREFIX {
+        let first = value(page - replaced - SEGMENT_HEADER - PREFIX - FIXED - 3);
+        let (_directory, mut segment) = written(std::slice::from_ref(&first));
+        let before = std::fs::read(segment.path()).expect("readable");
+        assert_eq!(bounds(&before)[1], page - replaced);
+        segment.append(&ops()[1..3], &mut Encoder::default()).expect("written");
+        let mut bytes = std::fs::read(segment.path()).expect("readable");
+        let second_page = page..page - replaced + END_MARK;
+        let is_torn = bytes[second_page.clone()] != before[second_page.clone()];
+        bytes[second_page.clone()].copy_from_slice(&before[second_page]);
+        let parse = |bytes: &[u8]| Replay::parse(segment.path(), &Bytes::copy_from_slice(bytes)).ok().flatten();
+        let replay = parse(&bytes).expect("a segment");
+        assert_eq!((replay.records.len(), replay.damage), (if is_torn { 1 } else { 3 }, Vec::new()), "{replaced}");
+        bytes[page] ^= 1;
+        assert!(!parse(&bytes).expect("a segment").damage.is_empty(), "other bytes there are damage: {replaced}");
+    }
+}
+
+#[test]
 fn another_format_is_refused_and_a_damaged_mark_is_not_one() {
     let (_directory, segment) = written(&ops());
     let mut bytes = std::fs::read(segment.path()).expect("readable");

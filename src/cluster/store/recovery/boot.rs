@@ -3,6 +3,7 @@
 //!
 //! Not here: other damage. Each batch is checked when it is read.
 
+use crate::cluster::store::files::DataFile;
 use std::path::Path;
 
 /// The file that names the run in which a store was open last.
@@ -21,7 +22,7 @@ pub fn note_run(directory: &Path) {
         && let Ok(present) = std::fs::read(PRESENT)
     {
         // Not synced: what a power loss leaves of it cannot name the present run. Without it the next start reads more.
-        let _ = std::fs::write(directory.join(FILE), present);
+        let _ = DataFile::create(&directory.join(FILE)).and_then(|file| file.write_all_at(&present, 0));
     }
 }
 

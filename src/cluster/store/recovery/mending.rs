@@ -89,7 +89,8 @@ impl Mending {
         let mut damage = replay.damage.into_iter().peekable();
         let mut pass = |mending: &mut Mending, up_to: OpNumber| {
             while let Some(found) = damage.next_if(|found| found.missing.start < up_to) {
-                let missing = found.missing.start.max(mending.flushed + 1)..found.missing.end.min(next);
+                // A file without a header does not know its first write. The numbers must not go back: memory finds batches by them.
+                let missing = found.missing.start.max(mending.last_op + 1)..found.missing.end.min(next);
                 if missing.is_empty() {
                     continue;
                 }

@@ -4,7 +4,7 @@
 //! (`recovery/mending.rs`). A file of an unknown format ends the opening, and stays unchanged. After damage everything is moved to the database at
 //! once, so that the next opening does not find the same damage again. The store counts as cleanly closed only if the mark has the number of the very
 //! last write. Without damage only one segment of the journal at a time is in memory, and of all but its newest part only the headers of batches are
-//! read, unless the machine was rebooted without a clean stop.
+//! read, unless the machine was rebooted without a clean stop. A file that shows a loss is removed only after the note is in the database.
 //!
 //! Not here: the state that the broker rebuilds from its logs (`Broker::recover`), and its reaction to losses.
 
@@ -13,6 +13,7 @@ mod mending;
 
 use crate::cluster::store::backlog::close_older;
 use crate::cluster::store::faults::segment_paths;
+use crate::cluster::store::files;
 use crate::cluster::store::flush::Changes;
 use crate::cluster::store::journal::{Places, Replay, ReplayError, Segment, SegmentHead};
 use crate::cluster::store::redb::{self, Contents, DatabaseError, LogRow, Opened, Tables};
@@ -24,7 +25,6 @@ use crate::protocol::ids::LogId;
 use crate::sorted::LargeMap;
 use mending::Mending;
 use std::collections::{HashMap, VecDeque};
-use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -67,12 +67,13 @@ fn at(path: &Path) -> impl FnOnce(io::Error) -> StoreError {
 
 /// Opens a directory, or creates it.
 pub fn recover(directory: &Path, options: &StoreOptions) -> Result<Recovered, StoreError> {
-    std::fs::create_dir_all(directory).map_err(at(directory))?;
+    files::create_folder(directory).map_err(at(directory))?;
+    files::restrict_to_owner(directory);
     let (heads, mut useless) = find_segments(directory)?;
     let database = directory.join(DATABASE);
     let in_database = |error| StoreError::Database { path: database.clone(), error };
     let Opened { tables, contents, lost } = redb::open(&database, options.cache_bytes).map_err(in_database)?;
-    let clean_mark = take_clean_mark(directory).map_err(at(directory))?;
+    let clean_mark = read_clean_mark(directory).map_err(at(directory))?;
 
     let generation = heads.last().map_or(0, |head| head.generation) + 1;
     // A clean stop has synced everything, so a reboot after it loses nothing.
@@ -111,16 +112,17 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<Recovered, St
         useless.extend(doubtful);
         for path in damaged {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            std::fs::rename(&path, directory.join(format!("{DAMAGED}{name}"))).map_err(at(&path))?;
+            files::rename(&path, &directory.join(format!("{DAMAGED}{name}"))).map_err(at(&path))?;
         }
-    }
-    for path in useless {
-        std::fs::remove_file(&path).map_err(at(&path))?;
     }
     let Mending { tail, last_op, last_of_logs, .. } = mending;
     let current = Segment::begin(directory, generation, last_op + 1, None).map_err(at(directory))?;
+    // After the new segment: a log directory without files counts as lost.
+    for path in useless.into_iter().chain([directory.join(CLEAN)]) {
+        files::remove_file(&path).map_err(at(&path))?;
+    }
     boot::note_run(directory);
-    sync_directory(directory).map_err(at(directory))?;
+    files::sync_folder(directory).map_err(at(directory))?;
     Ok(Recovered {
         tables,
         rows,
@@ -269,12 +271,10 @@ pub fn set_clean_mark(directory: &Path, last_op: OpNumber) -> io::Result<()> {
     kept::replace(&directory.join(CLEAN), text.as_bytes())
 }
 
-/// Reads the mark and removes it, until the next clean stop. A damaged mark does not count; that of 0adaa24 has no checksum.
-fn take_clean_mark(directory: &Path) -> io::Result<Option<CleanMark>> {
-    let path = directory.join(CLEAN);
-    match std::fs::read(&path) {
+/// Reads the mark. A damaged mark does not count; that of 0adaa24 has no checksum.
+fn read_clean_mark(directory: &Path) -> io::Result<Option<CleanMark>> {
+    match std::fs::read(directory.join(CLEAN)) {
         Ok(bytes) => {
-            std::fs::remove_file(&path)?;
             let text = String::from_utf8_lossy(&bytes).into_owned();
             let mut words = text.split_whitespace();
             let number = words.next().unwrap_or_default();
@@ -284,10 +284,6 @@ fn take_clean_mark(directory: &Path) -> io::Result<Option<CleanMark>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
-}
-
-pub(super) fn sync_directory(directory: &Path) -> io::Result<()> {
-    File::open(directory)?.sync_all()
 }
 
 /// Frees the unused space of a stopped broker's database. Returns how many bytes that is.

@@ -24,8 +24,9 @@ mod writer;
 pub use salvage::{Opened, open};
 
 use crate::caught::{caught, silence_expected};
+use crate::cluster::store::files;
 use crate::cluster::store::flush::Changes;
-use crate::cluster::store::pages::CheckedFile;
+use crate::cluster::store::pages::{CheckedFile, sums_of};
 use crate::cluster::store::tail::{Extent, OpNumber};
 use crate::cluster::store::{panic_message, unpoisoned};
 use crate::protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
@@ -87,7 +88,9 @@ impl From<redb::Error> for DatabaseError {
             redb::Error::Corrupted(found) => DatabaseError::Damaged(found),
             // A thread has panicked because of invalid data.
             redb::Error::LockPoisoned(_) => DatabaseError::Damaged(error.to_string()),
-            redb::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => {
+            redb::Error::Io(error)
+                if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) =>
+            {
                 DatabaseError::Damaged(error.to_string())
             }
             error => DatabaseError::Redb(error),
@@ -178,6 +181,11 @@ impl Tables {
     /// If the file cannot be opened, is in use, or is no database.
     pub fn open(path: &Path, cache_bytes: usize) -> Result<Tables> {
         let tables = Tables::at(path, cache_bytes);
+        let making = path.with_extension(MAKING);
+        // An open database has checksums, so only an interrupted `put_in_place` leaves these files.
+        if path.exists() && !sums_of(path).exists() && sums_of(&making).exists() {
+            tables.put_in_place(&making)?;
+        }
         match std::fs::metadata(path) {
             Ok(found) if found.len() == 0 => return Err(DatabaseError::Damaged("the file is empty".to_owned())),
             Ok(_) => drop(tables.create()?),
@@ -225,7 +233,7 @@ impl Tables {
     /// as its own.
     fn make(&self) -> Result<Database> {
         let making = self.path.with_extension(MAKING);
-        remove(&making).map_err(in_files)?;
+        files::remove_file(&making).map_err(in_files)?;
         let database = self.open_at(&making)?;
         self.put_in_place(&making)?;
         Ok(database)
@@ -233,11 +241,10 @@ impl Tables {
 
     /// Gives a complete database its name. Its checksums follow last: beside another database they would make that one seem damaged.
     fn put_in_place(&self, making: &Path) -> Result<()> {
-        let sums = |path: &Path| path.with_extension("sums");
-        remove(&sums(&self.path))
-            .and_then(|()| std::fs::rename(making, &self.path))
-            .and_then(|()| std::fs::rename(sums(making), sums(&self.path)))
-            .and_then(|()| self.path.parent().map_or(Ok(()), crate::cluster::store::recovery::sync_directory))
+        files::remove_file(&sums_of(&self.path))
+            .and_then(|()| if making.exists() { files::rename(making, &self.path) } else { Ok(()) })
+            .and_then(|()| files::rename(&sums_of(making), &sums_of(&self.path)))
+            .and_then(|()| self.path.parent().map_or(Ok(()), files::sync_folder))
             .map_err(in_files)
     }
 
@@ -410,7 +417,8 @@ impl Tables {
                         None => rows.remove(&log),
                     };
                 }
-                self.rebuild(rows, &why)?;
+                // The caller knows the logs, even if the table of their names is damaged.
+                self.rebuild(rows, &why, None)?;
                 guarded(|| self.commit_all(changes, rows))
             }
             committed => committed,
@@ -517,14 +525,7 @@ fn guarded<T>(act: impl FnOnce() -> Result<T>) -> Result<T> {
 }
 
 fn in_files(error: io::Error) -> DatabaseError {
-    DatabaseError::Redb(redb::Error::Io(error))
-}
-
-fn remove(path: &Path) -> io::Result<()> {
-    match std::fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
+    redb::Error::Io(error).into()
 }
 
 #[cfg(test)]

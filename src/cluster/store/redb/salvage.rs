@@ -5,10 +5,12 @@
 //! everything below it.
 //!
 //! Invariants: the old file stays until the new one is complete. A batch with a correct checksum is lost only if its
-//! page is damaged.
+//! page is damaged. A kill during a repair hides no loss: the new file has the notes, or the old one is still there.
 
 use super::{Contents, DatabaseError, INDEX, LOGS, LogRow, META, REWRITTEN, Result, Tables, guarded, in_files};
+use crate::cluster::store::files;
 use crate::cluster::store::flush::{Changes, LogChange};
+use crate::cluster::store::pages::sums_of;
 use crate::cluster::store::tail::{Extent, OpNumber, meta_prefix, size_of, take_within, visit_headers};
 use crate::cluster::store::unpoisoned;
 use crate::engine::lost::Losses;
@@ -53,11 +55,17 @@ pub fn open(path: &Path, cache_bytes: usize) -> Result<Opened> {
         Err(DatabaseError::Damaged(why)) => tables.mended(&why),
         Err(error) => Err(error),
     });
+    // Kept for manual recovery.
+    let unreadable = path.with_extension(HOPELESS);
     match opened {
+        // A kill has interrupted the start that found the damage, before its flush stored the note.
+        Ok(mut opened) if opened.contents.flushed == 0 && unreadable.exists() => {
+            opened.lost.everything.get_or_insert_with(|| "the database could not be opened".to_owned());
+            Ok(opened)
+        }
         Err(DatabaseError::Damaged(why)) => {
-            // Kept for manual recovery.
-            std::fs::rename(path, path.with_extension(HOPELESS)).map_err(in_files)?;
-            super::remove(&path.with_extension("sums")).map_err(in_files)?;
+            files::rename(path, &unreadable).map_err(in_files)?;
+            files::remove_file(&sums_of(path)).map_err(in_files)?;
             let tables = Tables::open(path, cache_bytes)?;
             let everything = Some(format!("the database could not be opened: {why}"));
             Ok(Opened { tables, contents: Contents::default(), lost: Losses { everything, ..Losses::default() } })
@@ -201,7 +209,7 @@ impl Tables {
         }
         let flushed = contents.flushed;
         self.flushed.store(flushed, Ordering::Release);
-        self.rebuild(&mut contents.rows, why)?;
+        self.rebuild(&mut contents.rows, why, lost.everything.clone())?;
         let whole = self.load()?;
         if whole.meta.len() < contents.meta.len() {
             lost.values.get_or_insert_with(|| why.to_owned());
@@ -231,15 +239,20 @@ impl Tables {
     }
 
     /// Replaces this database with a new one that has everything readable of the logs in `rows`, and updates `rows`.
-    pub(super) fn rebuild(&self, rows: &mut LargeMap<LogId, LogRow>, why: &str) -> Result<()> {
+    /// `logs_lost` is the reason why logs may be missing in `rows`.
+    pub(super) fn rebuild(
+        &self,
+        rows: &mut LargeMap<LogId, LogRow>,
+        why: &str,
+        logs_lost: Option<String>,
+    ) -> Result<()> {
         let making = self.path.with_extension(super::MAKING);
-        super::remove(&making).map_err(in_files)?;
+        files::remove_file(&making).map_err(in_files)?;
         let new = Tables::at(&making, self.cache_bytes);
         let database = Arc::new(new.open_at(&making)?);
         *new.database.write().unwrap_or_else(PoisonError::into_inner) = Some(database);
         let (contents, mut lost) = self.names(why)?;
-        // The caller knows the logs, even if the table of their names is damaged.
-        lost.everything = None;
+        lost.everything = logs_lost;
         let last_op = self.flushed.load(Ordering::Acquire);
         let mut new_rows = LargeMap::new();
         let mut meta: LargeMap<String, Option<Bytes>> =

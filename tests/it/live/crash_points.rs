@@ -1,0 +1,130 @@
+//! A cluster is killed after each call that changes its data folder. It starts at the first try, reports no damage, and has
+//! every acknowledged record.
+
+use super::{consume, done, produce};
+use crate::crash_points::{is_exhaustive, record, sample};
+use crate::support::{PATIENCE, eventually, on_all_cores};
+use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
+use kafkarium::client::Target;
+use kafkarium::cluster::hosts::data_dir::{DataDir, DataDirError};
+use kafkarium::cluster::hosts::live::{FactKind, LiveCluster};
+use kafkarium::cluster::hosts::options::{ClusterOptions, DataPlace, ListenerOptions};
+use kafkarium::common::admin::Ask;
+use kafkarium::common::admin::remote::Remote;
+use kafkarium::engine::observe::EventKind;
+use kafkarium::protocol::codec::Request;
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// Opens a data folder when the threads of the last cluster have released it. `what` names the crash point.
+fn open(folder: &Path, what: &str) -> DataDir {
+    eventually("the folder's lock", || match DataDir::open(&DataPlace::Folder(folder.to_owned())) {
+        Err(DataDirError::InUse { .. }) => None,
+        opened => Some(opened.unwrap_or_else(|error| panic!("{what}: {error}"))),
+    })
+}
+
+/// Starts a cluster, and waits until it is ready.
+pub fn start(folder: &Path, options: &ClusterOptions, what: &str) -> LiveCluster {
+    let place = DataPlace::Folder(folder.to_owned());
+    let data = open(folder, what);
+    let cluster = LiveCluster::start(ClusterOptions { first_port: 0, place, ..options.clone() }, data);
+    let cluster = cluster.unwrap_or_else(|error| panic!("{what}: {error}"));
+    assert_eq!(cluster.wait_ready(PATIENCE), Ok(()), "{what}");
+    cluster
+}
+
+fn has_event(cluster: &LiveCluster, is_wanted: impl Fn(&EventKind) -> bool) -> bool {
+    cluster.facts_after(0).0.iter().any(|fact| matches!(&fact.kind, FactKind::Broker(kind) if is_wanted(kind)))
+}
+
+/// Whether a broker has reported damage since the start.
+pub fn reports_damage(cluster: &LiveCluster) -> bool {
+    has_event(cluster, |kind| matches!(kind, EventKind::LogDamaged { .. } | EventKind::StoreDamaged { .. }))
+}
+
+/// Moves the replica of `orders-0` on broker 1 to its second log directory.
+fn move_replica(cluster: &LiveCluster) {
+    let topic = AlterReplicaLogDirTopic::default().with_name(TopicName("orders".into())).with_partitions(vec![0]);
+    let dir = AlterReplicaLogDir::default().with_path("/kafkarium/broker-1/log-dir-2".into()).with_topics(vec![topic]);
+    let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
+    let servers = cluster.bootstrap_servers();
+    let mut remote = Remote::new(servers.split(',').next().expect("broker 1"), "test").expect("a runtime");
+    remote.ask(Target::Any, Request::AlterReplicaLogDirs(request)).expect("a response");
+    eventually("the move", || has_event(cluster, |kind| matches!(kind, EventKind::LogDirChanged { .. })).then_some(()));
+}
+
+/// A first start, a second one with more log directories, a move between them, and a replaced disk if there are other brokers.
+fn run(folder: &Path, options: &ClusterOptions, acknowledged: &AtomicUsize) {
+    let write = |cluster: &LiveCluster| {
+        produce(cluster, "orders", 20);
+        acknowledged.fetch_add(20, Ordering::SeqCst);
+    };
+    let cluster = start(folder, options, "the first start");
+    done(&cluster, "topic create orders --partitions 1");
+    write(&cluster);
+    cluster.shut_down();
+    drop(cluster);
+    let cluster = start(folder, &ClusterOptions { log_dirs: Some(2), ..options.clone() }, "the second start");
+    write(&cluster);
+    move_replica(&cluster);
+    write(&cluster);
+    if options.brokers > 1 {
+        for line in ["kill 2", "wipe 2", "start 2", "wait under-replicated = 0 --within 60s"] {
+            done(&cluster, line);
+        }
+    }
+    cluster.shut_down();
+}
+
+#[test]
+fn a_cluster_starts_after_a_kill_at_any_change_of_its_folder() {
+    let listeners = vec![ListenerOptions::secure(None, 0)];
+    let secure = ClusterOptions { brokers: 1, is_secure: true, listeners, ..ClusterOptions::default() };
+    for options in [secure].into_iter().chain(is_exhaustive().then(ClusterOptions::default)) {
+        let folder = tempfile::tempdir().expect("a folder");
+        let folder = folder.path().canonicalize().expect("a path");
+        let points = sample(record(&folder, |acknowledged| run(&folder, &options, acknowledged)), 12);
+        on_all_cores(&points, |point| {
+            let folder = point.restore();
+            let cluster = start(folder.path(), &options, &point.name);
+            if point.acknowledged > 0 {
+                let read = consume(&cluster, "orders", 1, point.acknowledged);
+                let is_in_order = (0..).zip(&read).all(|(offset, read)| *read == (0, offset, offset as u64 % 20));
+                assert!(is_in_order && read.len() >= point.acknowledged, "{}: {read:?}", point.name);
+            }
+            cluster.shut_down();
+            assert!(!reports_damage(&cluster), "{}", point.name);
+        });
+        println!("a cluster of {} starts from {} crash points", options.brokers, points.len());
+    }
+}
+
+#[test]
+fn a_reset_deletes_everything_or_nothing() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let folder = folder.path().canonicalize().expect("a path");
+    start(&folder, &ClusterOptions::default(), "the first start").shut_down();
+    for point in record(&folder, |_| open(&folder, "the reset").reset().expect("reset")) {
+        let folder = point.restore();
+        drop(open(folder.path(), &point.name));
+        let left = ["cluster.json", "cluster.json.copy", "broker-1", "broker-2", "broker-3"];
+        let left = left.map(|name| folder.path().join(name).exists());
+        assert!(left == [true; 5] || left == [false; 5], "{}: {left:?}", point.name);
+    }
+}
+
+#[test]
+fn a_start_repairs_the_copies_of_the_json_files() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let options = ClusterOptions { brokers: 1, ..ClusterOptions::default() };
+    start(folder.path(), &options, "the first start").shut_down();
+    let names = ["kafkarium.json", "cluster.json"];
+    let copy = |name| folder.path().join(format!("{name}.copy"));
+    names.iter().for_each(|name| std::fs::write(copy(name), "outdated").expect("written"));
+    start(folder.path(), &options, "the second start").shut_down();
+    for name in &names {
+        assert_eq!(std::fs::read(copy(name)).ok(), std::fs::read(folder.path().join(name)).ok(), "{name}");
+    }
+}
