@@ -8,6 +8,7 @@
 //! Not here: the rights that a request needs, and the storage of ACLs.
 
 use crate::sorted::{LargeMap, SortedMap, SortedSet};
+use core::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::Bound;
@@ -172,10 +173,9 @@ impl Acl {
     /// that is denied Read may still have Describe.
     fn matches(&self, who: Who, operation: Operation) -> bool {
         let is_whom = self.principal == who.principal || self.principal == "User:*";
-        let is_where = self.host == WILDCARD || self.host == who.host;
         is_whom
-            && is_where
             && (self.operation == Operation::All || self.operation == operation || self.implies(operation))
+            && (self.host == WILDCARD || is_same_host(&self.host, who.host))
     }
 
     fn implies(&self, operation: Operation) -> bool {
@@ -187,6 +187,13 @@ impl Acl {
                 _ => false,
             }
     }
+}
+
+/// Whether two texts name the same address. An IPv6 address has several spellings: Java writes `::1` as
+/// `0:0:0:0:0:0:0:1`, and appends the zone to a link-local address (`%2`). A client's address has no zone here.
+fn is_same_host(host: &str, other: &str) -> bool {
+    let parse = |text: &str| Some(text.split('%').next()?.parse::<IpAddr>().ok()?.to_canonical());
+    host == other || (host.contains(':') && parse(host).is_some_and(|address| parse(other) == Some(address)))
 }
 
 /// A client, as ACLs identify it.
@@ -485,6 +492,24 @@ mod tests {
     fn acls_decide_as_in_kafka() {
         for (text, operation, name, expected) in TABLE {
             assert_eq!(may(&acls(text), *operation, name), *expected, "{text}: {operation} {name}");
+        }
+    }
+
+    #[test]
+    fn a_host_matches_in_every_spelling_of_its_address() {
+        for (host, client, is_denied) in [
+            ("0:0:0:0:0:0:0:1", "::1", true),
+            ("::1", "::1", true),
+            ("2001:DB8:0:0:0:0:0:07", "2001:db8::7", true),
+            ("fe80:0:0:0:0:0:0:1%2", "fe80::1", true),
+            ("::ffff:10.0.0.7", "10.0.0.7", true),
+            ("0:0:0:0:0:0:0:2", "::1", false),
+            ("no:address", "", false),
+        ] {
+            let acls = acls(&format!("allow User:app Read topic:*; deny User:app Read topic:*@{host}"));
+            let decision =
+                acls.decide(&settings(false), Who { host: client, ..APP }, Operation::Read, (TOPIC, "orders"));
+            assert_eq!(!decision.is_allowed(), is_denied, "{host} {client}");
         }
     }
 
