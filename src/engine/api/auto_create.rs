@@ -41,7 +41,8 @@ impl Broker {
             .topics
             .iter()
             .flatten()
-            .filter_map(|topic| topic.name.as_ref())
+            // With an id, the response and the check of rights ignore the name.
+            .filter_map(|topic| topic.name.as_ref().filter(|_| topic.topic_id.is_nil()))
             .map(|name| name.0.to_string())
             .filter(|name| self.lacks_topic(cx, name))
             .filter(|name| crate::engine::controller::topics::is_valid_name(name))

@@ -33,6 +33,8 @@ impl BrokerApi for FindCoordinatorRequest {
         // Versions before 1 only support groups.
         let kind = if header.version >= 1 { request.key_type } else { GROUP };
         match kind {
+            // The check of rights removes the keys that the client may not describe.
+            _ if header.version >= MANY_KEYS_FROM && request.coordinator_keys.is_empty() => {}
             GROUP => broker.create_internal_topic(cx, &header, OFFSETS_TOPIC),
             TRANSACTION => broker.create_internal_topic(cx, &header, TRANSACTIONS_TOPIC),
             SHARE => broker.create_internal_topic(cx, &header, SHARE_TOPIC),
