@@ -117,7 +117,7 @@ impl Shard {
             waiting.abandon(ErrorCode::RebalanceInProgress, &mut outcome);
         }
         self.carry_out(cx, turn, outcome);
-        self.has_decided(cx, turn, id, (before.0, after.0), cause);
+        self.has_decided(cx, turn, id, (before.0, after.0), cause, Some(beat));
         self.wait_for(cx, turn, id, beat, &told);
         Ok(())
     }
@@ -220,7 +220,7 @@ impl Shard {
         let mut outcome = Outcome { records: draft.into_records(), after, ..Outcome::default() };
         tell(&mut outcome, id, before, now, cause);
         self.carry_out(cx, turn, outcome);
-        self.has_decided(cx, turn, id, (before.0, now.0), cause.to_owned());
+        self.has_decided(cx, turn, id, (before.0, now.0), cause.to_owned(), None);
         let image = self.appended.group(id).map(|group| &group.consumer);
         let is_in = |member: &Arc<str>| image.is_some_and(|image| image.member(member).is_some());
         let gone: Vec<&Arc<str>> = members.iter().filter(|member| !is_in(member)).collect();
@@ -232,10 +232,21 @@ impl Shard {
 
     /// Notes that the topics were checked and the group epoch changed. If the records could not be written, the next
     /// decision has to check the topics again.
-    fn has_decided(&mut self, cx: &Ctx, turn: &Turn, id: &str, (before, after): (i32, i32), cause: String) {
+    fn has_decided(
+        &mut self,
+        cx: &Ctx,
+        turn: &Turn,
+        id: &str,
+        (before, after): (i32, i32),
+        cause: String,
+        by: Option<&Heartbeat>,
+    ) {
         let is_written = self.consumer_group(id).is_some_and(|image| image.epoch() == after);
         let Some(group) = self.consumers.get_mut(id).filter(|_| is_written) else { return };
-        group.has_looked(turn.env.image.end_offset);
+        // With ACLs only a heartbeat resolves regular expressions, so the next one still has to.
+        if by.is_some() || !turn.env.config.has_authorizer {
+            group.has_looked(turn.env.image.end_offset);
+        }
         if after > before {
             group.remember(Rebalance { at: cx.now, generation: before, cause });
         }
@@ -308,7 +319,7 @@ impl Shard {
         };
         tell(&mut outcome, id, before, after, &cause);
         self.carry_out(cx, turn, outcome);
-        self.has_decided(cx, turn, id, (before.0, after.0), cause);
+        self.has_decided(cx, turn, id, (before.0, after.0), cause, None);
         if let Some(group) = self.consumers.get_mut(id) {
             group.clear(member, MemberTimer::Join);
             group.clear(member, MemberTimer::Revocation);
