@@ -43,7 +43,6 @@ use crate::engine::io::{Ctx, Effect, RequestToken};
 use crate::engine::prng::Prng;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
-use crate::protocol::fetch::FetchReplyPartition;
 use crate::protocol::ids::ConnectionId;
 pub use crate::protocol::sasl::Mechanism;
 use crate::protocol::sasl::ScramHash;
@@ -93,6 +92,8 @@ pub(in crate::engine) struct Access {
 struct Awaited {
     connection: ConnectionId,
     client: Arc<Client>,
+    /// The version of request and response.
+    version: i16,
     /// The errors of the request's removed parts.
     refused: Option<Response>,
 }
@@ -172,7 +173,7 @@ impl Access {
                 return None;
             }
         };
-        self.awaited.insert(token, Awaited { connection, client: Arc::clone(&client), refused });
+        self.awaited.insert(token, Awaited { connection, client: Arc::clone(&client), version, refused });
         caller.client = Some(client);
         Some((caller, request))
     }
@@ -183,9 +184,9 @@ impl Access {
         for effect in cx.effects().iter_mut() {
             match effect {
                 Effect::Respond { token, response } => {
-                    if let Some(Awaited { client, refused, .. }) = self.awaited.remove(token) {
+                    if let Some(Awaited { client, version, refused, .. }) = self.awaited.remove(token) {
                         let rights = Rights { image, config, client: &client, lacking: None };
-                        rules::review(response, refused, &rights);
+                        rules::review(response, refused, &rights, version);
                         reports.extend(unreadable(response, &rights).map(|refusal| (client, refusal)));
                     }
                 }
@@ -205,10 +206,23 @@ impl Access {
 
 /// A topic that a fetch may not read. Only the response shows it, as requests omit a session's partitions.
 fn unreadable(response: &Response, rights: &Rights) -> Option<Refusal> {
-    let Response::Fetch(reply) = response else { return None };
-    let is_refused = |part: &FetchReplyPartition| part.error == ErrorCode::TopicAuthorizationFailed;
-    let topic = reply.topics.iter().find(|topic| topic.partitions.iter().any(is_refused))?;
-    let name = rights.topic_name(&topic.name, topic.id.0)?.to_owned();
+    let error = ErrorCode::TopicAuthorizationFailed;
+    let (name, id) = match response {
+        Response::Fetch(reply) => {
+            let topic = reply.topics.iter().find(|topic| topic.partitions.iter().any(|one| one.error == error))?;
+            (topic.name.as_str(), topic.id.0)
+        }
+        Response::ShareFetch(reply) => {
+            let mut topics = reply.responses.iter();
+            ("", topics.find(|topic| topic.partitions.iter().any(|one| one.error_code == error.code()))?.topic_id)
+        }
+        Response::ShareAcknowledge(reply) => {
+            let mut topics = reply.responses.iter();
+            ("", topics.find(|topic| topic.partitions.iter().any(|one| one.error_code == error.code()))?.topic_id)
+        }
+        _ => return None,
+    };
+    let name = rights.topic_name(name, id)?.to_owned();
     Some(Refusal { operation: Operation::Read, resource: ResourceType::Topic, name, is_denied: false })
 }
 

@@ -72,7 +72,7 @@ pub(in crate::engine) fn refuse_creation(
 
 /// The rights of a client, if they are limited.
 fn rights<'a>(known: &Known<'a>, caller: &'a Caller) -> Option<Rights<'a>> {
-    Some(Rights { image: known.image, config: known.config, client: caller.client.as_deref()?, lacking: None })
+    Rights::of(known.image, known.config, caller.client.as_deref())
 }
 
 impl BrokerApi for DescribeDelegationTokenRequest {

@@ -7,7 +7,6 @@
 //! Deviations from Kafka: a batch is never cut. The only `replica.selector.class` is the `RackAwareReplicaSelector`.
 //! `replica_id` is ignored, because every client of this API is a consumer.
 
-use crate::engine::access::acl::Operation;
 use crate::engine::access::rules::Rights;
 use crate::engine::api::list_offsets::is_isolation_level;
 use crate::engine::api::{Caller, ReplicaApi};
@@ -39,7 +38,7 @@ impl ReplicaApi for FetchRequest {
         if !is_isolation_level(request.isolation_level) || request.max_bytes < 0 {
             return cx.respond(token, Response::Fetch(refused(request, ErrorCode::InvalidRequest)));
         }
-        let source = match replicas.fetch_source(cx, env, header.version, request) {
+        let source = match replicas.fetch_source(cx, env, header.version, client.as_ref(), request) {
             Ok(source) => source,
             Err(error) => {
                 let reply = FetchReply::failed(error);
@@ -161,7 +160,11 @@ impl Replicas {
             let slot = set.slot_mut(index).expect("a dirty slot exists");
             let budget = Budget { left, is_first: draft.bytes == 0 };
             let (mut answer, watched) = self.read_slot(cx, env, params, slot, budget);
-            slot.watched = watched;
+            // Only `watched` finds the reader again. One that stays behind would mark a slot that no longer exists.
+            let unwatched = std::mem::replace(&mut slot.watched, watched).filter(|before| Some(*before) != watched);
+            if let Some(replica) = unwatched.and_then(|id| self.replica_mut(id)) {
+                replica.readers.remove(&Reader::Session(session_id, index));
+            }
             if let (Some(nearer), Some(id)) = (answer.preferred_read_replica, watched) {
                 self.note_reader(cx.now, id, nearer);
             }
@@ -208,12 +211,11 @@ impl Replicas {
         let number = slot.partition;
         let failed = |error| FetchReplyPartition::failed(number, error);
         // Before the topic is looked up: a client without the right must not learn whether it exists.
-        if let Some(client) = params.client.as_deref().filter(|_| !cx.has(Mutant::AclsNotAsked)) {
-            let rights = Rights { image: env.image, config: env.config, client, lacking: None };
-            let name = rights.topic_name(&slot.topic_name, slot.topic_id);
-            if name.is_some_and(|name| !rights.may_topic(Operation::Read, name)) {
-                return (failed(ErrorCode::TopicAuthorizationFailed), None);
-            }
+        let rights = Rights::of(env.image, env.config, params.client.as_deref());
+        if rights
+            .is_some_and(|rights| !rights.may_read(&slot.topic_name, slot.topic_id) && !cx.has(Mutant::AclsNotAsked))
+        {
+            return (failed(ErrorCode::TopicAuthorizationFailed), None);
         }
         if slot.max_bytes < 0 {
             return (failed(ErrorCode::InvalidRequest), None);

@@ -53,6 +53,7 @@ fn begin(
     let request = ShareRequest {
         token: caller.token,
         connection: caller.connection,
+        client: caller.client.clone(),
         version: caller.header.version,
         group: member.0,
         member: member.1,

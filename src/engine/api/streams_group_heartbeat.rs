@@ -2,8 +2,6 @@
 //! heartbeats, gets its tasks, and leaves. Missing internal topics of the application are created, with the rights of
 //! the member.
 
-use crate::engine::access::acl::{CLUSTER, Operation, ResourceType};
-use crate::engine::access::rules::Rights;
 use crate::engine::api::{BrokerApi, Caller};
 use crate::engine::broker::Broker;
 use crate::engine::controller::features::STREAMS_VERSION;
@@ -11,6 +9,7 @@ use crate::engine::group::answers::host_of;
 use crate::engine::group::consumer::draft::Refusal;
 use crate::engine::group::streams::draft::Heartbeat;
 use crate::engine::group::streams::record::{TaskSet, Tasks};
+use crate::engine::group::streams::topics::check_topic_names;
 use crate::engine::group::streams::turn::refused;
 use crate::engine::io::Ctx;
 use crate::protocol::codec::RequestHeader;
@@ -19,7 +18,6 @@ use crate::protocol::messages::streams::{TaskIds, Topology};
 use crate::protocol::messages::{Field, StreamsGroupHeartbeatRequest};
 use crate::sorted::Sorting;
 use bytes::BytesMut;
-use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::protocol::StrBytes;
 use std::sync::Arc;
 
@@ -31,7 +29,7 @@ impl BrokerApi for StreamsGroupHeartbeatRequest {
     fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self) {
         let refusal = match broker.known().image.feature(STREAMS_VERSION) {
             ..1 => Some(Refusal::new(ErrorCode::UnsupportedVersion, "")),
-            _ => check(&request).err(),
+            _ => request.topology.as_ref().map_or(Ok(()), check_topic_names).and_then(|()| check(&request)).err(),
         };
         if let Some(refusal) = refusal {
             return cx.respond(caller.token, refused(&refusal));
@@ -43,21 +41,10 @@ impl BrokerApi for StreamsGroupHeartbeatRequest {
             })
         });
         match found {
-            Ok(missing) => {
-                let missing = missing.into_iter().filter(|topic| may_create(broker, &caller, topic)).collect();
-                broker.create_topics_of_application(cx, &caller.header, missing);
-            }
+            Ok(missing) => broker.create_topics_of_application(cx, &caller.header, missing),
             Err(error) => cx.respond(caller.token, refused(&Refusal::new(error, ""))),
         }
     }
-}
-
-/// Whether a member may create a topic of its application (`KafkaApis.handleStreamsGroupHeartbeat`).
-fn may_create(broker: &Broker, caller: &Caller, topic: &CreatableTopic) -> bool {
-    let known = broker.known();
-    let Some(client) = caller.client.as_deref() else { return true };
-    let rights = Rights { image: known.image, config: known.config, client, lacking: None };
-    rights.may(Operation::Create, ResourceType::Cluster, CLUSTER) || rights.may_topic(Operation::Create, &topic.name)
 }
 
 /// Checks that do not depend on the group (`GroupCoordinatorService.throwIfStreamsGroupHeartbeatRequestIsInvalid`).

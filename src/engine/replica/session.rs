@@ -3,9 +3,12 @@
 //!
 //! Invariants: a partition in a session is marked when it may have new data, and only marked ones are read. Every
 //! change of a partition marks its sessions, so no readable record is missed. `api/fetch.rs` creates the responses.
+//!
+//! Deviation from Kafka: a client with limited access can use or close only the sessions of its own principal.
 
 use super::timers::Timer;
 use super::{ReplicaEnv, Replicas};
+use crate::engine::access::image::AccessImage;
 use crate::engine::access::login::Client;
 use crate::engine::io::{Ctx, RequestToken};
 use crate::engine::prng::Prng;
@@ -15,7 +18,7 @@ use crate::protocol::ids::{ConnectionId, PartitionId};
 use crate::sorted::{LargeMap, LargeSet};
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchRequest};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use uuid::Uuid;
 
 /// A session that was used within this time is not given up for another (`MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`).
@@ -157,6 +160,10 @@ type SlotKey = (TopicName, Uuid, i32);
 /// A client's session.
 #[derive(Debug, Clone)]
 pub(in crate::engine) struct ClientSession {
+    /// The client that opened it, if its access is limited.
+    owner: Option<Arc<Client>>,
+    /// The ACLs at its last request. A change of ACLs moves them to another address (`Arc::make_mut`).
+    acls: Weak<AccessImage>,
     next_epoch: i32,
     uses_ids: bool,
     last_used: Instant,
@@ -167,6 +174,19 @@ pub(in crate::engine) struct ClientSession {
 }
 
 impl ClientSession {
+    /// Whether a client may use it. Its responses contain names of topics that the request does not contain.
+    fn is_usable_by(&self, client: Option<&Arc<Client>>) -> bool {
+        client.is_none_or(|client| self.owner.as_ref().is_some_and(|owner| owner.principal == client.principal))
+    }
+
+    /// Marks all partitions after a change of ACLs, so that those without new records are authorized again too.
+    fn mark_if_acls_changed(&mut self, acls: &Arc<AccessImage>) {
+        if self.acls.as_ptr() != Arc::as_ptr(acls) {
+            self.acls = Arc::downgrade(acls);
+            self.set.dirty.extend(self.by_key.values().copied());
+        }
+    }
+
     /// Applies what a request adds, changes and forgets. Returns the removed slots.
     fn update(&mut self, request: &FetchRequest) -> Vec<(u32, FetchSlot)> {
         for topic in &request.topics {
@@ -320,20 +340,23 @@ impl Replicas {
         cx: &mut Ctx,
         env: &ReplicaEnv,
         version: i16,
+        client: Option<&Arc<Client>>,
         request: &FetchRequest,
     ) -> Result<Source, ErrorCode> {
         // Other epochs continue a session.
         let is_full = matches!(request.session_epoch, 0 | -1);
         if !is_full {
-            return self.continue_session(cx, env, version, request);
+            return self.continue_session(cx, env, version, client, request);
         }
-        if request.session_id != 0 {
+        if self.clients.sessions.get(&request.session_id).is_some_and(|session| session.is_usable_by(client)) {
             self.drop_session(request.session_id);
         }
         if request.session_epoch < 0 || request.topics.iter().all(|topic| topic.partitions.is_empty()) {
             return Ok(Source::Request(FetchSet::of_request(request)));
         }
         let mut session = ClientSession {
+            owner: client.cloned(),
+            acls: Arc::downgrade(&env.image.access),
             next_epoch: 1,
             uses_ids: version >= 13,
             last_used: cx.now,
@@ -356,10 +379,12 @@ impl Replicas {
         cx: &mut Ctx,
         env: &ReplicaEnv,
         version: i16,
+        client: Option<&Arc<Client>>,
         request: &FetchRequest,
     ) -> Result<Source, ErrorCode> {
         let id = request.session_id;
-        let session = self.clients.session_mut(id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let session = self.clients.session_mut(id).filter(|session| session.is_usable_by(client));
+        let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if session.next_epoch != request.session_epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
@@ -371,6 +396,9 @@ impl Replicas {
         }
         let session = self.clients.session_mut(id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         session.next_epoch = session.next_epoch.checked_add(1).unwrap_or(1);
+        if client.is_some() {
+            session.mark_if_acls_changed(&env.image.access);
+        }
         for (slot, gone) in session.update(request) {
             if let Some(replica) = gone.watched.and_then(|watched| self.partitions.get_mut(&watched)) {
                 replica.readers.remove(&Reader::Session(id, slot));

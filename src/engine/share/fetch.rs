@@ -66,7 +66,11 @@ impl Shares {
             if left == 0 && bytes > 0 {
                 break;
             }
-            match self.look(cx, turn, &key, &member.1, left, &settings) {
+            let look = match self.requests[&number].may_read(turn, *id) {
+                true => self.look(cx, turn, &key, &member.1, left, &settings),
+                false => Look::Refused(ErrorCode::TopicAuthorizationFailed),
+            };
+            match look {
                 Look::Refused(error) => {
                     answers.push(Found { id: *id, error, records: Bytes::new(), given: Vec::new() });
                 }
@@ -77,7 +81,10 @@ impl Shares {
                 }
             }
         }
-        let is_enough = !answers.is_empty() || (bytes > 0 && bytes >= wants.min_bytes);
+        // A partition without the right stays in the session. If it ended the wait for others, the client would spin.
+        let is_urgent =
+            |found: &Found| found.error != ErrorCode::TopicAuthorizationFailed || answers.len() == order.len();
+        let is_enough = answers.iter().any(is_urgent) || (bytes > 0 && bytes >= wants.min_bytes);
         if !is_enough && !is_last {
             for id in order {
                 if let Some(partition) = self.partitions.get_mut(&ShareKey::new(&member.0, id)) {

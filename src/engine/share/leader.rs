@@ -4,8 +4,10 @@
 //! response.
 //!
 //! Invariants: a request gets one response, unless its connection has closed. A waiting fetch is checked again when
-//! something changes that it waits for.
+//! something changes that it waits for. The client's right to read a topic is checked each time a partition is used.
 
+use crate::engine::access::login::Client;
+use crate::engine::access::rules::Rights;
 use crate::engine::coordinator::{Turn, Wakes};
 use crate::engine::io::{Ctx, RequestToken, Wake};
 use crate::engine::replica::{Access, Replicas};
@@ -49,6 +51,8 @@ pub enum ShareRequestKind {
 pub struct ShareRequest {
     pub token: RequestToken,
     pub connection: ConnectionId,
+    /// The client, if its access is limited.
+    pub client: Option<Arc<Client>>,
     pub version: i16,
     pub group: Arc<str>,
     pub member: Arc<str>,
@@ -59,6 +63,14 @@ pub struct ShareRequest {
     pub deadline: Instant,
     /// The acknowledged partitions, each with its result.
     pub acks: Vec<(PartitionId, Option<ErrorCode>)>,
+}
+
+impl ShareRequest {
+    /// Whether its client may read a partition now.
+    pub(super) fn may_read(&self, turn: &Turn, id: PartitionId) -> bool {
+        let rights = Rights::of(turn.env.image, turn.env.config, self.client.as_deref());
+        rights.is_none_or(|rights| rights.may_read("", id.topic.0))
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -151,7 +163,10 @@ impl Shares {
         for (at, (id, said)) in places.into_iter().zip(said).enumerate() {
             let key = ShareKey::new(&group, id);
             let place = AckOrigin { request: number, at };
-            let result = self.acknowledge(cx, turn, &key, &member, said, place, &settings);
+            let result = match self.requests[&number].may_read(turn, id) {
+                true => self.acknowledge(cx, turn, &key, &member, said, place, &settings),
+                false => Some(ErrorCode::TopicAuthorizationFailed),
+            };
             if let Some(request) = self.requests.get_mut(&number) {
                 request.acks[at].1 = result;
             }

@@ -36,7 +36,7 @@ impl Guarded for m::CreateTopicsRequest {
     }
 
     /// A client that may create a topic may lack the right to see its configuration.
-    fn review(answer: &mut m::CreateTopicsResponse, rights: &Rights) {
+    fn review(answer: &mut m::CreateTopicsResponse, rights: &Rights, _version: i16) {
         for topic in answer.topics.iter_mut().filter(|topic| topic.error_code == 0) {
             if !rights.may_topic(DescribeConfigs, &topic.name) {
                 let told = CreatableTopicResult::default().with_name(topic.name.clone()).with_topic_id(topic.topic_id);
@@ -57,25 +57,28 @@ impl Guarded for m::DeleteTopicsRequest {
         if rights.may_cluster(Delete) {
             return Admission::Whole;
         }
-        // For a missing topic that the client may describe, the response is that it does not exist.
-        let may_delete = |name: &str| {
-            let is_there = rights.image.topic_ids.contains_key(name);
-            rights.may_topic(Describe, name) && (!is_there || rights.may_topic(Delete, name))
+        // The controller may know a topic that this broker does not know, so only a topic with the right is forwarded.
+        let refusal = |name: &str| match rights.may_topic(Describe, name) {
+            true if rights.may_topic(Delete, name) => None,
+            true if !rights.image.topic_ids.contains_key(name) => Some(ErrorCode::UnknownTopicOrPartition),
+            _ => Some(ErrorCode::TopicAuthorizationFailed),
         };
         let result = |error: ErrorCode| DeletableTopicResult::default().with_error_code(error.code());
         let mut answers = Vec::new();
-        let names = take_out(&mut self.topic_names, |name| !may_delete(name));
-        answers.extend(names.into_iter().map(|name| result(ErrorCode::TopicAuthorizationFailed).with_name(Some(name))));
+        self.topic_names.retain(|name| {
+            let Some(error) = refusal(name) else { return true };
+            answers.push(result(error).with_name(Some(name.clone())));
+            false
+        });
         self.topics.retain(|topic| {
             let given = topic.name.as_ref().map_or("", |name| name.0.as_str());
-            // The controller may know an id that this broker does not know: then no right was checked.
             let answer = match rights.topic_name(given, topic.topic_id) {
                 None => result(ErrorCode::UnknownTopicId).with_name(None),
-                Some(name) if may_delete(name) => return true,
                 Some(name) => {
+                    let Some(error) = refusal(name) else { return true };
                     let is_told = topic.topic_id.is_nil() || rights.may_topic(Describe, name);
                     let name = m::TopicName(StrBytes::from_string(name.to_owned()));
-                    result(ErrorCode::TopicAuthorizationFailed).with_name(is_told.then_some(name))
+                    result(error).with_name(is_told.then_some(name))
                 }
             };
             answers.push(answer.with_topic_id(topic.topic_id));

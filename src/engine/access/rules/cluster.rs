@@ -2,11 +2,11 @@
 
 use super::topics::review_cluster;
 use super::{Admission, Guarded, Rights, take_out};
-use crate::engine::access::acl::Operation::{Alter, AlterConfigs, Describe, DescribeConfigs};
+use crate::engine::access::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
 use crate::engine::api::AdminApi;
 use crate::engine::api::alter_replica_log_dirs;
 use crate::engine::api::describe_acls;
-use crate::engine::api::find_coordinator::{GROUP, MANY_KEYS_FROM, TRANSACTION};
+use crate::engine::api::find_coordinator::{GROUP, MANY_KEYS_FROM, SHARE, TRANSACTION};
 use crate::protocol::error::ErrorCode;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -131,7 +131,7 @@ impl Guarded for m::DescribeClusterRequest {
         Admission::Whole
     }
 
-    fn review(answer: &mut m::DescribeClusterResponse, rights: &Rights) {
+    fn review(answer: &mut m::DescribeClusterResponse, rights: &Rights, _version: i16) {
         review_cluster(&mut answer.cluster_authorized_operations, rights);
     }
 }
@@ -146,6 +146,7 @@ impl Guarded for m::FindCoordinatorRequest {
             TRANSACTION => {
                 (!rights.may_transaction(Describe, key)).then_some(ErrorCode::TransactionalIdAuthorizationFailed)
             }
+            SHARE => (!rights.may_cluster(ClusterAction)).then_some(ErrorCode::ClusterAuthorizationFailed),
             _ => None,
         };
         let nobody = m::BrokerId(-1);

@@ -4,6 +4,8 @@ use super::{Admission, Guarded, Rights, take_out};
 use crate::engine::access::acl::Operation::{Delete, Describe, Read};
 use crate::engine::access::acl::ResourceType;
 use crate::engine::api::visible::{GROUP_OPERATIONS, OPERATIONS_NOT_ASKED};
+use crate::engine::group::streams::topics::{check_topic_names, topic_names};
+use crate::engine::group::streams::turn::refused as streams_refusal;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::streams::DescribedGroup as DescribedStreamsGroup;
 use crate::protocol::messages::{
@@ -83,17 +85,18 @@ impl Guarded for ConsumerGroupHeartbeatRequest {
 impl Guarded for StreamsGroupHeartbeatRequest {
     type Answer = StreamsGroupHeartbeatResponse;
 
-    /// Also checks the topics of the application, with its internal ones.
+    /// Also checks the topics of the request's topology. The coordinator checks those of the group's topology.
     fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
         let refusal = |error_code| move || StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
         if !rights.may_group(Read, &self.group_id) {
             return Admission::only_if(false, refusal(GROUP_REFUSED));
         }
-        let parts = self.topology.iter().flat_map(|topology| &topology.subtopologies);
-        let mut topics = parts.flat_map(|one| {
-            let own = one.repartition_source_topics.iter().chain(&one.state_changelog_topics).map(|info| &info.name);
-            one.source_topics.iter().chain(&one.repartition_sink_topics).chain(own)
-        });
+        let Some(topology) = &self.topology else { return Admission::Whole };
+        // Before the rights, as in Kafka: no right makes such a topology valid.
+        if let Err(invalid) = check_topic_names(topology) {
+            return Admission::Refused(streams_refusal(&invalid).into());
+        }
+        let mut topics = topic_names(topology);
         Admission::only_if(topics.all(|topic| rights.may_topic(Describe, topic)), refusal(TOPIC_REFUSED))
     }
 }
@@ -114,10 +117,27 @@ impl Guarded for StreamsGroupDescribeRequest {
         })
     }
 
-    fn review(answer: &mut StreamsGroupDescribeResponse, rights: &Rights) {
-        for group in answer.groups.iter_mut().filter(|group| group.authorized_operations != OPERATIONS_NOT_ASKED) {
-            let operations = rights.operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
-            group.authorized_operations = operations;
+    /// A group is hidden if the client may not describe one of its topics (`handleStreamsGroupDescribe`).
+    fn review(answer: &mut StreamsGroupDescribeResponse, rights: &Rights, _version: i16) {
+        for group in &mut answer.groups {
+            if group.authorized_operations != OPERATIONS_NOT_ASKED {
+                group.authorized_operations = rights.operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
+            }
+            let subtopologies = group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
+            let mut topics = subtopologies.flat_map(|one| {
+                let internal = one.repartition_source_topics.iter().chain(&one.state_changelog_topics);
+                one.source_topics.iter().chain(&one.repartition_sink_topics).chain(internal.map(|info| &info.name))
+            });
+            if topics.any(|topic| !rights.may_topic(Describe, topic)) {
+                let message = "The described group uses topics that the client is not authorized to describe.";
+                *group = DescribedStreamsGroup {
+                    group_id: group.group_id.clone(),
+                    error_code: TOPIC_REFUSED,
+                    error_message: Some(StrBytes::from_static_str(message)),
+                    authorized_operations: OPERATIONS_NOT_ASKED,
+                    ..Default::default()
+                };
+            }
         }
     }
 
@@ -137,7 +157,7 @@ impl Guarded for DescribeGroupsRequest {
         })
     }
 
-    fn review(answer: &mut DescribeGroupsResponse, rights: &Rights) {
+    fn review(answer: &mut DescribeGroupsResponse, rights: &Rights, _version: i16) {
         for group in answer.groups.iter_mut().filter(|group| group.authorized_operations != OPERATIONS_NOT_ASKED) {
             group.authorized_operations = rights.operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
         }
@@ -160,7 +180,7 @@ impl Guarded for ConsumerGroupDescribeRequest {
     }
 
     /// A group is hidden if the client may not describe one of its topics (`handleConsumerGroupDescribe`).
-    fn review(answer: &mut ConsumerGroupDescribeResponse, rights: &Rights) {
+    fn review(answer: &mut ConsumerGroupDescribeResponse, rights: &Rights, _version: i16) {
         for group in &mut answer.groups {
             if group.authorized_operations != OPERATIONS_NOT_ASKED {
                 group.authorized_operations = rights.operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
@@ -192,7 +212,7 @@ impl Guarded for ListGroupsRequest {
         Admission::Whole
     }
 
-    fn review(answer: &mut ListGroupsResponse, rights: &Rights) {
+    fn review(answer: &mut ListGroupsResponse, rights: &Rights, _version: i16) {
         if !rights.may_cluster(Describe) {
             answer.groups.retain(|group| rights.may_group(Describe, &group.group_id));
         }
@@ -278,11 +298,13 @@ impl Guarded for OffsetFetchRequest {
     }
 
     /// For a request for all topics: returns only those that the client may describe.
-    fn review(answer: &mut OffsetFetchResponse, rights: &Rights) {
+    fn review(answer: &mut OffsetFetchResponse, rights: &Rights, version: i16) {
         answer.topics.retain(|topic| rights.may_topic(Describe, &topic.name));
         for group in &mut answer.groups {
             // An unknown id gets an error, which reveals nothing.
-            let may = |name: &str| named(rights, true, name).is_none_or(|name| rights.may_topic(Describe, name));
+            let may = |name: &str| {
+                named(rights, version >= IDS_FROM, name).is_none_or(|name| rights.may_topic(Describe, name))
+            };
             group.topics.retain(|topic| may(&topic.name));
         }
     }

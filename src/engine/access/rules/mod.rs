@@ -2,9 +2,10 @@
 //!
 //! A request has up to three checks. [`Guarded::admit`] runs before the handler: it refuses the request, or removes the parts that the client has
 //! no right to. [`Guarded::review`] removes from the response what the client must not see. [`Guarded::join`] adds the errors of the removed parts.
-//! So the handlers know nothing of rights.
+//! A handler checks rights itself only for topics that the request does not name: those of a session, a regular expression or a group's topology.
 //!
-//! Invariant: an API without a rule does not compile.
+//! Invariants: an API without a rule does not compile. A topic that a rule cannot resolve does not reach a handler that runs later or on another
+//! broker, because that handler may resolve it.
 //!
 //! | request | needs |
 //! |---|---|
@@ -19,13 +20,14 @@
 //! | OffsetCommit, TxnOffsetCommit | Read on the group and on the topic; of a transaction, Write on its id |
 //! | OffsetFetch | Describe on the group and on the topic |
 //! | OffsetDelete | Delete on the group, Read on the topic |
-//! | FindCoordinator | Describe on the group or the transactional id |
-//! | JoinGroup, SyncGroup, Heartbeat, LeaveGroup, ConsumerGroupHeartbeat | Read on the group |
-//! | DescribeGroups, ConsumerGroupDescribe, ListGroups | Describe on the group; to list them, Describe on the cluster is enough |
+//! | FindCoordinator | Describe on the group or the transactional id; for a share partition, ClusterAction on the cluster |
+//! | JoinGroup, SyncGroup, Heartbeat, LeaveGroup | Read on the group |
+//! | DescribeGroups, ListGroups | Describe on the group; to list them, Describe on the cluster is enough |
 //! | DeleteGroups | Delete on the group |
-//! | ShareGroupHeartbeat | Read on the group, Describe on the topics |
-//! | ShareFetch, ShareAcknowledge, AlterShareGroupOffsets | Read on the group and on the topic |
-//! | ShareGroupDescribe, DescribeShareGroupOffsets | Describe on the group and on the topic |
+//! | ConsumerGroupHeartbeat, ShareGroupHeartbeat, StreamsGroupHeartbeat | Read on the group, Describe on the topics |
+//! | ShareFetch, ShareAcknowledge | Read on the group, and on the topic: checked when a partition is used (`share/fetch.rs`) |
+//! | AlterShareGroupOffsets | Read on the group and on the topic |
+//! | ConsumerGroupDescribe, ShareGroupDescribe, StreamsGroupDescribe, DescribeShareGroupOffsets | Describe on the group and on the topic |
 //! | DeleteShareGroupOffsets | Delete on the group, Read on the topic |
 //! | the state of share partitions (keys 83 to 87) | ClusterAction on the cluster |
 //! | InitProducerId | Write on the transactional id; without one, IdempotentWrite on the cluster or Write on any topic |
@@ -66,6 +68,11 @@ pub(in crate::engine) struct Rights<'a> {
 }
 
 impl<'a> Rights<'a> {
+    /// The rights of a handler's client; `None` if its access is not limited.
+    pub fn of(image: &'a MetadataImage, config: &'a ClusterConfig, client: Option<&'a Client>) -> Option<Rights<'a>> {
+        Some(Rights { image, config, client: client?, lacking: None })
+    }
+
     /// Whether it may perform an operation on a resource.
     pub fn may(&self, operation: Operation, on: ResourceType, name: &str) -> bool {
         let verdict = self.image.access.acls.decide(&self.config.access, self.client.who(), operation, (on, name));
@@ -89,6 +96,12 @@ impl<'a> Rights<'a> {
     /// Whether it may perform an operation on a topic.
     pub fn may_topic(&self, operation: Operation, name: &str) -> bool {
         self.may(operation, ResourceType::Topic, name)
+    }
+
+    /// Whether it may read a topic that is given by name or id. True for an unknown id, so the caller has to look the
+    /// topic up in the same metadata.
+    pub fn may_read(&self, name: &str, id: Uuid) -> bool {
+        self.topic_name(name, id).is_none_or(|name| self.may_topic(Operation::Read, name))
     }
 
     /// Whether it may perform an operation on a group.
@@ -155,7 +168,7 @@ pub(in crate::engine) trait Guarded {
     fn admit(&mut self, rights: &Rights, version: i16) -> Admission;
 
     /// Removes from the response what the client must not see.
-    fn review(_answer: &mut Self::Answer, _rights: &Rights) {}
+    fn review(_answer: &mut Self::Answer, _rights: &Rights, _version: i16) {}
 
     /// Adds the errors of the removed parts to the response.
     fn join(_answer: &mut Self::Answer, _refused: Self::Answer) {}
@@ -169,10 +182,10 @@ macro_rules! define_rules {
         }
 
         /// Applies the rule to a response, and adds the errors of removed parts.
-        pub(in crate::engine) fn review(answer: &mut Response, refused: Option<Response>, rights: &Rights) {
+        pub(in crate::engine) fn review(answer: &mut Response, refused: Option<Response>, rights: &Rights, version: i16) {
             match (answer, refused) { $(
                 (Response::$name(answer), refused) => {
-                    <crate::protocol::messages::$request as Guarded>::review(answer, rights);
+                    <crate::protocol::messages::$request as Guarded>::review(answer, rights, version);
                     if let Some(Response::$name(refused)) = refused {
                         <crate::protocol::messages::$request as Guarded>::join(answer, refused);
                     }

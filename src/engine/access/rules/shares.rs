@@ -7,10 +7,10 @@ use crate::engine::api::share_group_state::{StateRequest, refused};
 use crate::engine::api::visible::GROUP_OPERATIONS;
 use crate::engine::api::visible::OPERATIONS_NOT_ASKED;
 use crate::protocol::error::ErrorCode;
+use crate::protocol::share_state::NO_START;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{GroupId, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use uuid::Uuid;
 
 const GROUP_REFUSED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
 const TOPIC_REFUSED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
@@ -42,7 +42,7 @@ impl Guarded for m::ShareGroupDescribeRequest {
     }
 
     /// A group is hidden if the client may not describe one of its topics (`handleShareGroupDescribe`).
-    fn review(answer: &mut m::ShareGroupDescribeResponse, rights: &Rights) {
+    fn review(answer: &mut m::ShareGroupDescribeResponse, rights: &Rights, _version: i16) {
         for group in &mut answer.groups {
             if group.authorized_operations != OPERATIONS_NOT_ASKED {
                 group.authorized_operations = rights.operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
@@ -66,66 +66,22 @@ impl Guarded for m::ShareGroupDescribeRequest {
     }
 }
 
-/// Whether a client may read a topic. For an unknown id the leader returns the error.
-fn may_read(rights: &Rights, topic: Uuid) -> bool {
-    rights.topic_name("", topic).is_none_or(|name| rights.may_topic(Read, name))
+/// Requests of a share session. It names its partitions only once, so the leader checks each when it is used.
+macro_rules! of_sessions {
+    ($($request:ident => $response:ident;)*) => {
+        $(impl Guarded for m::$request {
+            type Answer = m::$response;
+
+            fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
+                let may = self.group_id.as_ref().is_none_or(|group| rights.may_group(Read, group));
+                Admission::only_if(may, || m::$response::default().with_error_code(GROUP_REFUSED))
+            }
+        })*
+    };
 }
-
-impl Guarded for m::ShareFetchRequest {
-    type Answer = m::ShareFetchResponse;
-
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        if self.group_id.as_ref().is_some_and(|group| !rights.may_group(Read, group)) {
-            return Admission::Refused(m::ShareFetchResponse::default().with_error_code(GROUP_REFUSED).into());
-        }
-        let refused = take_out(&mut self.topics, |topic| !may_read(rights, topic.topic_id));
-        Admission::but_for(refused, |refused| {
-            let topic = |topic: m::share_fetch_request::FetchTopic| {
-                let partition = |asked: &m::share_fetch_request::FetchPartition| {
-                    m::share_fetch_response::PartitionData::default()
-                        .with_partition_index(asked.partition_index)
-                        .with_error_code(TOPIC_REFUSED)
-                        .with_records(Some(bytes::Bytes::new()))
-                };
-                m::share_fetch_response::ShareFetchableTopicResponse::default()
-                    .with_topic_id(topic.topic_id)
-                    .with_partitions(topic.partitions.iter().map(partition).collect())
-            };
-            m::ShareFetchResponse::default().with_responses(refused.into_iter().map(topic).collect())
-        })
-    }
-
-    fn join(answer: &mut m::ShareFetchResponse, refused: m::ShareFetchResponse) {
-        answer.responses.extend(refused.responses);
-    }
-}
-
-impl Guarded for m::ShareAcknowledgeRequest {
-    type Answer = m::ShareAcknowledgeResponse;
-
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        if self.group_id.as_ref().is_some_and(|group| !rights.may_group(Read, group)) {
-            return Admission::Refused(m::ShareAcknowledgeResponse::default().with_error_code(GROUP_REFUSED).into());
-        }
-        let refused = take_out(&mut self.topics, |topic| !may_read(rights, topic.topic_id));
-        Admission::but_for(refused, |refused| {
-            let topic = |topic: m::share_acknowledge_request::AcknowledgeTopic| {
-                let partition = |asked: &m::share_acknowledge_request::AcknowledgePartition| {
-                    m::share_acknowledge_response::PartitionData::default()
-                        .with_partition_index(asked.partition_index)
-                        .with_error_code(TOPIC_REFUSED)
-                };
-                m::share_acknowledge_response::ShareAcknowledgeTopicResponse::default()
-                    .with_topic_id(topic.topic_id)
-                    .with_partitions(topic.partitions.iter().map(partition).collect())
-            };
-            m::ShareAcknowledgeResponse::default().with_responses(refused.into_iter().map(topic).collect())
-        })
-    }
-
-    fn join(answer: &mut m::ShareAcknowledgeResponse, refused: m::ShareAcknowledgeResponse) {
-        answer.responses.extend(refused.responses);
-    }
+of_sessions! {
+    ShareFetchRequest => ShareFetchResponse;
+    ShareAcknowledgeRequest => ShareAcknowledgeResponse;
 }
 
 /// Requests of brokers.
@@ -153,23 +109,52 @@ impl Guarded for m::DescribeShareGroupOffsetsRequest {
     type Answer = m::DescribeShareGroupOffsetsResponse;
 
     fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        use m::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup as Group;
-        let refused = take_out(&mut self.groups, |group| !rights.may_group(Describe, &group.group_id));
-        Admission::but_for(refused, |refused| {
-            let group = |id: GroupId| Group::default().with_group_id(id).with_error_code(GROUP_REFUSED);
-            let groups = refused.into_iter().map(|asked| group(asked.group_id)).collect();
-            m::DescribeShareGroupOffsetsResponse::default().with_groups(groups)
-        })
+        use m::describe_share_group_offsets_response as response;
+        let partition = |index: &i32| {
+            response::DescribeShareGroupOffsetsResponsePartition::default()
+                .with_partition_index(*index)
+                .with_start_offset(NO_START)
+                .with_error_code(TOPIC_REFUSED)
+        };
+        let mut answers = Vec::new();
+        self.groups.retain_mut(|group| {
+            let answer =
+                response::DescribeShareGroupOffsetsResponseGroup::default().with_group_id(group.group_id.clone());
+            if !rights.may_group(Describe, &group.group_id) {
+                answers.push(answer.with_error_code(GROUP_REFUSED));
+                return false;
+            }
+            let Some(topics) = &mut group.topics else { return true };
+            let refused = take_out(topics, |topic| !rights.may_topic(Describe, &topic.topic_name));
+            if !refused.is_empty() {
+                let topics = refused.into_iter().map(|topic| {
+                    response::DescribeShareGroupOffsetsResponseTopic::default()
+                        .with_partitions(topic.partitions.iter().map(partition).collect())
+                        .with_topic_name(topic.topic_name)
+                });
+                answers.push(answer.with_topics(topics.collect()));
+            }
+            true
+        });
+        Admission::but_for(answers, |answers| m::DescribeShareGroupOffsetsResponse::default().with_groups(answers))
     }
 
-    fn review(answer: &mut m::DescribeShareGroupOffsetsResponse, rights: &Rights) {
+    /// For a request for all topics: returns only those that the client may describe.
+    fn review(answer: &mut m::DescribeShareGroupOffsetsResponse, rights: &Rights, _version: i16) {
         for group in &mut answer.groups {
             group.topics.retain(|topic| rights.may_topic(Describe, &topic.topic_name));
         }
     }
 
     fn join(answer: &mut m::DescribeShareGroupOffsetsResponse, refused: m::DescribeShareGroupOffsetsResponse) {
-        answer.groups.extend(refused.groups);
+        for group in refused.groups {
+            match answer.groups.iter_mut().find(|known| known.group_id == group.group_id) {
+                // A group with an error has no topics.
+                Some(known) if known.error_code == 0 => known.topics.extend(group.topics),
+                Some(_) => {}
+                None => answer.groups.push(group),
+            }
+        }
     }
 }
 

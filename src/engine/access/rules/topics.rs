@@ -38,13 +38,18 @@ impl Guarded for ProduceRequest {
             let id = self.transactional_id.as_ref();
             if !id.is_some_and(|id| rights.may_transaction(Write, id)) {
                 let error = ErrorCode::TransactionalIdAuthorizationFailed;
-                return Admission::Refused(produced(std::mem::take(&mut self.topic_data), error).into());
+                return Admission::Refused(produced(std::mem::take(&mut self.topic_data), |_| error).into());
             }
         }
+        // The request may wait behind a transaction's verification, and an unknown id may be known by then.
         let refused = take_out(&mut self.topic_data, |topic| {
-            rights.topic_name(&topic.name, topic.topic_id).is_some_and(|name| !rights.may_topic(Write, name))
+            rights.topic_name(&topic.name, topic.topic_id).is_none_or(|name| !rights.may_topic(Write, name))
         });
-        Admission::but_for(refused, |refused| produced(refused, ErrorCode::TopicAuthorizationFailed))
+        let error = |topic: &TopicProduceData| match rights.topic_name(&topic.name, topic.topic_id) {
+            Some(_) => ErrorCode::TopicAuthorizationFailed,
+            None => ErrorCode::UnknownTopicId,
+        };
+        Admission::but_for(refused, |refused| produced(refused, error))
     }
 
     fn join(answer: &mut ProduceResponse, refused: ProduceResponse) {
@@ -57,8 +62,9 @@ fn is_transactional(records: &Bytes) -> bool {
     Batch::parse_alone(records).is_ok_and(|batch| batch.header.is_transactional())
 }
 
-fn produced(topics: Vec<TopicProduceData>, error: ErrorCode) -> ProduceResponse {
+fn produced(topics: Vec<TopicProduceData>, error: impl Fn(&TopicProduceData) -> ErrorCode) -> ProduceResponse {
     let topic = |topic: TopicProduceData| {
+        let error = error(&topic);
         let partition = |index| {
             PartitionProduceResponse::default()
                 .with_index(index)
@@ -124,13 +130,13 @@ impl Guarded for MetadataRequest {
         });
         if topics.is_empty() && version == 0 {
             // In version 0 an empty list means all.
-            return Admission::Refused(hidden(refused).into());
+            return Admission::Refused(hidden(refused, version).into());
         }
-        Admission::but_for(refused, hidden)
+        Admission::but_for(refused, |refused| hidden(refused, version))
     }
 
     /// A topic that the client may not describe looks as if it did not exist.
-    fn review(answer: &mut MetadataResponse, rights: &Rights) {
+    fn review(answer: &mut MetadataResponse, rights: &Rights, _version: i16) {
         answer.topics.retain_mut(|topic| {
             let name = topic.name.as_ref().map_or("", |name| name.0.as_str());
             if topic.topic_authorized_operations != OPERATIONS_NOT_ASKED {
@@ -156,11 +162,13 @@ pub(super) fn review_cluster(operations: &mut i32, rights: &Rights) {
 }
 
 /// In the response, topics that were requested by name have no id, and those by id no name.
-fn hidden(topics: Vec<MetadataRequestTopic>) -> MetadataResponse {
+fn hidden(topics: Vec<MetadataRequestTopic>, version: i16) -> MetadataResponse {
     let topic = |topic: MetadataRequestTopic| {
+        // A null name is valid from version 12 on.
+        let name = topic.name.filter(|_| topic.topic_id.is_nil()).or_else(|| (version < 12).then(TopicName::default));
         MetadataResponseTopic::default()
             .with_error_code(REFUSED)
-            .with_name(topic.name.filter(|_| topic.topic_id.is_nil()))
+            .with_name(name)
             .with_topic_id(topic.topic_id)
             .with_topic_authorized_operations(OPERATIONS_NOT_ASKED)
     };
@@ -195,7 +203,7 @@ impl Guarded for DescribeTopicPartitionsRequest {
         }
     }
 
-    fn review(answer: &mut DescribeTopicPartitionsResponse, rights: &Rights) {
+    fn review(answer: &mut DescribeTopicPartitionsResponse, rights: &Rights, _version: i16) {
         for topic in answer.topics.iter_mut().filter(|topic| topic.topic_authorized_operations != OPERATIONS_NOT_ASKED)
         {
             let name = topic.name.as_ref().map_or("", |name| name.0.as_str());

@@ -166,7 +166,7 @@ impl Guarded for DescribeTransactionsRequest {
         })
     }
 
-    fn review(answer: &mut DescribeTransactionsResponse, rights: &Rights) {
+    fn review(answer: &mut DescribeTransactionsResponse, rights: &Rights, _version: i16) {
         for state in &mut answer.transaction_states {
             state.topics.retain(|topic| rights.may_topic(Describe, &topic.topic));
         }
@@ -184,7 +184,7 @@ impl Guarded for ListTransactionsRequest {
         Admission::Whole
     }
 
-    fn review(answer: &mut ListTransactionsResponse, rights: &Rights) {
+    fn review(answer: &mut ListTransactionsResponse, rights: &Rights, _version: i16) {
         answer.transaction_states.retain(|state| rights.may_transaction(Describe, &state.transactional_id));
     }
 }

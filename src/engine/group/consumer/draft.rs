@@ -160,8 +160,9 @@ impl<'a> Draft<'a> {
                     format!("SubscribedTopicRegex `{expression}` is not a valid regular expression: {message}");
                 Refusal::new(ErrorCode::InvalidRegularExpression, message)
             })?;
-            if let Some(client) = by.and_then(|by| by.client.as_deref()) {
-                let rights = Rights { image: self.world.metadata, config: self.world.config, client, lacking: None };
+            if let Some(rights) =
+                Rights::of(self.world.metadata, self.world.config, by.and_then(|by| by.client.as_deref()))
+            {
                 topics.retain(|topic| rights.may_topic(Operation::Describe, topic));
             }
             if before.is_none_or(|before| before.topics != topics) {

@@ -2,7 +2,9 @@
 //! members, topology, topics or settings raises the group epoch and computes target assignments, and each member moves
 //! to its target with its heartbeats.
 
+use crate::engine::access::acl::Operation::{Create, Describe};
 use crate::engine::access::login::Client;
+use crate::engine::access::rules::Rights;
 use crate::engine::group::consumer::draft::{Refusal, World};
 use crate::engine::group::record::GroupRecord;
 use crate::engine::group::streams::assignor::{Candidate, assign};
@@ -11,7 +13,7 @@ use crate::engine::group::streams::reconcile::{Others, each, step};
 use crate::engine::group::streams::record::{
     NOT_VALIDATED, StreamsCurrent, StreamsEpoch, StreamsMember, StreamsRecord, TaskRole, TaskSet,
 };
-use crate::engine::group::streams::topics::{Configured, configure};
+use crate::engine::group::streams::topics::{Configured, configure, topic_names};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::streams::Topology;
 use crate::sorted::SortedMap;
@@ -53,6 +55,8 @@ pub struct Told {
     /// Its tasks have changed, and its process answers interactive queries.
     pub moves_endpoint: bool,
     pub topology: Arc<Configured>,
+    /// The missing topics that it may not create. If there is one, no topic is created.
+    pub unauthorized_topics: Vec<String>,
     /// Its topology is older than the group's.
     pub is_stale: bool,
     /// The initial rebalance delay is not over: tasks are assigned later.
@@ -106,6 +110,13 @@ impl<'a> Draft<'a> {
     /// # Errors
     /// The error for the client.
     pub fn beat(&mut self, beat: &Heartbeat, known: Option<Arc<Configured>>) -> Result<Told, Refusal> {
+        let rights = Rights::of(self.world.metadata, self.world.config, beat.client.as_deref());
+        // The response names topics of the group's topology, which may differ from the request's.
+        if let Some((rights, topology)) = rights.zip(self.image.topology())
+            && !topic_names(topology).all(|topic| rights.may_topic(Describe, topic))
+        {
+            return Err(Refusal::new(ErrorCode::TopicAuthorizationFailed, ""));
+        }
         self.check(beat)?;
         let before = self.image.current(&beat.member);
         let is_new = self.image.member(&beat.member).is_none();
@@ -133,7 +144,19 @@ impl<'a> Draft<'a> {
         let has_new_tasks = is_new || beat.epoch == 0 || current.assigned != before.assigned;
         let has_endpoint = self.image.member(&beat.member).is_some_and(|member| member.endpoint.is_some());
         let moves_endpoint = has_new_tasks && has_endpoint;
-        Ok(Told { current, has_new_tasks, moves_endpoint, topology, is_stale, is_delayed: self.is_delayed })
+        let may_create =
+            |topic: &str| rights.is_none_or(|rights| rights.may_cluster(Create) || rights.may_topic(Create, topic));
+        let missing = topology.missing.iter().map(|topic| topic.name.as_str());
+        let unauthorized_topics = missing.filter(|topic| !may_create(topic)).map(str::to_owned).collect();
+        Ok(Told {
+            current,
+            has_new_tasks,
+            moves_endpoint,
+            topology,
+            unauthorized_topics,
+            is_stale,
+            is_delayed: self.is_delayed,
+        })
     }
 
     /// Checks a member's epoch. The previous epoch is valid if all owned tasks are still assigned: then the response

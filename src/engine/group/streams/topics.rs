@@ -10,9 +10,12 @@
 //! Copartitioned topics need the same number of partitions; repartition topics adapt to the others.
 
 use crate::engine::controller::image::MetadataImage;
+use crate::engine::controller::topics::{is_internal, is_valid_name};
+use crate::engine::group::consumer::draft::Refusal;
 use crate::engine::group::image::metadata_hash;
+use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::streams::{Subtopology, TopicInfo, Topology};
-use crate::sorted::{SortedMap, SortedSet, Sorting};
+use crate::sorted::{LargeSet, SortedMap, SortedSet, Sorting};
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use std::sync::Arc;
@@ -61,6 +64,33 @@ impl Configured {
     pub fn is_ready(&self) -> bool {
         self.obstacle.is_none()
     }
+}
+
+/// The names of all topics that a topology reads, writes or creates. A name may occur several times.
+pub fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
+    let names = topology.subtopologies.iter().flat_map(|one| {
+        let internal = one.repartition_source_topics.iter().chain(&one.state_changelog_topics);
+        one.source_topics.iter().chain(&one.repartition_sink_topics).chain(internal.map(|info| &info.name))
+    });
+    names.map(|name| name.as_str())
+}
+
+/// Checks the names of a topology's topics (`KafkaApis.handleStreamsGroupHeartbeat`).
+///
+/// # Errors
+/// `STREAMS_INVALID_TOPOLOGY` for one of Kafka's own topics, or for a name that no topic may have.
+pub fn check_topic_names(topology: &Topology) -> Result<(), Refusal> {
+    let list = |is_listed: fn(&str) -> bool| {
+        let mut seen = LargeSet::new();
+        let names: Vec<&str> = topic_names(topology).filter(|name| is_listed(name) && seen.insert(*name)).collect();
+        (!names.is_empty()).then(|| names.join(","))
+    };
+    let message = match (list(is_internal), list(|name| !is_valid_name(name))) {
+        (Some(names), _) => format!("Use of Kafka internal topics {names} in a Kafka Streams topology is prohibited."),
+        (None, Some(names)) => format!("Topic names {names} are not valid topic names."),
+        (None, None) => return Ok(()),
+    };
+    Err(Refusal::new(ErrorCode::StreamsInvalidTopology, message))
 }
 
 /// Checks a topology's topics. The error means that no set of topics could make it run.

@@ -98,7 +98,7 @@ impl Shard {
         Draft::new(id, world, settings(turn, id).standbys, image)
     }
 
-    /// Handles a StreamsGroupHeartbeat. Returns the topics that are still to be created.
+    /// Handles a StreamsGroupHeartbeat. Returns the missing topics, if the member may create them all.
     pub(in crate::engine) fn streams_heartbeat(
         &mut self,
         cx: &mut Ctx,
@@ -196,7 +196,7 @@ impl Shard {
             }
         }
         self.arm(id);
-        Ok(told.topology.missing.clone())
+        Ok(if told.unauthorized_topics.is_empty() { told.topology.missing.clone() } else { Vec::new() })
     }
 
     fn streams_answer(
@@ -217,7 +217,10 @@ impl Shard {
             say(ASSIGNMENT_DELAYED, "Assignment delayed due to the configured initial rebalance delay.");
         }
         if let Some((code, detail)) = told.topology.obstacle.as_ref().map(|obstacle| obstacle.status()) {
-            say(code, detail);
+            match told.unauthorized_topics.as_slice() {
+                [] => say(code, detail),
+                topics => say(code, &format!("{detail}; Unauthorized to CREATE on topics {}.", topics.join(", "))),
+            }
         }
         let asked_now = beat.shuts_down.then_some(&beat.member);
         if let Some(member) = group.and_then(|group| group.shut_down_by.as_ref()).or(asked_now) {
