@@ -1,6 +1,28 @@
-//! Tests logins, and requests with ACLs. `refused.rs` tests every API, `tokens.rs` delegation tokens.
+//! Tests logins, and requests with ACLs. `refused.rs` tests every API with the requests of `requests.rs`,
+//! `indirect.rs` topics that a request reaches without naming them, and `tokens.rs` delegation tokens.
 
+/// A message with some of its fields.
+macro_rules! with {
+    ($name:path, $($field:ident = $value:expr),* $(,)?) => {{
+        let mut message = <$name>::default();
+        $(message.$field = $value;)*
+        message
+    }};
+}
+
+/// Sends a request, and returns its response as the type of its API.
+macro_rules! ask {
+    ($cluster:expr, $api:ident, $version:expr, $request:expr) => {
+        match $cluster.ask($version, Request::$api($request)) {
+            Response::$api(response) => response,
+            other => panic!("{other:?}"),
+        }
+    };
+}
+
+mod indirect;
 mod refused;
+mod requests;
 mod tokens;
 
 use crate::engine::access::acl::{Acl, Operation, PatternType, Permission, ResourceType};
@@ -17,6 +39,7 @@ use core::net::{IpAddr, Ipv4Addr};
 use kafka_protocol::messages as m;
 use std::num::NonZeroU32;
 use std::sync::Arc;
+use uuid::Uuid;
 
 const PLAIN: ConnectionId = ConnectionId(1);
 const ITERATIONS: u32 = 4_096;
@@ -94,7 +117,34 @@ impl Cluster {
         has_answer
     }
 
-    /// Adds or removes an ACL.
+    /// Runs requests as a super user.
+    fn as_admin<T>(&mut self, run: impl FnOnce(&mut Cluster) -> T) -> T {
+        let connection = std::mem::replace(&mut self.connection, PLAIN);
+        let result = run(self);
+        self.connection = connection;
+        result
+    }
+
+    /// Creates a topic with one partition, and returns its id.
+    fn add_topic(&mut self, name: &str) -> Uuid {
+        let created = self.as_admin(|cluster| ask!(cluster, CreateTopics, 7, requests::create_topic(name)));
+        assert_eq!(created.topics[0].error_code, 0, "{created:?}");
+        created.topics[0].topic_id
+    }
+
+    fn topic_id(&self, name: &str) -> Uuid {
+        self.broker.image().topic_ids[name].0
+    }
+
+    /// Removes all ACLs, and allows `User:app` these operations.
+    fn allow_only(&mut self, rights: &[(Operation, ResourceType, &str)]) {
+        self.revoke_all();
+        for (operation, resource, name) in rights {
+            self.grant(&allow(*operation, *resource, name));
+        }
+    }
+
+    /// Adds an ACL.
     fn grant(&mut self, acl: &Acl) {
         let connection = std::mem::replace(&mut self.connection, PLAIN);
         let creation = m::create_acls_request::AclCreation::default()

@@ -1,275 +1,259 @@
-//! Tests every API with a client without ACLs: each version is refused, without an effect and without information in
-//! the response.
+//! Tests every API in every version. A client without rights changes nothing, and learns no name, offset or record. A
+//! right that is removed ends at the next request.
 
-use super::secured;
+use super::requests::{self, EXISTING, group};
+use super::{produce, secured};
+use crate::engine::access::acl::{CLUSTER, Operation, ResourceType, WILDCARD};
+use crate::engine::api::find_coordinator::TRANSACTION;
 use crate::engine::group::tests::{Cluster, text};
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
+use crate::protocol::ids::TopicId;
 use crate::protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
 use crate::protocol::topic_ids::{IDS_FROM, name_of};
 use crate::sorted::SortedSet;
 use kafka_protocol::messages as m;
 use uuid::Uuid;
 
-/// Requests that every client may send: their responses contain nothing that needs a right.
-const FREE: [ApiKey; 13] = [
-    ApiKey::ApiVersions,
-    ApiKey::CreateDelegationToken,
-    ApiKey::DescribeCluster,
-    ApiKey::DescribeDelegationToken,
-    ApiKey::ExpireDelegationToken,
-    ApiKey::GetTelemetrySubscriptions,
-    ApiKey::ListGroups,
-    ApiKey::ListTransactions,
-    ApiKey::PushTelemetry,
-    ApiKey::RenewDelegationToken,
-    ApiKey::SaslAuthenticate,
-    ApiKey::SaslHandshake,
-    ApiKey::Metadata,
-];
+/// A topic whose name reads as a topic id.
+const LIKE_AN_ID: &str = "0123456789abcdef0123456789abcdef";
+/// The committed offset of both topics.
+const OFFSET: i64 = 424_242;
+/// What a response must not contain without a right on topics: names, the committed offset, records.
+const OF_TOPICS: [&str; 4] = ["orders", LIKE_AN_ID, "424242", "Batch"];
 
-/// A message with some of its fields.
-macro_rules! with {
-    ($name:path, $($field:ident = $value:expr),* $(,)?) => {{
-        let mut message = <$name>::default();
-        $(message.$field = $value;)*
-        message
-    }};
-}
-
-fn topic() -> m::TopicName {
-    m::TopicName(text("orders"))
-}
-
-fn group() -> m::GroupId {
-    m::GroupId(text("billing"))
-}
-
-fn transaction() -> m::TransactionalId {
-    m::TransactionalId(text("tx"))
-}
-
-/// Requests about topics and their records.
-fn about_topics(id: Uuid, version: i16) -> Vec<Request> {
-    let fetched = with!(m::fetch_request::FetchTopic, partitions = vec![Default::default()]);
-    let fetched = if version >= 13 { fetched.with_topic_id(id) } else { fetched.with_topic(topic()) };
-    let written = with!(m::produce_request::TopicProduceData, partition_data = vec![Default::default()]);
-    let written = if version >= 13 { written.with_topic_id(id) } else { written.with_name(topic()) };
-    let listed =
-        with!(m::list_offsets_request::ListOffsetsTopic, name = topic(), partitions = vec![Default::default()]);
-    let cut =
-        with!(m::delete_records_request::DeleteRecordsTopic, name = topic(), partitions = vec![Default::default()]);
-    let epoch = with!(
-        m::offset_for_leader_epoch_request::OffsetForLeaderTopic,
-        topic = topic(),
-        partitions = vec![Default::default()]
-    );
-    let producers = with!(m::describe_producers_request::TopicRequest, name = topic(), partition_indexes = vec![0]);
-    let described = with!(m::describe_topic_partitions_request::TopicRequest, name = topic());
-    vec![
-        Request::Produce(with!(m::ProduceRequest, acks = 1, topic_data = vec![written])),
-        Request::Fetch(with!(m::FetchRequest, topics = vec![fetched])),
-        Request::ListOffsets(with!(m::ListOffsetsRequest, topics = vec![listed])),
-        Request::DeleteRecords(with!(m::DeleteRecordsRequest, topics = vec![cut])),
-        Request::OffsetForLeaderEpoch(with!(m::OffsetForLeaderEpochRequest, topics = vec![epoch])),
-        Request::DescribeProducers(with!(m::DescribeProducersRequest, topics = vec![producers])),
-        Request::DescribeTopicPartitions(with!(m::DescribeTopicPartitionsRequest, topics = vec![described])),
-    ]
-}
-
-/// Requests about groups and their offsets.
-fn about_groups(id: Uuid, version: i16) -> Vec<Request> {
-    let name = if version >= IDS_FROM { name_of(crate::protocol::ids::TopicId(id)) } else { topic() };
-    let committed = with!(
-        m::offset_commit_request::OffsetCommitRequestTopic,
-        name = name.clone(),
-        partitions = vec![Default::default()]
-    );
-    let old = with!(m::offset_fetch_request::OffsetFetchRequestTopic, name = topic(), partition_indexes = vec![0]);
-    let new = with!(m::offset_fetch_request::OffsetFetchRequestTopics, name = name, partition_indexes = vec![0]);
-    let asked = with!(m::offset_fetch_request::OffsetFetchRequestGroup, group_id = group(), topics = Some(vec![new]));
-    let fetch = if version < 8 {
-        with!(m::OffsetFetchRequest, group_id = group(), topics = Some(vec![old]))
-    } else {
-        with!(m::OffsetFetchRequest, groups = vec![asked])
-    };
-    let find = with!(m::FindCoordinatorRequest, key = text("billing"), coordinator_keys = vec![text("billing")]);
-    vec![
-        Request::OffsetCommit(with!(m::OffsetCommitRequest, group_id = group(), topics = vec![committed])),
-        Request::OffsetFetch(fetch),
-        Request::FindCoordinator(find),
-        Request::JoinGroup(with!(m::JoinGroupRequest, group_id = group())),
-        Request::SyncGroup(with!(m::SyncGroupRequest, group_id = group())),
-        Request::Heartbeat(with!(m::HeartbeatRequest, group_id = group())),
-        Request::LeaveGroup(with!(m::LeaveGroupRequest, group_id = group())),
-        Request::DescribeGroups(with!(m::DescribeGroupsRequest, groups = vec![group()])),
-        Request::DeleteGroups(with!(m::DeleteGroupsRequest, groups_names = vec![group()])),
-        Request::OffsetDelete(with!(m::OffsetDeleteRequest, group_id = group())),
-        Request::ConsumerGroupHeartbeat(with!(m::ConsumerGroupHeartbeatRequest, group_id = group())),
-        Request::ConsumerGroupDescribe(with!(m::ConsumerGroupDescribeRequest, group_ids = vec![group()])),
-        Request::StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest {
-            group_id: text("billing"),
-            ..Default::default()
-        }),
-        Request::StreamsGroupDescribe(StreamsGroupDescribeRequest {
-            group_ids: vec![text("billing")],
-            ..Default::default()
-        }),
-    ]
-}
-
-/// Requests about share groups and their records.
-fn about_share_groups(id: Uuid) -> Vec<Request> {
-    let asked = with!(
-        m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup,
-        group_id = group(),
-        topics = None
-    );
-    let state = |topic: m::read_share_group_state_request::ReadStateData| topic.with_topic_id(id);
-    let read = state(with!(m::read_share_group_state_request::ReadStateData, partitions = vec![Default::default()]));
-    let written = with!(m::write_share_group_state_request::WriteStateData, partitions = vec![Default::default()]);
-    let begun =
-        with!(m::initialize_share_group_state_request::InitializeStateData, partitions = vec![Default::default()]);
-    let ended = with!(m::delete_share_group_state_request::DeleteStateData, partitions = vec![Default::default()]);
-    let summed =
-        with!(m::read_share_group_state_summary_request::ReadStateSummaryData, partitions = vec![Default::default()]);
-    vec![
-        Request::ShareGroupHeartbeat(with!(m::ShareGroupHeartbeatRequest, group_id = group())),
-        Request::ShareGroupDescribe(with!(m::ShareGroupDescribeRequest, group_ids = vec![group()])),
-        Request::ShareFetch(with!(m::ShareFetchRequest, group_id = Some(group()))),
-        Request::ShareAcknowledge(with!(m::ShareAcknowledgeRequest, group_id = Some(group()))),
-        Request::InitializeShareGroupState(with!(m::InitializeShareGroupStateRequest, topics = vec![begun])),
-        Request::ReadShareGroupState(with!(m::ReadShareGroupStateRequest, topics = vec![read])),
-        Request::WriteShareGroupState(with!(m::WriteShareGroupStateRequest, topics = vec![written])),
-        Request::DeleteShareGroupState(with!(m::DeleteShareGroupStateRequest, topics = vec![ended])),
-        Request::ReadShareGroupStateSummary(with!(m::ReadShareGroupStateSummaryRequest, topics = vec![summed])),
-        Request::DescribeShareGroupOffsets(with!(m::DescribeShareGroupOffsetsRequest, groups = vec![asked])),
-        Request::AlterShareGroupOffsets(with!(m::AlterShareGroupOffsetsRequest, group_id = group())),
-        Request::DeleteShareGroupOffsets(with!(m::DeleteShareGroupOffsetsRequest, group_id = group())),
-    ]
-}
-
-/// Requests about producers and transactions.
-fn about_transactions() -> Vec<Request> {
-    let added = with!(m::add_partitions_to_txn_request::AddPartitionsToTxnTopic, name = topic(), partitions = vec![0]);
-    let committed = with!(
-        m::txn_offset_commit_request::TxnOffsetCommitRequestTopic,
-        name = topic(),
-        partitions = vec![Default::default()]
-    );
-    let marked =
-        with!(m::write_txn_markers_request::WritableTxnMarkerTopic, name = topic(), partition_indexes = vec![0]);
-    let marker = with!(m::write_txn_markers_request::WritableTxnMarker, topics = vec![marked]);
-    vec![
-        Request::InitProducerId(m::InitProducerIdRequest::default()),
-        Request::InitProducerId(with!(m::InitProducerIdRequest, transactional_id = Some(transaction()))),
-        Request::AddPartitionsToTxn(with!(m::AddPartitionsToTxnRequest, v3_and_below_topics = vec![added])),
-        Request::AddOffsetsToTxn(m::AddOffsetsToTxnRequest::default()),
-        Request::EndTxn(m::EndTxnRequest::default()),
-        Request::WriteTxnMarkers(with!(m::WriteTxnMarkersRequest, markers = vec![marker])),
-        Request::TxnOffsetCommit(with!(m::TxnOffsetCommitRequest, topics = vec![committed])),
-        Request::DescribeTransactions(with!(m::DescribeTransactionsRequest, transactional_ids = vec![transaction()])),
-    ]
-}
-
-/// Requests that change or describe the cluster.
-fn about_the_cluster(id: Uuid, version: i16) -> Vec<Request> {
-    let (kind, name) = (2, text("orders"));
-    let created = with!(m::create_topics_request::CreatableTopic, name = m::TopicName(text("new")), num_partitions = 1);
-    let grown = with!(m::create_partitions_request::CreatePartitionsTopic, name = topic(), count = 9);
-    let delete = if version >= 6 {
-        with!(m::DeleteTopicsRequest, topics = vec![with!(m::delete_topics_request::DeleteTopicState, topic_id = id)])
-    } else {
-        with!(m::DeleteTopicsRequest, topic_names = vec![topic()])
-    };
-    let described =
-        with!(m::describe_configs_request::DescribeConfigsResource, resource_type = kind, resource_name = name.clone());
-    let altered =
-        with!(m::alter_configs_request::AlterConfigsResource, resource_type = kind, resource_name = name.clone());
-    let changed =
-        with!(m::incremental_alter_configs_request::AlterConfigsResource, resource_type = kind, resource_name = name);
-    let elected = with!(m::elect_leaders_request::TopicPartitions, topic = topic(), partitions = vec![0]);
-    let user = vec![Default::default()];
-    let moved = with!(m::alter_replica_log_dirs_request::AlterReplicaLogDirTopic, name = topic(), partitions = vec![0]);
-    let moved = with!(m::alter_replica_log_dirs_request::AlterReplicaLogDir, topics = vec![moved]);
-    vec![
-        Request::CreateTopics(with!(m::CreateTopicsRequest, topics = vec![created])),
-        Request::DeleteTopics(delete),
-        Request::CreatePartitions(with!(m::CreatePartitionsRequest, topics = vec![grown])),
-        Request::DescribeConfigs(with!(m::DescribeConfigsRequest, resources = vec![described])),
-        Request::AlterConfigs(with!(m::AlterConfigsRequest, resources = vec![altered])),
-        Request::IncrementalAlterConfigs(with!(m::IncrementalAlterConfigsRequest, resources = vec![changed])),
-        Request::ElectLeaders(with!(m::ElectLeadersRequest, topic_partitions = Some(vec![elected]))),
-        Request::DescribeAcls(m::DescribeAclsRequest::default()),
-        Request::CreateAcls(with!(m::CreateAclsRequest, creations = vec![Default::default()])),
-        Request::DeleteAcls(with!(m::DeleteAclsRequest, filters = vec![Default::default()])),
-        Request::DescribeLogDirs(m::DescribeLogDirsRequest::default()),
-        Request::AlterReplicaLogDirs(with!(m::AlterReplicaLogDirsRequest, dirs = vec![moved])),
-        Request::AddRaftVoter(m::AddRaftVoterRequest::default()),
-        Request::RemoveRaftVoter(m::RemoveRaftVoterRequest::default()),
-        Request::AlterPartitionReassignments(m::AlterPartitionReassignmentsRequest::default()),
-        Request::ListPartitionReassignments(m::ListPartitionReassignmentsRequest::default()),
-        Request::DescribeClientQuotas(m::DescribeClientQuotasRequest::default()),
-        Request::AlterClientQuotas(with!(m::AlterClientQuotasRequest, entries = vec![Default::default()])),
-        Request::DescribeUserScramCredentials(m::DescribeUserScramCredentialsRequest::default()),
-        Request::AlterUserScramCredentials(with!(m::AlterUserScramCredentialsRequest, deletions = user)),
-        Request::DescribeQuorum(m::DescribeQuorumRequest::default()),
-        Request::UpdateFeatures(m::UpdateFeaturesRequest::default()),
-        Request::UnregisterBroker(with!(m::UnregisterBrokerRequest, broker_id = m::BrokerId(1))),
-        Request::ListConfigResources(m::ListConfigResourcesRequest::default()),
-    ]
-}
-
-fn all(id: Uuid, version: i16) -> Vec<Request> {
-    let about_groups = [about_groups(id, version), about_share_groups(id)].concat();
-    [about_topics(id, version), about_groups, about_transactions(), about_the_cluster(id, version)].concat()
+fn versions() -> impl Iterator<Item = i16> {
+    0..=ApiKey::ALL.iter().map(|api| api.max_version()).max().expect("an API")
 }
 
 /// Whether a response reports a missing right, with one of these codes in any field.
-fn is_refusal(response: &Response) -> bool {
+fn is_refusal(response: &Response, version: i16) -> bool {
     let codes = [
         ErrorCode::TopicAuthorizationFailed,
         ErrorCode::GroupAuthorizationFailed,
         ErrorCode::ClusterAuthorizationFailed,
         ErrorCode::TransactionalIdAuthorizationFailed,
     ];
-    let told = format!("{response:?}");
-    codes
-        .iter()
-        .any(|code| told.contains(&format!("error_code: {},", code.code())) || told.contains(&format!("{code:?}")))
+    let text = format!("{response:?}").replace(" }", ",");
+    let has = |code: &ErrorCode| {
+        text.contains(&format!("error_code: {},", code.code())) || text.contains(&format!("{code:?}"))
+    };
+    // Before version 3 DescribeLogDirs has no field for this error, and is empty.
+    codes.iter().any(has)
+        || matches!(response, Response::DescribeLogDirs(dirs) if version < 3 && dirs.results.is_empty())
 }
 
-fn orders(cluster: &Cluster) -> Uuid {
-    cluster.broker.image().topic_ids["orders"].0
+/// The secrets in a response that its request does not contain.
+fn revealed<'a>(request: &Request, response: &Response, secrets: &[&'a str]) -> Vec<&'a str> {
+    let (request, response) = (format!("{request:?}"), format!("{response:?}"));
+    secrets.iter().copied().filter(|secret| response.contains(secret) && !request.contains(secret)).collect()
+}
+
+/// A cluster with records, committed offsets, and the groups and the open transaction of [`EXISTING`].
+fn populated() -> Cluster {
+    let mut cluster = secured(|config| {
+        config.streams.is_on = true;
+        config.share.topic_num_partitions = 1;
+        config.transaction_topic_num_partitions = 1;
+    });
+    let [consumers, sharers, streamers, payments] = EXISTING;
+    let name = |name: &str| m::TopicName(text(name));
+    cluster.add_topic(LIKE_AN_ID);
+    cluster.ask(9, produce(&["orders"], 1));
+    let offset = with!(m::offset_commit_request::OffsetCommitRequestPartition, committed_offset = OFFSET);
+    let topic = |topic| {
+        with!(m::offset_commit_request::OffsetCommitRequestTopic, name = name(topic), partitions = vec![offset.clone()])
+    };
+    let topics = vec![topic("orders"), topic(LIKE_AN_ID)];
+    ask!(
+        cluster,
+        OffsetCommit,
+        8,
+        with!(m::OffsetCommitRequest, group_id = m::GroupId(text(consumers)), topics = topics)
+    );
+    let join = requests::consumer_join(consumers, "a").with_subscribed_topic_names(Some(vec![name("orders")]));
+    ask!(cluster, ConsumerGroupHeartbeat, 1, join);
+    ask!(cluster, StreamsGroupHeartbeat, 0, requests::streams_join(streamers, &["orders"], &[]));
+    ask!(cluster, FindCoordinator, 3, with!(m::FindCoordinatorRequest, key_type = TRANSACTION, key = text(payments)));
+    let id = m::TransactionalId(text(payments));
+    let init = with!(m::InitProducerIdRequest, transactional_id = Some(id.clone()), transaction_timeout_ms = 60_000);
+    // The first attempts request producer ids, and create the topic of the share coordinators.
+    for _ in 0..2 {
+        ask!(cluster, InitProducerId, 4, init.clone());
+        ask!(cluster, ShareGroupHeartbeat, 1, requests::share_join(sharers, "orders"));
+        cluster.pass(1_000);
+    }
+    let producer = ask!(cluster, InitProducerId, 4, init);
+    let added =
+        with!(m::add_partitions_to_txn_request::AddPartitionsToTxnTopic, name = name("orders"), partitions = vec![0]);
+    let add = m::AddPartitionsToTxnRequest::default()
+        .with_v3_and_below_transactional_id(id)
+        .with_v3_and_below_producer_id(producer.producer_id)
+        .with_v3_and_below_producer_epoch(producer.producer_epoch)
+        .with_v3_and_below_topics(vec![added]);
+    ask!(cluster, AddPartitionsToTxn, 3, add);
+    cluster
+}
+
+/// Requests whose responses have topics that they do not name: for all topics, for an id, or about [`EXISTING`].
+fn listings(orders: Uuid, version: i16) -> Vec<Request> {
+    use m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as ShareOffsets;
+    use m::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+    let [consumers, sharers, streamers, payments] = EXISTING.map(text);
+    let (consumers, sharers) = (m::GroupId(consumers), m::GroupId(sharers));
+    let offsets = |topics| {
+        let group = with!(OffsetFetchRequestGroup, group_id = consumers.clone(), topics = topics);
+        Request::OffsetFetch(with!(
+            m::OffsetFetchRequest,
+            group_id = consumers.clone(),
+            topics = None,
+            groups = vec![group.clone(), group]
+        ))
+    };
+    let share_offsets = with!(ShareOffsets, group_id = sharers.clone(), topics = None);
+    // A member with an older topology gets the endpoints and the statuses of the group's topology.
+    let mut stale = requests::streams_join(&streamers, &[], &[]);
+    stale.topology.as_mut().expect("it joins").epoch = 0;
+    let mut all = vec![
+        Request::Metadata(with!(m::MetadataRequest, topics = (version == 0).then(Vec::new))),
+        Request::DescribeTopicPartitions(Default::default()),
+        offsets(None),
+        Request::ConsumerGroupDescribe(with!(m::ConsumerGroupDescribeRequest, group_ids = vec![consumers.clone()])),
+        Request::ShareGroupDescribe(with!(m::ShareGroupDescribeRequest, group_ids = vec![sharers])),
+        Request::DescribeShareGroupOffsets(with!(m::DescribeShareGroupOffsetsRequest, groups = vec![share_offsets])),
+        Request::StreamsGroupDescribe(StreamsGroupDescribeRequest { group_ids: vec![streamers], ..Default::default() }),
+        Request::StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest { member_id: text("b"), ..stale }),
+        Request::DescribeTransactions(with!(
+            m::DescribeTransactionsRequest,
+            transactional_ids = vec![m::TransactionalId(payments)]
+        )),
+        Request::DescribeLogDirs(with!(m::DescribeLogDirsRequest, topics = None)),
+    ];
+    if version >= IDS_FROM {
+        let topic = with!(OffsetFetchRequestTopics, name = name_of(TopicId(orders)), partition_indexes = vec![0]);
+        all.extend([offsets(Some(vec![topic])), Request::Metadata(requests::metadata("", orders))]);
+    }
+    all.retain(|request| request.api().serves(version));
+    all
 }
 
 #[test]
-fn whoever_is_allowed_nothing_gets_nothing_of_any_api_in_any_version() {
-    let mut cluster = secured(|_| {});
-    let id = orders(&cluster);
+fn every_api_has_a_request() {
+    let apis = versions().flat_map(|version| requests::all(Uuid::nil(), version)).map(|request| request.api());
+    assert_eq!(apis.collect::<SortedSet<_>>().iter().copied().collect::<Vec<_>>(), ApiKey::ALL);
+}
+
+#[test]
+fn a_client_without_rights_changes_nothing_and_learns_nothing() {
+    let secrets = [OF_TOPICS, EXISTING].concat();
+    let mut failures = Vec::new();
+    // The new cluster lacks internal topics that a request could create.
+    for mut cluster in [secured(|_| {}), populated()] {
+        let id = cluster.topic_id("orders");
+        cluster.arrive_as(7, "app");
+        for version in versions() {
+            let named = requests::all(id, version).into_iter();
+            let named = named.map(|request| (!requests::required(&request, version).is_empty(), request));
+            let mut others = listings(id, version);
+            others.extend(
+                (10..=13).contains(&version).then(|| Request::Metadata(requests::metadata("other", Uuid::max()))),
+            );
+            for (needs_rights, request) in named.chain(others.into_iter().map(|request| (false, request))) {
+                let writes = cluster.writes();
+                let response = cluster.ask(version, request.clone());
+                let is_served = needs_rights && !is_refusal(&response, version);
+                let (writes, revealed) = (cluster.writes() - writes, revealed(&request, &response, &secrets));
+                if is_served || writes > 0 || !revealed.is_empty() {
+                    let api = request.api().name();
+                    failures
+                        .push(format!("{api} {version}: served {is_served}, {writes} writes, reveals {revealed:?}"));
+                }
+            }
+        }
+        assert!(cluster.closed.is_empty());
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
+}
+
+#[test]
+fn rights_on_groups_and_transactions_reveal_no_topic() {
+    let mut cluster = populated();
+    let id = cluster.topic_id("orders");
+    cluster.allow_only(&[ResourceType::Group, ResourceType::TransactionalId].map(|on| (Operation::All, on, WILDCARD)));
     cluster.arrive_as(7, "app");
-    let before = cluster.broker.image().end_offset;
-    let mut asked: SortedSet<ApiKey> = FREE.into_iter().collect();
-    let mut served = Vec::new();
-    for version in 0..=18 {
-        for request in all(id, version).into_iter().filter(|request| request.api().serves(version)) {
-            let api = request.api();
-            asked.insert(api);
-            let response = cluster.ask(version, request);
-            // Before version 3 it has no field for this error, and is empty.
-            let says_nothing =
-                matches!(&response, Response::DescribeLogDirs(told) if version < 3 && told.results.is_empty());
-            if !is_refusal(&response) && !says_nothing {
-                served.push(format!("{} {version}: {response:?}", api.name()));
+    let mut failures = Vec::new();
+    for version in versions() {
+        for request in listings(id, version) {
+            let response = cluster.as_admin(|cluster| cluster.ask(version, request.clone()));
+            assert!(!revealed(&request, &response, &OF_TOPICS).is_empty(), "nothing to hide: {response:?}");
+        }
+        for request in [listings(id, version), requests::all(id, version)].concat() {
+            let revealed = revealed(&request, &cluster.ask(version, request.clone()), &OF_TOPICS);
+            if !revealed.is_empty() {
+                failures.push(format!("{} {version} reveals {revealed:?}", request.api().name()));
             }
         }
     }
-    assert!(served.is_empty(), "{served:#?}");
-    assert_eq!(asked.iter().copied().collect::<Vec<_>>(), ApiKey::ALL, "an API without a case here");
-    let changes = cluster.broker.image().end_offset - before;
-    assert_eq!(changes, 0, "nothing was changed");
-    assert!(cluster.closed.is_empty());
+    assert!(failures.is_empty(), "{failures:#?}");
+}
+
+/// Sends a request with these rights. Returns whether it is refused, and the number of writes.
+fn attempt(
+    cluster: &mut Cluster,
+    rights: &[(Operation, ResourceType)],
+    version: i16,
+    request: &Request,
+) -> (bool, usize) {
+    if matches!(request, Request::ShareAcknowledge(_)) {
+        // It needs a session.
+        cluster.as_admin(|cluster| ask!(cluster, ShareFetch, 1, requests::share_fetch("billing", 0, &[])));
+    }
+    let name = |resource: &ResourceType| if *resource == ResourceType::Cluster { CLUSTER } else { WILDCARD };
+    let acls: Vec<_> = rights.iter().map(|(operation, resource)| (*operation, *resource, name(resource))).collect();
+    cluster.allow_only(&acls);
+    let writes = cluster.writes();
+    let token = cluster.send(version, request.clone());
+    // Only an admitted request waits.
+    let is_refused = cluster.answers.remove(&token).is_some_and(|response| is_refusal(&response, version));
+    (is_refused, cluster.writes() - writes)
+}
+
+#[test]
+fn a_removed_right_ends_at_the_next_request() {
+    let mut cluster = populated();
+    cluster.arrive_as(7, "app");
+    let mut failures = Vec::new();
+    for version in versions() {
+        for index in 0..requests::all(Uuid::nil(), version).len() {
+            // DeleteTopics succeeds with its right, so the topic's id changes.
+            let current = |cluster: &mut Cluster| {
+                if cluster.broker.image().topic_by_name("orders").is_none() {
+                    cluster.add_topic("orders");
+                }
+                requests::all(cluster.topic_id("orders"), version).swap_remove(index)
+            };
+            let required = requests::required(&current(&mut cluster), version);
+            for removed in required {
+                let request = current(&mut cluster);
+                let api = request.api().name();
+                if attempt(&mut cluster, required, version, &request).0 {
+                    failures.push(format!("{api} {version} is refused with {required:?}"));
+                }
+                let rest: Vec<_> = required.iter().copied().filter(|right| right != removed).collect();
+                let request = current(&mut cluster);
+                let (is_refused, writes) = attempt(&mut cluster, &rest, version, &request);
+                // Read on a group allows a client to create it, which this request does without any topic too.
+                let may_write =
+                    matches!(request, Request::AlterShareGroupOffsets(_)) && removed.1 == ResourceType::Topic;
+                if !is_refused || (writes > 0 && !may_write) {
+                    failures
+                        .push(format!("{api} {version} without {removed:?}: refused {is_refused}, {writes} writes"));
+                }
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{failures:#?}");
 }
 
 #[test]

@@ -47,7 +47,7 @@ pub(in crate::engine) struct Cluster {
     config: BrokerConfig,
     unsafe_writes: VecDeque<u64>,
     /// The disk does not respond, so nothing is committed.
-    is_disk_slow: bool,
+    pub is_disk_slow: bool,
     pub answers: LargeMap<u64, Response>,
     headers: LargeMap<u64, RequestHeader>,
     last_token: u64,
@@ -245,6 +245,11 @@ impl Cluster {
         self.step(Input::Request { token: RequestToken(token), connection: self.connection, header, request });
         self.run();
         token
+    }
+
+    /// The number of writes to the store: to any log, and to its other data.
+    pub fn writes(&self) -> usize {
+        self.harness.store.ops().len()
     }
 
     /// The broker's time.
