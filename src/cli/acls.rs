@@ -8,6 +8,7 @@
 use super::exit::{Exit, Failure, Outcome};
 use super::spoken::Spoken;
 use crate::common::admin::acls;
+use crate::common::escape;
 use crate::common::language::access::AclChange;
 use crate::common::language::{self, AclCommand};
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
@@ -75,7 +76,7 @@ impl Acls {
             // The command itself reports it.
             return Ok(());
         }
-        let mut out = io::stderr().lock();
+        let mut out = escape::stderr();
         writeln!(out, "Clients that need these ACLs are refused without them:\n{doomed}")?;
         write!(out, "Type yes to remove them: ")?;
         out.flush()?;

@@ -15,13 +15,14 @@ use crate::cluster::hosts::attached::{AttachOptions, AttachedCluster, AttachedPo
 use crate::cluster::player::LessonPort;
 use crate::common::admin::dial::access::Access;
 use crate::common::admin::settings::clusters::Clusters;
+use crate::common::escape;
 use crate::common::language::Reply;
 use crate::common::picture::census::Door;
 use crate::http::Server;
 use crate::tui::run;
 use clap::Args;
 use serde_json::{Value, json};
-use std::io::{Write, stderr, stdin};
+use std::io::{Write, stdin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -98,7 +99,7 @@ impl Attach {
     fn unnamed(&self, is_lines: bool) -> Result<Bootstrap, Failure> {
         let Some(usual) = self.cluster.usual_servers().filter(|_| !is_lines) else { return Ok(self.cluster.clone()) };
         let clusters = Clusters::open().map_err(|reason| Failure::new(Exit::Config, reason))?;
-        let chosen = choose::which(&clusters, usual, &mut stdin().lock(), &mut stderr().lock())?;
+        let chosen = choose::which(&clusters, usual, &mut stdin().lock(), &mut escape::stderr())?;
         Ok(chosen.map_or_else(|| self.cluster.clone(), |name| self.cluster.named(&name)))
     }
 
@@ -155,7 +156,7 @@ pub fn words(reply: &Reply) -> String {
 
 /// Writes how the cluster is, then each fact as it is seen, until the process is asked to end.
 fn tell_facts(cluster: &AttachedCluster, http: Option<String>, is_ending: &Arc<AtomicBool>) -> Outcome {
-    let mut outlet = Outlet::open(std::io::stdout(), Arc::clone(is_ending))?;
+    let mut outlet = Outlet::open(escape::stdout(), Arc::clone(is_ending))?;
     let (_, reply) = cluster.status();
     let status = if let Reply::Done { data, .. } = reply { data } else { Value::Null };
     let mut first = json!({ "event": "attached", "status": status });

@@ -4,6 +4,7 @@ use super::exit::{Exit, Failure, Outcome};
 use super::input::Decoded;
 use super::outlet::Outlet;
 use crate::cluster::player::with_answers;
+use crate::common::escape;
 use crate::common::picture::view::ClusterPort;
 use crate::tui::plain::session;
 use crate::tui::run::ConsoleOptions;
@@ -66,7 +67,7 @@ impl ConsoleArgs {
     /// Also if a command failed that nobody typed: a script has to know.
     pub fn lines(&self, port: &mut impl ClusterPort, is_ending: &Arc<AtomicBool>, stands_still: bool) -> Outcome {
         let (out, record) =
-            (BufWriter::new(Outlet::open(std::io::stdout(), Arc::clone(is_ending))?), self.record.as_deref());
+            (BufWriter::new(Outlet::open(escape::stdout(), Arc::clone(is_ending))?), self.record.as_deref());
         // After any input, its end also ends the session.
         let first: &'static [u8] = if stands_still { b"\n" } else { b"" };
         let is_typed = std::io::stdin().is_terminal();

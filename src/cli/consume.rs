@@ -18,6 +18,7 @@ use crate::client::metadata::WATCHED_MAX_AGE_MS;
 use crate::cluster::workload::reading::{Reader, new_member_id};
 use crate::common::admin::dial::Driver;
 use crate::common::admin::rights::Right;
+use crate::common::escape;
 use crate::common::language::values::{From, unescaped};
 use crate::common::language::{Consume as Wanted, GroupProtocol, Membership, ResetTo};
 use crate::common::schemas::lexicon::Lexicon;
@@ -92,8 +93,7 @@ impl Progress {
     /// Clears the progress line before other output.
     fn make_way(&mut self) {
         if std::mem::take(&mut self.is_shown) {
-            // Standard error may be closed.
-            let _ = write!(io::stderr(), "\r\x1b[K");
+            escape::progress("");
         }
     }
 
@@ -116,7 +116,7 @@ impl Progress {
             (self.shown_at, self.is_shown) = (Instant::now(), true);
             let seconds = self.began.elapsed().as_secs_f64();
             let (records_per_s, received) = (read as f64 / seconds, bytesize::ByteSize(received));
-            let _ = write!(io::stderr(), "\r\x1b[K{read} records, {}; {received} received", rate(records_per_s));
+            escape::progress(&format!("{read} records, {}; {received} received", rate(records_per_s)));
         }
     }
 }
@@ -164,7 +164,7 @@ impl Consume {
         };
         let mut driver = Driver::open(Reader::new(&self.wanted, options, new_member_id), self.cluster.access()?);
         let lexicon = self.schemas.lexicon(&self.cluster)?;
-        let mut out = BufWriter::with_capacity(1 << 16, io::stdout().lock());
+        let mut out = BufWriter::with_capacity(1 << 16, escape::stdout());
         let mut read = 0;
         let ended = self.read_on(&mut driver, lexicon.as_deref(), &mut out, &mut read).await;
         self.leave(&mut driver).await;

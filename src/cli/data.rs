@@ -9,6 +9,7 @@ use super::exit::{Exit, Failure, Outcome};
 use super::output;
 use crate::cluster::hosts::data_dir::{self, DataDir, DataDirError};
 use crate::cluster::hosts::options::DataPlace;
+use crate::common::escape;
 use crate::common::language::values::Size;
 use crate::sorted::Sorting;
 use clap::{Args, Subcommand};
@@ -82,7 +83,7 @@ fn reset(held: &DataDir, yes: bool) -> Outcome {
         if !io::stdin().is_terminal() {
             return Err(Failure::new(Exit::Usage, format!("this deletes {what}: confirm with --yes")));
         }
-        write!(io::stderr(), "Delete {what}? Type yes: ")?;
+        write!(escape::stderr(), "Delete {what}? Type yes: ")?;
         let mut answer = String::new();
         io::stdin().lock().read_line(&mut answer)?;
         if answer.trim() != "yes" {

@@ -6,6 +6,7 @@
 //! Not here: the requests (`common::admin::groups`) and the file (`offsets_file`).
 
 use super::exit::{Exit, Failure, Outcome};
+use super::formulas::{EXACT_CELLS_HELP, Formulas};
 use super::offsets_file;
 use super::output::{self, Format};
 use super::remote::Bootstrap;
@@ -39,12 +40,13 @@ enum Verb {
     /// `reset GROUP --all-topics --to PLACE`.
     ResetAll { name: String, to: From, execute: bool },
     /// `export GROUP`.
-    Export { name: String },
+    Export { name: String, exact_cells: bool },
 }
 
 /// The names of the arguments that only a command line has.
 const FILE: &str = "from_file";
 const ALL_TOPICS: &str = "all_topics";
+const EXACT_CELLS: &str = "exact_cells";
 
 impl Subcommand for Verb {
     fn augment_subcommands(command: Command) -> Command {
@@ -64,7 +66,8 @@ impl Subcommand for Verb {
         let name = Arg::new("name").value_name("GROUP").required(true).help("The group");
         let export = Command::new("export")
             .about("Print a group's committed offsets, for `reset --from-file` and for kafka-consumer-groups")
-            .arg(name);
+            .arg(name)
+            .arg(Arg::new(EXACT_CELLS).long("exact-cells").action(ArgAction::SetTrue).help(EXACT_CELLS_HELP));
         let topic = |topic: Arg| topic.required(false).required_unless_present_any([FILE, ALL_TOPICS]);
         let to = |to: Arg| to.required(false).required_unless_present(FILE);
         GroupCommand::augment_subcommands(command)
@@ -85,7 +88,9 @@ impl FromArgMatches for Verb {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Verb, clap::Error> {
         let name = |matches: &ArgMatches| matches.get_one::<String>("name").cloned().unwrap_or_default();
         match matches.subcommand() {
-            Some(("export", export)) => Ok(Verb::Export { name: name(export) }),
+            Some(("export", export)) => {
+                Ok(Verb::Export { name: name(export), exact_cells: export.get_flag(EXACT_CELLS) })
+            }
             Some(("reset", reset)) if reset.contains_id(FILE) => Ok(Verb::Restore {
                 name: name(reset),
                 file: reset.get_one::<PathBuf>(FILE).cloned().unwrap_or_default(),
@@ -126,19 +131,19 @@ impl Group {
                 offsets::put(name, &wanted, *execute, &mut self.cluster.reach()?)
             }
             Verb::ResetAll { name, to, execute } => offsets::put_all(name, *to, *execute, &mut self.cluster.reach()?),
-            Verb::Export { name } => return self.export(name),
+            Verb::Export { name, exact_cells } => return self.export(name, Formulas::new(*exact_cells)),
         };
         output::reply(reply, self.output)
     }
 
-    fn export(&self, name: &str) -> Outcome {
+    fn export(&self, name: &str, mut formulas: Formulas) -> Outcome {
         let failed = |reason: String| Failure::new(Exit::Failed, reason);
         let found = offsets::of(name, &mut self.cluster.reach()?).map_err(failed)?;
         if found.is_empty() {
             return Err(failed(format!("{name} has committed no offsets")));
         }
         match self.output {
-            Format::Text => output::text(&offsets_file::write(&found)),
+            Format::Text => output::text(&offsets_file::write(&found, &mut formulas)).map(|()| formulas.report()),
             Format::Json => found.iter().try_for_each(|(at, offset)| {
                 output::json(&json!({"topic": at.topic, "partition": at.partition, "offset": offset}))
             }),

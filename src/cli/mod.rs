@@ -15,6 +15,7 @@ mod ctl;
 mod data;
 mod demos;
 pub mod exit;
+mod formulas;
 mod group;
 pub mod host;
 mod http;
@@ -50,6 +51,7 @@ pub mod version;
 mod window;
 mod world;
 
+use crate::common::escape;
 use crate::common::language as command;
 use crate::common::language::{ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, TransactionCommand};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -252,6 +254,11 @@ fn refuse(error: &clap::Error, words: &[OsString]) -> Exit {
             output::narrate(&format!("kafkarium: {error}"));
             return Exit::Usage;
         }
+    }
+    if error.use_stderr() && words.iter().any(|word| word.to_string_lossy().contains(escape::is_control)) {
+        // The error repeats arguments, and clap passes their sequences on together with its own colours.
+        output::narrate(error.render().to_string().trim_end());
+        return Exit::Usage;
     }
     // Help goes to standard output, errors to standard error; a closed pipe changes nothing about either.
     let _ = error.print();

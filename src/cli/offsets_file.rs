@@ -12,6 +12,7 @@
 //! Invariant: an empty or contradictory line is an error that names its number.
 
 use super::exit::{Exit, Failure};
+use super::formulas::Formulas;
 use super::input;
 use crate::client::metadata::TopicPartition;
 use crate::common::files::{self, Both, ByteRecord, Rows};
@@ -94,7 +95,9 @@ fn entry<'a>(cells: &[&'a str], columns: Option<&[Column]>) -> Result<(Option<&'
             _ => format!("{text} is no {name}"),
         })
     };
-    let topic = cell(Topic).filter(|topic| !topic.is_empty()).ok_or("the topic is missing")?;
+    // No topic's name has a `'`: it only keeps a spreadsheet from running the name.
+    let topic = cell(Topic).map(|topic| topic.trim_start_matches('\''));
+    let topic = topic.filter(|topic| !topic.is_empty()).ok_or("the topic is missing")?;
     let partition = number(Partition, "partition")?;
     let partition = i32::try_from(partition).map_err(|_| format!("{partition} is no partition"))?;
     Ok((cell(Group), TopicPartition::new(topic, partition), number(Offset, "offset")?))
@@ -138,9 +141,12 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
 }
 
 /// The file of these offsets.
-pub fn write(offsets: &Offsets) -> String {
+pub fn write(offsets: &Offsets, formulas: &mut Formulas) -> String {
     // No name of a topic needs quotes.
-    offsets.iter().map(|(at, offset)| format!("{},{},{offset}\n", at.topic, at.partition)).collect()
+    let line = |(at, offset): (&TopicPartition, &i64)| {
+        format!("{},{},{offset}\n", String::from_utf8_lossy(&formulas.escape(at.topic.as_bytes())), at.partition)
+    };
+    offsets.iter().map(line).collect()
 }
 
 #[cfg(test)]
@@ -155,7 +161,7 @@ mod tests {
 
     #[test]
     fn what_is_written_is_read_and_so_is_what_others_make_of_it() {
-        let text = write(&offsets());
+        let text = write(&offsets(), &mut Formulas::new(false));
         assert_eq!(text, "orders,0,1200\norders,1,0\npay.ments,7,5\n");
         for text in [
             text.clone(),
@@ -170,6 +176,15 @@ mod tests {
                 .to_owned(),
         ] {
             assert_eq!(parse(text.as_bytes(), "billing"), Ok(offsets()), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_topic_that_looks_like_a_formula_is_escaped_and_read_back() {
+        let offsets = Offsets::from([(TopicPartition::new("-A1", 0), 5)]);
+        for (is_exact, text) in [(false, "'-A1,0,5\n"), (true, "-A1,0,5\n")] {
+            assert_eq!(write(&offsets, &mut Formulas::new(is_exact)), text);
+            assert_eq!(parse(text.as_bytes(), "billing").as_ref(), Ok(&offsets));
         }
     }
 

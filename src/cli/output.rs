@@ -1,14 +1,15 @@
 //! Results go to standard output, messages to standard error.
 //!
-//! Invariants: the output is the same in a terminal and in a pipe. A closed pipe ends the program without an error.
-//! JSON has one object per line.
+//! Invariants: a terminal and a pipe get the same output, except that control characters are escaped for a terminal. A
+//! closed pipe ends the program without an error. JSON has one object per line.
 //!
 //! Not here: the texts.
 
 use super::exit::{Exit, Failure, Outcome};
+use crate::common::escape;
 use crate::common::language::Reply;
 use serde::Serialize;
-use std::io::{self, Write};
+use std::io::Write;
 
 /// In which form data are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -25,11 +26,9 @@ pub fn text(text: &str) -> Result<(), Failure> {
     if text.is_empty() {
         return Ok(());
     }
-    let mut out = io::stdout().lock();
-    out.write_all(text.as_bytes())?;
-    if !text.ends_with('\n') {
-        out.write_all(b"\n")?;
-    }
+    let mut out = escape::stdout();
+    // One write, so that the lines of several threads do not mix.
+    out.write_all(format!("{}\n", text.strip_suffix('\n').unwrap_or(text)).as_bytes())?;
     out.flush().map_err(Failure::from)
 }
 
@@ -50,5 +49,5 @@ pub fn reply(reply: Reply, format: Format) -> Outcome {
 /// Prints a message to standard error.
 pub fn narrate(sentence: &str) {
     // Standard error may be closed.
-    let _ = writeln!(io::stderr().lock(), "{sentence}");
+    let _ = escape::stderr().write_all(format!("{sentence}\n").as_bytes());
 }

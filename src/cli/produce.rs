@@ -18,6 +18,7 @@ use crate::client::producer::{Delivery, Producer, ProducerOptions, ProducerRecor
 use crate::common::admin::copies;
 use crate::common::admin::dial::Driver;
 use crate::common::admin::rights::Right;
+use crate::common::escape;
 use crate::common::language::values::{Rate, Setting, Size, duration, unescaped};
 use crate::common::language::{Acks, acks};
 use crate::protocol::error::ErrorCode;
@@ -27,7 +28,7 @@ use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
+use std::io::{self, BufRead, BufReader, IsTerminal, Read};
 use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::sync::mpsc;
@@ -485,7 +486,7 @@ impl Produce {
     }
 
     fn tell_of_wait(&self, why: Option<&str>) {
-        clear_progress();
+        escape::progress("");
         let why = why.map(|reason| format!(" ({reason})")).unwrap_or_default();
         let (waited, limit) = (LONG_WAIT.as_secs(), humantime::format_duration(self.timeout));
         output::narrate(&format!(
@@ -496,7 +497,7 @@ impl Produce {
     fn finish(&self, tally: &Tally, began: Instant, connection: Option<&str>, ended: Outcome) -> Outcome {
         let seconds = began.elapsed().as_secs_f64();
         let size = bytesize::ByteSize(tally.written_bytes);
-        clear_progress();
+        escape::progress("");
         output::narrate(&format!(
             "{} of {} records written to {} ({size}) in {seconds:.1} s",
             tally.written, tally.taken, self.topic
@@ -585,7 +586,7 @@ fn read_lines(input: impl Read, reading: &Reading, send: &Records) -> Outcome {
         if is_in_seconds(next.timestamp_ms) {
             early += 1;
             if early == 1 {
-                clear_progress();
+                escape::progress("");
                 let at = next.timestamp_ms;
                 output::narrate(&format!(
                     "Line {number}: the timestamp {at} is in the first months of 1970, so retention deletes the record. If it is in seconds, \
@@ -608,19 +609,11 @@ fn is_in_seconds(timestamp_ms: i64) -> bool {
     (1_000_000_000..10_000_000_000).contains(&timestamp_ms)
 }
 
-/// Clears the progress line before other output.
-fn clear_progress() {
-    if io::stderr().is_terminal() {
-        let _ = write!(io::stderr(), "\r\x1b[K");
-    }
-}
-
 fn progress(tally: &Tally, began: Instant) {
     let seconds = began.elapsed().as_secs_f64();
     let rate = rate(tally.written as f64 / seconds);
     let size = bytesize::ByteSize(tally.written_bytes);
-    // Standard error may be closed.
-    let _ = write!(io::stderr(), "\r\x1b[K{} records ({size}), {rate}", tally.written);
+    escape::progress(&format!("{} records ({size}), {rate}", tally.written));
 }
 
 #[cfg(test)]

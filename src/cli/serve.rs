@@ -15,6 +15,7 @@ use crate::cluster::hosts::data_dir::DataDir;
 use crate::cluster::hosts::live::events::{self, Lines};
 use crate::cluster::hosts::live::{LiveCluster, StartError};
 use crate::cluster::hosts::options::ClusterOptions;
+use crate::common::escape;
 use crate::common::language::Execute;
 use crate::http::Server;
 use clap::Args;
@@ -144,7 +145,7 @@ impl Serve {
         let hosted = host(&self.host, options)?;
         let cluster = &hosted.cluster;
         let bootstrap = cluster.bootstrap_servers();
-        let outlet = Outlet::open(io::stdout(), Arc::clone(&is_ending))?;
+        let outlet = Outlet::open(escape::stdout(), Arc::clone(&is_ending))?;
         let mut teller = Teller { cluster, outlet, last: 0, lines: Lines::default() };
         let told = await_ready(cluster, &mut teller, &is_ending);
         if told.is_err() || is_ending.load(Ordering::Acquire) {

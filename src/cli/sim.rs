@@ -7,6 +7,7 @@ use crate::cli::{hunt, output};
 use crate::cluster::hosts::sim::run::mutants::SEEDS_MAX;
 use crate::cluster::hosts::sim::run::plan_file::PlanFile;
 use crate::cluster::hosts::sim::run::{self, Options, Report, shrink};
+use crate::common::escape;
 use crate::common::picture::ledger;
 use crate::engine::mutant::Mutant;
 use crate::sorted::{SortedMap, Sorting};
@@ -321,14 +322,14 @@ impl Progress {
         }
         let seconds = self.began.elapsed().as_secs();
         let left = self.seeds.saturating_sub(done) * seconds / done.max(1);
-        eprint!("\r\x1b[K{done} of {} seeds, {failed} failed, about {left} s to go", self.seeds);
+        escape::progress(&format!("{done} of {} seeds, {failed} failed, about {left} s to go", self.seeds));
         (self.told, self.is_shown) = (Some(Instant::now()), true);
     }
 
     /// Other lines come now.
     fn clear(&mut self) {
         if std::mem::take(&mut self.is_shown) {
-            eprint!("\r\x1b[K");
+            escape::progress("");
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Everything about clusters that does not depend on their host. A module depends only on those above it in this list
 //! (`tests/it/tidy.rs` checks the imports):
 //!
+//! - [`escape`]: standard output and error, and text that a terminal or a spreadsheet would run.
 //! - [`link`]: links between brokers, with their faults.
 //! - [`files`]: text files and tables from users.
 //! - [`language`]: the command language.
@@ -11,6 +12,7 @@
 //! - [`lessons`]: lessons as texts.
 
 pub mod admin;
+pub mod escape;
 pub mod files;
 pub mod language;
 pub mod lessons;

@@ -13,6 +13,7 @@ use crate::cluster::hosts::data_dir::DataDir;
 use crate::cluster::hosts::listeners;
 use crate::cluster::hosts::live::LiveCluster;
 use crate::cluster::hosts::options::{ClusterOptions, DataPlace, ListenerOptions};
+use crate::common::escape;
 use crate::common::language::values::Setting;
 use crate::common::language::{Execute, Reply, parse_line};
 use crate::common::picture::census::{Choice, Door, Extent};
@@ -407,7 +408,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         if thread::panicking() || self.has_refused.load(Ordering::Relaxed) {
             // The test's runner keeps this for the report of a test that has failed.
-            eprintln!("What the cluster saw:\n{}", self.facts().join("\n"));
+            eprintln!("What the cluster saw:\n{}", escape::controls(self.facts().join("\n").as_bytes()));
         }
         if thread::panicking() {
             let test = thread::current().name().unwrap_or("cluster").to_owned();

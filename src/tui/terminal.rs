@@ -7,6 +7,7 @@
 //! Not here: drawing.
 
 use crate::caught::is_expected;
+use crate::common::escape;
 use crossterm::cursor::{Hide, Show};
 use crossterm::event::{DisableBracketedPaste, DisableMouseCapture, EnableBracketedPaste, EnableMouseCapture};
 use crossterm::execute;
@@ -59,7 +60,7 @@ pub fn leave() {
     let _ = disable_raw_mode();
     let panics = std::mem::take(&mut *OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner));
     for panic in panics {
-        eprintln!("{panic}");
+        let _ = writeln!(escape::stderr(), "{panic}");
     }
 }
 

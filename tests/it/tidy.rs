@@ -24,7 +24,11 @@ const LAYERS: &[(&str, &[&str])] = &[
 
 /// Folders with rooms, what names them in code, and the rooms: each names only those before it, but for tests.
 const ROOMS: [(&str, &str, &[&str]); 3] = [
-    ("src/common", "common::", &["link", "files", "language", "placement", "picture", "admin", "schemas", "lessons"]),
+    (
+        "src/common",
+        "common::",
+        &["escape", "link", "files", "language", "placement", "picture", "admin", "schemas", "lessons"],
+    ),
     ("src/cluster", "cluster::", &["store", "security", "workload", "sql", "hosts", "player"]),
     ("src/cluster/hosts/sim", "sim::", &["clients", "world", "faults", "check", "run", "tail", "stage", "port"]),
 ];
@@ -154,6 +158,25 @@ fn the_core_is_pure() {
         }
     }
     report("impurities in the core", &found);
+}
+
+#[test]
+fn all_output_is_escaped_for_terminals() {
+    // The console draws its own sequences. A test's runner captures only what the kit prints with the macros.
+    let may = ["src/common/escape.rs", "src/tui/terminal.rs", "src/tui/recording.rs", "src/kit/mod.rs"];
+    let is_exempt =
+        |path: &Path| may.iter().any(|file| path.ends_with(file)) || path.to_string_lossy().contains("tests");
+    let allowed = ["escape::stdout()", "escape::stderr()", "().is_terminal()", "use_stderr()"];
+    let mut found = Vec::new();
+    for (path, text) in rust_files("src").iter().filter(|(path, _)| !is_exempt(path)) {
+        for (number, line) in text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {
+            let code = allowed.iter().fold(line.to_owned(), |code, allowed| code.replace(allowed, ""));
+            if ["stdout()", "stderr()", "print!(", "println!("].iter().any(|raw| code.contains(raw)) {
+                found.push(format!("{}:{}: {}", path.display(), number + 1, line.trim()));
+            }
+        }
+    }
+    report("output that bypasses `common::escape`", &found);
 }
 
 #[test]

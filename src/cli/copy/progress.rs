@@ -3,7 +3,8 @@
 use crate::cli::output;
 use crate::client::copying::Lane;
 use crate::cluster::workload::transfer::copy::Sight;
-use std::io::{self, IsTerminal, Write};
+use crate::common::escape;
+use std::io::{self, IsTerminal};
 use std::time::{Duration, Instant};
 
 /// Between two lines on a terminal, and elsewhere.
@@ -51,8 +52,7 @@ impl Progress {
     /// Clears the progress line before other output.
     pub fn make_way(&mut self) {
         if std::mem::take(&mut self.is_shown) {
-            // Standard error may be closed.
-            let _ = write!(io::stderr(), "\r\x1b[K");
+            escape::progress("");
         }
     }
 
@@ -86,7 +86,7 @@ impl Progress {
         let line = format!("{percent} %, {copied} records copied, {}, {left}", crate::cli::version::rate(rate));
         if is_terminal {
             self.is_shown = true;
-            let _ = write!(io::stderr(), "\r\x1b[K{line}");
+            escape::progress(&line);
         } else {
             output::narrate(&line);
         }

@@ -15,6 +15,7 @@ pub use pages::pages as written;
 
 use super::exit::{Exit, Failure, Outcome};
 use super::output;
+use crate::common::escape;
 use crate::common::language::catalogue;
 use clap::Args;
 use jiff::Timestamp;
@@ -57,7 +58,7 @@ impl Completions {
     pub fn run(&self) -> Outcome {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut super::grammar(), "kafkarium", &mut script);
-        io::stdout().lock().write_all(&script).map_err(Failure::from)
+        escape::stdout().write_all(&script).map_err(Failure::from)
     }
 }
 
@@ -85,7 +86,7 @@ impl Manual {
         }
         match &self.dir {
             None if self.markdown => output::text(&reference::page(&super::grammar())),
-            None => io::stdout().lock().write_all(&page()?).map_err(Failure::from),
+            None => escape::stdout().write_all(&page()?).map_err(Failure::from),
             Some(folder) => {
                 std::fs::create_dir_all(folder)?;
                 let mut grammar = super::grammar().disable_help_subcommand(true);

@@ -6,7 +6,7 @@ use crate::cli::output;
 use crate::cluster::sql::cell::{number, shown};
 use crate::cluster::sql::{Rows, ValueRef};
 use crate::tui::widgets::chart::{Point, lines, place};
-use std::io;
+use std::io::{self, IsTerminal};
 
 /// The width of a chart without a terminal.
 const WIDTH: u16 = 80;
@@ -54,7 +54,7 @@ impl Rows for Chart<'_> {
     }
 
     fn end(&mut self) -> io::Result<()> {
-        let width = if io::IsTerminal::is_terminal(&io::stdout()) { crossterm::terminal::size().ok() } else { None };
+        let width = if io::stdout().is_terminal() { crossterm::terminal::size().ok() } else { None };
         let width = width.map_or(WIDTH, |(columns, _)| columns).clamp(40, 400);
         if self.points.is_empty() {
             output::narrate("There is nothing to draw.");

@@ -10,6 +10,7 @@ mod print;
 mod progress;
 
 use super::exit::{Exit, Failure, Outcome};
+use super::formulas::{EXACT_CELLS_HELP, Formulas};
 use super::input::Decoded;
 use super::output;
 use super::remote::Bootstrap;
@@ -85,6 +86,8 @@ pub struct Sql {
     /// The format of the result
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = Form::Text, help_heading = "Output")]
     output: Form,
+    #[arg(long, help = EXACT_CELLS_HELP, help_heading = "Output")]
+    exact_cells: bool,
     /// Draw the last column as a chart: bars, or a line if the first column is a time or a growing number
     #[arg(long, conflicts_with = "output", help_heading = "Output")]
     chart: bool,
@@ -105,10 +108,12 @@ impl Sql {
             return self.go_on(&mut session, &sql);
         }
         let ticker = Ticker::begin(Arc::clone(&sight)).map_err(internal)?;
-        let mut rows = self.rows(&ticker);
+        let mut formulas = Formulas::new(self.exact_cells);
+        let mut rows = self.rows(&ticker, &mut formulas);
         let told = session.run(&sql, &mut *rows).map_err(|trouble| self.failed(trouble));
         drop(rows);
         ticker.end();
+        formulas.report();
         tell(&sight);
         if let Some((misfits, why)) = decoding.misfits() {
             let some = count(usize::try_from(misfits).unwrap_or(usize::MAX), "value");
@@ -172,12 +177,12 @@ impl Sql {
         }
     }
 
-    fn rows<'a>(&self, ticker: &'a Ticker) -> Box<dyn Rows + 'a> {
+    fn rows<'a>(&self, ticker: &'a Ticker, formulas: &'a mut Formulas) -> Box<dyn Rows + 'a> {
         match self.output {
             _ if self.chart => Box::new(Chart::new(ticker)),
             Form::Text => Box::new(Table::new(ticker)),
             Form::Json => Box::new(Json::new(ticker)),
-            Form::Csv => Box::new(Csv::new(ticker)),
+            Form::Csv => Box::new(Csv::new(ticker, formulas)),
         }
     }
 }

@@ -1,12 +1,14 @@
 //! Prints rows as a table, as JSON or as CSV.
 //!
-//! Invariants: the output is the same in a terminal and in a pipe. A record cannot send control sequences to the
-//! terminal. A column with bytes is called `NAME_hex` in JSON, as in `consume`.
+//! Invariants: a record cannot send control sequences to a terminal, nor formulas to a spreadsheet.
+//! A column with bytes is called `NAME_hex` in JSON, as in `consume`.
 
 use super::progress::Ticker;
+use crate::cli::formulas::Formulas;
 use crate::cli::output;
 use crate::cluster::sql::cell::shown;
 use crate::cluster::sql::{Rows, ValueRef};
+use crate::common::escape::{self, Escaping};
 use crate::common::language::values::count;
 use std::io::{self, BufWriter, Stdout, Write};
 use unicode_width::UnicodeWidthStr;
@@ -17,12 +19,12 @@ const MEASURED: usize = 1_000;
 /// Buffered standard output without the progress line.
 pub(super) struct Out<'a> {
     ticker: &'a Ticker,
-    stdout: BufWriter<Stdout>,
+    stdout: BufWriter<Escaping<Stdout>>,
 }
 
 impl<'a> Out<'a> {
     pub fn new(ticker: &'a Ticker) -> Out<'a> {
-        Out { ticker, stdout: BufWriter::with_capacity(1 << 16, io::stdout()) }
+        Out { ticker, stdout: BufWriter::with_capacity(1 << 16, escape::stdout()) }
     }
 
     /// Writes, after the progress line was cleared.
@@ -174,14 +176,20 @@ impl Rows for Json<'_> {
 /// Values with commas between, as RFC 4180 has it, but for the ends of lines.
 pub(super) struct Csv<'a> {
     out: Out<'a>,
+    formulas: &'a mut Formulas,
 }
 
 impl<'a> Csv<'a> {
-    pub fn new(ticker: &'a Ticker) -> Csv<'a> {
-        Csv { out: Out::new(ticker) }
+    pub fn new(ticker: &'a Ticker, formulas: &'a mut Formulas) -> Csv<'a> {
+        Csv { out: Out::new(ticker), formulas }
     }
 
-    fn line<'c>(&mut self, cells: impl Iterator<Item = std::borrow::Cow<'c, [u8]>>) -> io::Result<()> {
+    fn line<'c>(&mut self, cells: impl Iterator<Item = ValueRef<'c>>) -> io::Result<()> {
+        let cells = cells.map(|cell| match cell {
+            ValueRef::Null => (&b""[..]).into(),
+            ValueRef::Text(bytes) | ValueRef::Blob(bytes) => self.formulas.escape(bytes),
+            number => shown(number).into_bytes().into(),
+        });
         let mut writer = csv::Writer::from_writer(Vec::new());
         writer.write_record(cells).map_err(io::Error::other)?;
         let line = writer.into_inner().map_err(|error| io::Error::other(error.to_string()))?;
@@ -191,15 +199,11 @@ impl<'a> Csv<'a> {
 
 impl Rows for Csv<'_> {
     fn begin(&mut self, columns: &[String]) -> io::Result<()> {
-        self.line(columns.iter().map(|name| name.as_bytes().into()))
+        self.line(columns.iter().map(|name| ValueRef::Text(name.as_bytes())))
     }
 
     fn row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
-        self.line(cells.iter().map(|cell| match cell {
-            ValueRef::Null => (&b""[..]).into(),
-            ValueRef::Text(bytes) | ValueRef::Blob(bytes) => (*bytes).into(),
-            number => shown(*number).into_bytes().into(),
-        }))
+        self.line(cells.iter().copied())
     }
 
     fn end(&mut self) -> io::Result<()> {

@@ -3,7 +3,8 @@
 use crate::cli::copy::span;
 use crate::cli::output;
 use crate::cluster::sql::{Progress, Sight};
-use std::io::{self, IsTerminal, Write};
+use crate::common::escape;
+use std::io::{self, IsTerminal};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread::JoinHandle;
@@ -37,8 +38,7 @@ impl Screen {
 
     fn clear(&self) {
         if std::mem::take(&mut *self.line()) {
-            // Standard error may be closed.
-            let _ = write!(io::stderr(), "\r\x1b[K");
+            escape::progress("");
         }
     }
 }
@@ -72,7 +72,8 @@ impl Ticker {
                 let line = sentence(seen, began.elapsed().as_secs_f64());
                 if is_terminal {
                     let mut is_shown = shared.line();
-                    *is_shown = write!(io::stderr(), "\r\x1b[K{line}").is_ok();
+                    escape::progress(&line);
+                    *is_shown = true;
                 } else {
                     output::narrate(&line);
                 }

@@ -2,6 +2,7 @@
 
 mod files;
 mod surroundings;
+mod text;
 
 use kafkarium::cli::exit::Exit;
 use kafkarium::cluster::hosts::control_socket::ControlServer;

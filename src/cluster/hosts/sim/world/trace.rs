@@ -1,9 +1,10 @@
 //! One line for each event, hashed to compare two runs. The last lines are kept for reports.
 
+use crate::common::escape;
 use crate::engine::time::Instant;
 use std::collections::VecDeque;
 use std::fmt::{self, Write as _};
-use std::io::{self, Write as _};
+use std::io::Write as _;
 
 /// How many lines a report shows.
 const KEPT_LINES: usize = 40;
@@ -42,7 +43,7 @@ impl Trace {
             self.hash = (self.hash.rotate_left(5) ^ u64::from_le_bytes(word)).wrapping_mul(MULTIPLIER);
         }
         if self.is_printed && !self.is_unread {
-            self.is_unread = writeln!(io::stdout().lock(), "{line}").is_err();
+            self.is_unread = writeln!(escape::stdout(), "{line}").is_err();
         }
         self.count += 1;
         self.last.push_back(line);

@@ -1,0 +1,43 @@
+//! Puts `'` before CSV cells that a spreadsheet would run as formulas, and reports how many there are.
+
+use super::output;
+use crate::common::escape::is_formula;
+use crate::common::language::values::count;
+use std::borrow::Cow;
+
+/// The help of `--exact-cells`.
+pub const EXACT_CELLS_HELP: &str = "Print CSV cells unchanged, without ' before text that a spreadsheet would run";
+
+/// The formulas in the CSV output of a command.
+#[derive(Debug)]
+pub struct Formulas {
+    /// `--exact-cells`: no cell is changed.
+    is_exact: bool,
+    escaped: usize,
+}
+
+impl Formulas {
+    /// Starts with a count of zero.
+    pub fn new(is_exact: bool) -> Formulas {
+        Formulas { is_exact, escaped: 0 }
+    }
+
+    /// The text of a cell as it is printed.
+    pub fn escape<'a>(&mut self, cell: &'a [u8]) -> Cow<'a, [u8]> {
+        if self.is_exact || !is_formula(cell) {
+            return cell.into();
+        }
+        self.escaped += 1;
+        [b"'", cell].concat().into()
+    }
+
+    /// Prints the number of changed cells to standard error, if there are any.
+    pub fn report(&self) {
+        if self.escaped > 0 {
+            output::narrate(&format!(
+                "{} got a leading ', so that a spreadsheet runs no formula; --exact-cells prints cells unchanged.",
+                count(self.escaped, "cell")
+            ));
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Text of clients stays text: on a terminal, and in CSV for a spreadsheet.
+
+use crate::support::{Server, program};
+use std::io::Read;
+use std::process::{Command, Output};
+
+/// Sets the title of a terminal, starts a sequence with C1, and reverses the direction of text.
+const HOSTILE: &str = "\x1b]0;title\x07\u{9b}\u{202e}";
+const ESCAPED: &str = r"\u001b]0;title\u0007\u009b\u202e";
+
+fn command(server: &Server, words: &[&str]) -> Command {
+    let mut command = program(server.folder());
+    command.args(words).args(["-b", &server.bootstrap()]).env("TERM", "xterm");
+    command
+}
+
+/// Standard output and standard error, as pipes.
+fn piped(server: &Server, words: &[&str]) -> (String, String) {
+    let Output { status, stdout, stderr } = command(server, words).output().expect("it starts");
+    let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8(bytes).expect("UTF-8"));
+    assert!(status.success(), "{words:?}: {stderr}");
+    (stdout, stderr)
+}
+
+/// Both streams, as a terminal gets them.
+fn on_terminal(server: &Server, words: &[&str]) -> String {
+    let (mut pty, inside) = pty_process::blocking::open().expect("a pseudo-terminal");
+    let stream = || std::os::fd::AsFd::as_fd(&inside).try_clone_to_owned().expect("a second descriptor");
+    let mut child = command(server, words).stdout(stream()).stderr(stream()).spawn().expect("it starts");
+    drop(inside);
+    let mut output = Vec::new();
+    // Linux reports the end of a terminal as an error.
+    let _ = pty.read_to_end(&mut output);
+    child.wait().expect("it ends");
+    String::from_utf8(output).expect("UTF-8")
+}
+
+#[test]
+fn control_characters_are_escaped_on_a_terminal_only() {
+    let server = Server::start_on(1, &["--ephemeral"], |_| ());
+    piped(&server, &["topics", "create", "t", "--partitions=1"]);
+    piped(&server, &["produce", "t", "--value", HOSTILE]);
+    assert_eq!(piped(&server, &["consume", "t", "--group", HOSTILE]).0, format!("{HOSTILE}\n"));
+    let query = format!("select * from \"{HOSTILE}\"");
+    for words in [
+        &["consume", "t"][..],
+        &["consume", "t", "--output=json"],
+        &["group", "list"],
+        &["sql", "--output=csv", "select value from t"],
+        &["sql", &query],
+    ] {
+        let output = on_terminal(&server, words);
+        assert!(output.contains(ESCAPED) && !output.contains("\x1b]"), "{words:?}: {output:?}");
+    }
+    let usage = on_terminal(&server, &["consume", "t", "--max", HOSTILE]);
+    assert!(usage.contains("--max") && !usage.contains(['\x1b', '\u{9b}', '\u{202e}']), "{usage:?}");
+}
+
+#[test]
+fn csv_has_no_formulas_unless_exact_cells_are_requested() {
+    let server = Server::start_on(1, &["--ephemeral"], |_| ());
+    let query = "select '=1+1' \"@a\", '-A1' b, '+49 30 123' c, -1e-7 d";
+    let (csv, report) = piped(&server, &["sql", "--output=csv", query]);
+    assert_eq!(csv, "'@a,b,c,d\n'=1+1,'-A1,+49 30 123,-1e-7\n");
+    assert!(report.starts_with("3 cells") && report.contains("--exact-cells"), "{report}");
+    let (csv, report) = piped(&server, &["sql", "--output=csv", "--exact-cells", query]);
+    assert_eq!((csv.as_str(), report.as_str()), ("@a,b,c,d\n=1+1,-A1,+49 30 123,-1e-7\n", ""));
+}
