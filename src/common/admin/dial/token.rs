@@ -1,5 +1,5 @@
-//! Tokens for OAUTHBEARER: from a file that another program renews, from a command, or from the endpoint of an identity
-//! provider.
+//! Tokens for OAUTHBEARER: from a file that another program renews, from a command, from the endpoint of an identity
+//! provider, or without a signature for tests.
 //!
 //! Invariants: a token is replaced after four fifths of its lifetime, so that no login starts with a token that is
 //! about to expire. Connections that need a token at the same time share one request. No error contains a token, a
@@ -11,14 +11,14 @@ use super::printed_token::{self, Printed};
 use super::web;
 use crate::client::secret::Secret;
 use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use rustls::pki_types::CertificateDer;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::fmt;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -50,6 +50,26 @@ impl fmt::Debug for Endpoint {
     }
 }
 
+/// The content of a token without a signature (KIP-255). Only brokers without an identity provider accept it.
+pub struct UnsecuredToken {
+    /// Its claims, except the times.
+    pub claims: Map<String, Value>,
+    /// How long it is valid, in seconds.
+    pub lifetime_s: u32,
+}
+
+impl UnsecuredToken {
+    /// A JWT that is valid from now on.
+    fn issue(&self) -> Secret {
+        let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        let mut claims = Value::Object(self.claims.clone());
+        (claims["iat"], claims["exp"]) = (now_s.into(), (now_s + u64::from(self.lifetime_s)).into());
+        let [header, claims] =
+            [r#"{"alg":"none"}"#, &claims.to_string()].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part));
+        Secret::from(format!("{header}.{claims}."))
+    }
+}
+
 /// The source of tokens.
 pub enum Origin {
     /// A file that contains one.
@@ -58,6 +78,8 @@ pub enum Origin {
     Command(String),
     /// An endpoint that issues one.
     Endpoint(Arc<Endpoint>),
+    /// This program writes one without a signature.
+    Unsecured(UnsecuredToken),
 }
 
 impl fmt::Debug for Origin {
@@ -67,6 +89,7 @@ impl fmt::Debug for Origin {
             // One of its arguments may be a secret.
             Origin::Command(_) => f.write_str("Command"),
             Origin::Endpoint(endpoint) => endpoint.fmt(f),
+            Origin::Unsecured(_) => f.write_str("Unsecured"),
         }
     }
 }
@@ -111,6 +134,7 @@ impl Tokens {
                 let token = printed_token::read(&text).ok_or(format!("{} holds no token", path.display()))?;
                 return Ok(self.shaped(token)?.token);
             }
+            Origin::Unsecured(token) => return Ok(token.issue()),
             Origin::Command(command) => printed(command).await?,
             Origin::Endpoint(endpoint) => {
                 let endpoint = Arc::clone(endpoint);

@@ -3,6 +3,7 @@
 
 use super::Settings;
 use super::jaas::{self, Jaas};
+use super::unsecured;
 use crate::client::sasl::Mechanism;
 use crate::client::secret::Secret;
 use crate::common::admin::dial::account::{Account, Proof};
@@ -18,6 +19,9 @@ const RETRIEVER: &str = "sasl.oauthbearer.jwt.retriever.class";
 const URL_ENCODED: &str = "sasl.oauthbearer.header.urlencode";
 const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
 const COMMAND: &str = "sasl.oauthbearer.token.command";
+/// librdkafka's switch for tokens without a signature, and their content.
+const UNSECURED: &str = "enable.sasl.oauthbearer.unsecure.jwt";
+const UNSECURED_CONFIG: &str = "sasl.oauthbearer.config";
 
 /// Whether a host is a broker of Google's managed Kafka: `bootstrap.CLUSTER.REGION.managedkafka.PROJECT.cloud.goog`.
 fn is_google(host: &str) -> bool {
@@ -93,6 +97,15 @@ impl Settings {
             return Ok(Tokens::new(Origin::Command(command.to_owned()), extensions));
         }
         self.check_classes()?;
+        if self.any(&[ENDPOINT]).is_none() {
+            if let Some(jaas) = jaas.filter(|jaas| unsecured::is_requested(jaas)) {
+                return unsecured::of_java(jaas).map_err(|reason| self.wrong(JAAS, reason));
+            }
+            if self.get(UNSECURED).is_some_and(|text| text.eq_ignore_ascii_case("true")) {
+                let config = self.get(UNSECURED_CONFIG).unwrap_or_default();
+                return unsecured::of_librdkafka(config).map_err(|reason| self.wrong(UNSECURED_CONFIG, reason));
+            }
+        }
         let (_, url) = self.any(&[ENDPOINT]).ok_or_else(|| {
             format!("{}: OAUTHBEARER needs a token: {ENDPOINT}, sasl.oauthbearer.token.file or {COMMAND}", self.name)
         })?;
@@ -127,7 +140,7 @@ impl Settings {
     /// Checks that the classes with which Java's clients get a token do the same as this program: ask the endpoint, or read a file.
     fn check_classes(&self) -> Result<(), String> {
         let known = [
-            (HANDLER, &["OAuthBearerLoginCallbackHandler"][..]),
+            (HANDLER, &["OAuthBearerLoginCallbackHandler", "OAuthBearerUnsecuredLoginCallbackHandler"][..]),
             (RETRIEVER, &["DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever"][..]),
         ];
         for (key, known) in known {

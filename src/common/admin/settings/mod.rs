@@ -14,6 +14,7 @@ mod providers;
 pub mod stores;
 mod table;
 mod text;
+mod unsecured;
 
 use crate::client::secret::Secret;
 use crate::common::admin::dial::access::{Access, RegistryAccess};

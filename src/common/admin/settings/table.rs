@@ -2,11 +2,13 @@
 
 /// Only librdkafka has these: they determine the format of a file.
 pub const OF_LIBRDKAFKA: &[&str] = &[
+    "enable.sasl.oauthbearer.unsecure.jwt",
     "enable.ssl.certificate.verification",
     "metadata.broker.list",
     "sasl.mechanisms",
     "sasl.oauthbearer.client.id",
     "sasl.oauthbearer.client.secret",
+    "sasl.oauthbearer.config",
     "sasl.oauthbearer.method",
     "sasl.password",
     "sasl.username",
@@ -40,6 +42,7 @@ const UNDERSTOOD: &[&str] = &[
     "bearer.auth.token",
     "bootstrap.servers",
     "client.id",
+    "enable.sasl.oauthbearer.unsecure.jwt",
     "enable.ssl.certificate.verification",
     "metadata.broker.list",
     "sasl.jaas.config",
@@ -50,6 +53,7 @@ const UNDERSTOOD: &[&str] = &[
     "sasl.oauthbearer.client.credentials.client.secret",
     "sasl.oauthbearer.client.id",
     "sasl.oauthbearer.client.secret",
+    "sasl.oauthbearer.config",
     "sasl.oauthbearer.extensions",
     "sasl.oauthbearer.header.urlencode",
     "sasl.oauthbearer.jwt.retriever.class",
@@ -228,7 +232,7 @@ mod tests {
             ("sasl.username.command", Meaning::Unsafe),
             ("ssl.crl.location", Meaning::Unsafe),
             ("ssl.engine.factory.class", Meaning::Unsafe),
-            ("enable.sasl.oauthbearer.unsecure.jwt", Meaning::Unsafe),
+            ("enable.sasl.oauthbearer.unsecure.jwt", Meaning::Understood),
             ("sasl.kerberos.service.name", Meaning::Idle),
             ("enable.idempotence", Meaning::Idle),
             ("group.id", Meaning::Idle),
