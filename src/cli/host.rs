@@ -79,6 +79,9 @@ pub struct HostArgs {
     /// A second listener for each broker, from PORT on, with TLS, logins and ACLs [default: 1000 above --port]
     #[arg(long, value_name = "PORT", num_args = 0..=1, require_equals = true, help_heading = "Network")]
     pub secure: Option<Option<u16>>,
+    /// Keep the plain listener, which has no login, on 127.0.0.1: --listen and --advertise apply to the secured ones only
+    #[arg(long, help_heading = "Network")]
+    pub plaintext_loopback: bool,
     /// The data folder [default: kafkarium in the user's data folder]
     #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", help_heading = "Storage")]
     pub data: Option<PathBuf>,
@@ -163,6 +166,7 @@ impl HostArgs {
             log_dirs: self.log_dirs,
             first_port: self.port,
             listen: self.listen,
+            secured_listen: None,
             advertise: self.advertise.clone(),
             second_name: self.also_advertise.clone(),
             listeners: self.secure.map(|port| ListenerOptions::secure(port, self.port)).into_iter().collect(),
@@ -176,7 +180,10 @@ impl HostArgs {
             demo_load,
         };
         let usage = |reason| Failure::new(Exit::Usage, reason);
-        let options = listeners::settled(options).map_err(usage)?;
+        let mut options = listeners::settled(options).map_err(usage)?;
+        if self.plaintext_loopback {
+            options.keep_plaintext_on_loopback().map_err(usage)?;
+        }
         options.check().map_err(usage)?;
         Ok(options)
     }

@@ -13,7 +13,7 @@ use super::{output, ports};
 use crate::cluster::hosts::control_socket::ControlServer;
 use crate::cluster::hosts::data_dir::DataDir;
 use crate::cluster::hosts::live::events::{self, Lines};
-use crate::cluster::hosts::live::{LiveCluster, StartError};
+use crate::cluster::hosts::live::{FactKind, HostFact, LiveCluster, StartError};
 use crate::cluster::hosts::options::ClusterOptions;
 use crate::common::escape;
 use crate::common::language::Execute;
@@ -248,6 +248,9 @@ impl Teller<'_> {
                 }
             }
             *last = fact.number;
+            if let FactKind::Host(HostFact::Warning { text }) = &fact.kind {
+                output::narrate(&format!("kafkarium: warning: {text}"));
+            }
             if let Some(line) = line {
                 if let Some(loss) = events::loss_in_words(&line) {
                     output::narrate(&format!("kafkarium: {loss}"));

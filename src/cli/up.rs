@@ -102,6 +102,9 @@ impl Up {
             }
         };
         let cluster = &hosted.cluster;
+        if let Some(warning) = options.open_plaintext_warning() {
+            output::narrate(&format!("kafkarium: warning: {warning}"));
+        }
         if let Some(also) = hosted.also().strip_prefix(", ").filter(|_| self.console.is_plain()) {
             output::narrate(&format!("kafkarium: {also}"));
         }

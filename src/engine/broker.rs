@@ -168,6 +168,7 @@ impl Broker {
                     self.with_shares(&mut cx, |shares, cx, turn| shares.close(cx, turn, connection));
                 }
             }
+            Input::ProviderKeys(keys) => self.config.cluster.clients.signed_tokens = Some(keys),
             Input::Peer { from, message } => self.on_peer(&mut cx, from, message),
             Input::LinkDown { peer } => {
                 for result in self.rpc.fail_peer(peer) {
@@ -227,6 +228,11 @@ impl Broker {
     /// The principal of a connection's client.
     pub(in crate::engine) fn principal_of(&self, connection: ConnectionId) -> &str {
         principal_of(self.access.as_deref(), connection)
+    }
+
+    /// Whether a connection to a secured listener has completed its login. The host limits the time until then.
+    pub fn is_logged_in(&self, connection: ConnectionId) -> bool {
+        self.access.as_ref().is_some_and(|access| access.is_logged_in(connection))
     }
 
     /// Whether a quota limits the time of requests: then the host has to report it with [`Broker::request_took`].

@@ -5,6 +5,7 @@
 
 use crate::engine::access::acl::Settings;
 use crate::engine::access::delegation::TokenSettings;
+use crate::engine::access::random::RandomKey;
 use crate::engine::access::signed::SignedTokens;
 use crate::engine::group::consumer::assignor::Assignor;
 use crate::engine::mutant::Mutant;
@@ -84,6 +85,9 @@ pub struct ClientSettings {
     /// The keys from `sasl.oauthbearer.jwks.endpoint.url`, which the host reads; `None`: OAUTHBEARER tokens are unsigned.
     #[serde(skip)]
     pub signed_tokens: Option<Arc<SignedTokens>>,
+    /// Makes nonces and the ids of delegation tokens unpredictable. Not in recordings.
+    #[serde(skip)]
+    pub random_key: RandomKey,
 }
 
 impl Default for ClientSettings {
@@ -95,6 +99,7 @@ impl Default for ClientSettings {
             selects_by_rack: false,
             tokens: TokenSettings::default(),
             signed_tokens: None,
+            random_key: RandomKey::default(),
         }
     }
 }

@@ -15,6 +15,7 @@
 //!    directory that it wrote to.
 
 use crate::engine::access::Arrival;
+use crate::engine::access::signed::SignedTokens;
 use crate::engine::lost;
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::{Event, EventId, EventKind};
@@ -46,6 +47,8 @@ pub enum Input {
     ConnectionOpened { connection: ConnectionId, arrival: Arc<Arrival> },
     /// A client's connection is closed: its waiting requests are dropped.
     ConnectionClosed(ConnectionId),
+    /// The host has fetched the identity provider's keys again. They replace the previous ones.
+    ProviderKeys(Arc<SignedTokens>),
     /// A message from another broker.
     Peer { from: BrokerId, message: PeerMessage },
     /// The connection to a peer was reset (its process ended): requests in flight to it get no response.

@@ -2,6 +2,7 @@
 //! exact state.
 
 use crate::engine::access::acl::{Operation, ResourceType};
+use crate::engine::access::failure::LoginError;
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::group::snapshot::GroupSnapshot;
 use crate::engine::io::Wake;
@@ -13,6 +14,7 @@ use crate::engine::time::Instant;
 use crate::engine::txn::snapshot::TransactionSnapshot;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
+use crate::protocol::sasl::Mechanism;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -143,6 +145,8 @@ pub enum EventKind {
     Transaction(TransactionEvent),
     /// A client has exceeded a quota and is throttled, for the first time after a while.
     ClientThrottled { user: String, client_id: String, quota: QuotaKey, limit: Limit, throttle_ms: u64 },
+    /// A login was refused. It has the user only if the cluster or a verified token knows that name.
+    AuthenticationFailed { host: String, mechanism: Option<Mechanism>, user: Option<String>, error: LoginError },
     /// A request was refused because the client lacks a right: an ACL denies it, or none allows it.
     AuthorizationFailed {
         principal: String,

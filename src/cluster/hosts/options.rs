@@ -98,6 +98,11 @@ impl ListenerOptions {
             mechanisms: vec![Mechanism::ScramSha512, Mechanism::ScramSha256, Mechanism::Plain],
         }
     }
+
+    /// Whether it has TLS or a login.
+    pub fn is_secured(&self) -> bool {
+        self.protocol != Protocol::Plaintext
+    }
 }
 
 /// What a cluster is started with.
@@ -115,6 +120,8 @@ pub struct ClusterOptions {
     pub first_port: u16,
     /// The address to listen on.
     pub listen: IpAddr,
+    /// The address of the listeners with TLS or a login; `None`: the same.
+    pub secured_listen: Option<IpAddr>,
     /// The host name or address that clients receive, without brackets; `None` is the address listened on.
     pub advertise: Option<String>,
     /// Second ports, for clients that know the cluster by another name.
@@ -148,6 +155,7 @@ impl Default for ClusterOptions {
             log_dirs: None,
             first_port: 9092,
             listen: IpAddr::V4(Ipv4Addr::LOCALHOST),
+            secured_listen: None,
             advertise: None,
             second_name: None,
             listeners: Vec::new(),
@@ -180,6 +188,36 @@ impl ClusterOptions {
             None if self.listen.is_unspecified() => "localhost".to_owned(),
             None => self.listen.to_string(),
         }
+    }
+
+    /// Moves every `PLAINTEXT` listener to loopback. The others keep their addresses and their advertised hosts.
+    ///
+    /// # Errors
+    /// If there are no others.
+    pub fn keep_plaintext_on_loopback(&mut self) -> Result<(), String> {
+        if !self.listeners.iter().any(ListenerOptions::is_secured) {
+            return Err("--plaintext-loopback needs --secure, or another listener with TLS or a login".to_owned());
+        }
+        if self.listen.is_loopback() {
+            return Ok(());
+        }
+        let advertised = self.advertised_host();
+        for listener in self.listeners.iter_mut().filter(|listener| listener.is_secured()) {
+            listener.host.get_or_insert_with(|| advertised.clone());
+        }
+        (self.secured_listen, self.listen, self.advertise) = (Some(self.listen), Ipv4Addr::LOCALHOST.into(), None);
+        Ok(())
+    }
+
+    /// The warning for a secured cluster that other machines can use without a login; `None` if they cannot.
+    pub fn open_plaintext_warning(&self) -> Option<String> {
+        (!self.listen.is_loopback() && self.listeners.iter().any(ListenerOptions::is_secured)).then(|| {
+            format!(
+                "the plain listener on {} is open to the network, and its clients are super users without a login; \
+                 --plaintext-loopback keeps it on loopback",
+                self.listen
+            )
+        })
     }
 
     /// Whether a cluster can be started with these; the reason if not.
@@ -260,6 +298,18 @@ mod tests {
         assert_eq!(ClusterOptions { first_port: 65_533, ..options.clone() }.check(), Ok(()));
         assert_eq!(ClusterOptions { second_name: second(9_095), ..options.clone() }.check(), Ok(()));
         assert_eq!((options.voters(), ClusterOptions { brokers: 2, ..options }.voters()), (3, 1));
+    }
+
+    #[test]
+    fn a_secured_cluster_warns_of_an_open_plain_listener_until_that_is_on_loopback() {
+        let (everywhere, advertise) = (IpAddr::V4(Ipv4Addr::UNSPECIFIED), Some("lab".to_owned()));
+        let mut options = ClusterOptions { listen: everywhere, advertise, ..ClusterOptions::default() };
+        assert!(options.open_plaintext_warning().is_none() && options.keep_plaintext_on_loopback().is_err());
+        options.listeners.push(ListenerOptions::secure(None, 9_092));
+        assert!(options.open_plaintext_warning().is_some_and(|warning| warning.contains("--plaintext-loopback")));
+        assert_eq!((options.keep_plaintext_on_loopback(), options.open_plaintext_warning()), (Ok(()), None));
+        assert_eq!((options.listen.is_loopback(), options.advertised_host().as_str()), (true, "127.0.0.1"));
+        assert_eq!((options.secured_listen, options.listeners[0].host.as_deref()), (Some(everywhere), Some("lab")));
     }
 
     #[test]

@@ -12,6 +12,8 @@ use std::time::Duration;
 pub const KEYS: &str = "sasl.oauthbearer.jwks.endpoint.url";
 /// The provider answers within this time.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// Kafka's default for `sasl.oauthbearer.clock.skew.seconds`.
+const CLOCK_SKEW_S: i64 = 30;
 /// The largest key set, in bytes.
 const SIZE_MAX: u64 = 1 << 20;
 
@@ -30,10 +32,12 @@ pub fn keys(config: &ClusterConfig) -> Result<Option<SignedTokens>, String> {
         None => fetch(url)?,
     };
     let audiences = setting("sasl.oauthbearer.expected.audience").map(String::as_str).unwrap_or_default();
+    let clock_skew_s = setting("sasl.oauthbearer.clock.skew.seconds").and_then(|seconds| seconds.parse().ok());
     let expected = Expected {
         issuer: setting("sasl.oauthbearer.expected.issuer").cloned(),
         audiences: audiences.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect(),
         subject: setting("sasl.oauthbearer.sub.claim.name").cloned(),
+        clock_skew_ms: clock_skew_s.unwrap_or(CLOCK_SKEW_S) * 1_000,
     };
     SignedTokens::read(&text, expected).map(Some).map_err(|reason| format!("{url}: {reason}"))
 }

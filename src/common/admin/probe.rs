@@ -10,7 +10,7 @@
 use super::Ask;
 use super::dial::access::Access;
 use super::dial::address::Address;
-use super::dial::connection::{Cause, Line, Step, Trouble, Watch, connect, resolve};
+use super::dial::connection::{Cause, Line, Step, Trouble, Watch, connect, prefetch_token, resolve};
 use super::remote::Remote;
 use crate::client::Target;
 use crate::client::metadata::Metadata;
@@ -120,6 +120,8 @@ async fn steps(address: &Address, access: &Access, findings: &mut Vec<Finding>) 
     let found = resolve(address).await?;
     let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
     done(Step::Name, format!("{} is {listed}", address.host));
+    // The login reports an error, after the steps that work.
+    let _ = prefetch_token(access).await;
     let began = Instant::now();
     let stream = connect(&found).await?;
     done(Step::Port, format!("{} answers after {} ms", address.port, began.elapsed().as_millis()));

@@ -6,7 +6,7 @@
 //!
 //! Not here: creating, renewing and expiring tokens (`controller/access/tokens.rs`).
 
-use crate::engine::access::scram::ScramCredential;
+use crate::engine::access::scram::{ScramCredential, is_same};
 use crate::protocol::sasl::{ITERATIONS_MIN, ScramHash};
 use crate::sorted::SortedMap;
 use base64::Engine as _;
@@ -122,8 +122,9 @@ impl TokenKey {
         ScramCredential::of_salted(hash, &salted, salt, ITERATIONS_MIN)
     }
 
+    /// The token with an HMAC.
     pub fn find<'a>(&self, tokens: &'a DelegationTokens, hmac: &[u8]) -> Option<&'a DelegationToken> {
-        tokens.values().find(|token| self.hmac(&token.id) == hmac)
+        tokens.values().find(|token| is_same(&self.hmac(&token.id), hmac))
     }
 }
 

@@ -7,9 +7,10 @@
 //! | the same with `tokenauth=true` | KIP-48: the name is a delegation token's id, the password its HMAC |
 //! | OAUTHBEARER | `token.rs`, `signed.rs` |
 //!
-//! Invariant: a refusal does not reveal whether the user exists.
+//! Invariant: the message for a refused client does not reveal whether the user exists.
 
 use crate::engine::access::delegation::{DelegationTokens, TokenKey};
+use crate::engine::access::failure::{LoginError, LoginFailure};
 use crate::engine::access::login::Proof;
 use crate::engine::access::scram::{ScramCredential, ScramUsers};
 use crate::engine::access::signed::SignedTokens;
@@ -39,14 +40,11 @@ pub(super) enum Exchange {
     Proof(Box<Challenged>),
     /// The client has to send a token.
     Token,
-    /// The client got the reason for its token's refusal. Its next message is refused in any case.
-    Rejected,
 }
 
 /// The data to check the client's proof.
 #[derive(Debug, Clone)]
 pub(super) struct Challenged {
-    mechanism: Mechanism,
     hash: ScramHash,
     user: String,
     credential: ScramCredential,
@@ -76,13 +74,24 @@ pub(super) enum Next {
     },
 }
 
-/// The error for a client that is refused.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Refusal {
-    /// This message (`SaslAuthenticationException`).
-    Told(&'static str),
-    /// Only that its credentials are invalid (`SaslException`).
-    Invalid(Mechanism),
+/// Kafka's message for a client that PLAIN or SCRAM refuses.
+pub(super) fn error_message(mechanism: Mechanism, error: LoginError, is_reauthentication: bool) -> String {
+    let message = match (mechanism, error) {
+        (_, LoginError::OtherAuthorizationId) => {
+            "Authentication failed: Client requested an authorization id that is different from username"
+        }
+        (Mechanism::Plain, LoginError::MalformedMessage) => "Invalid SASL/PLAIN response: expected 3 tokens",
+        (Mechanism::Plain, LoginError::EmptyUser) => "Authentication failed: username not specified",
+        (Mechanism::Plain, LoginError::EmptyPassword) => "Authentication failed: password not specified",
+        (Mechanism::Plain, _) => "Authentication failed: Invalid username or password",
+        _ => {
+            let what = if is_reauthentication { "re-authentication" } else { "authentication" };
+            return format!(
+                "Authentication failed during {what} due to invalid credentials with SASL mechanism {mechanism}"
+            );
+        }
+    };
+    message.to_owned()
 }
 
 impl Exchange {
@@ -99,35 +108,32 @@ impl Exchange {
     ///
     /// # Errors
     /// If the client is refused.
-    pub fn answer(self, said: &[u8], kept: &Kept, nonce: &str, now_ms: i64) -> Result<Next, Refusal> {
+    pub fn answer(self, said: &[u8], kept: &Kept, nonce: &str, now_ms: i64) -> Result<Next, LoginFailure> {
         match self {
             Exchange::Plain => plain(said, kept.users),
             Exchange::Scram(mechanism, hash) => {
-                let refusal = Refusal::Invalid(mechanism);
-                let first = First::read(said).ok_or(Refusal::Invalid(mechanism))?;
+                let first = First::read(said).ok_or(LoginError::MalformedMessage)?;
                 let found = if first.is_token { kept.delegated(&first.user, hash, now_ms) } else { None };
                 let own = kept.users.get(&first.user).and_then(|credentials| credentials.get(&mechanism));
                 let own = own.filter(|credential| credential.is_strong() && !first.is_token);
                 let found = found.or_else(|| Some((first.user.clone(), own?.clone(), None)));
-                let (user, credential, until_ms) = found.ok_or(refusal)?;
+                let unknown = if first.is_token { LoginError::UnknownDelegationToken } else { LoginError::UnknownUser };
+                let (user, credential, until_ms) = found.ok_or(unknown)?;
                 if !first.acts_as.is_empty() && first.acts_as != first.user {
-                    return Err(Refusal::Told(OTHER_IDENTITY));
+                    return Err(LoginError::OtherAuthorizationId.of(&user));
                 }
                 let nonce = format!("{}{nonce}", first.nonce);
                 let salt = BASE64_STANDARD.encode(&credential.salt.0);
                 let challenge = format!("r={nonce},s={salt},i={}", credential.iterations);
                 let said = format!("{},{challenge}", first.bare);
-                let challenged = Challenged { mechanism, hash, user, credential, nonce, said, until_ms };
+                let challenged = Challenged { hash, user, credential, nonce, said, until_ms };
                 Ok(Next::Challenge(challenge.into_bytes(), Exchange::Proof(Box::new(challenged))))
             }
             Exchange::Proof(challenged) => challenged.check(said),
-            Exchange::Token => Ok(match token::read(said, kept.signed, now_ms) {
-                Some(token::Shown { user, until_ms }) => {
-                    Next::Known { user, last: Vec::new(), until_ms: Some(until_ms), proof: Proof::Own }
-                }
-                None => Next::Challenge(token::INVALID.to_vec(), Exchange::Rejected),
-            }),
-            Exchange::Rejected => Err(Refusal::Told(r#"{"status":"invalid_token"}"#)),
+            Exchange::Token => {
+                let token::Shown { user, until_ms } = token::read(said, kept.signed, now_ms)?;
+                Ok(Next::Known { user, last: Vec::new(), until_ms: Some(until_ms), proof: Proof::Own })
+            }
         }
     }
 }
@@ -141,32 +147,24 @@ impl Kept<'_> {
     }
 }
 
-const OTHER_IDENTITY: &str =
-    "Authentication failed: Client requested an authorization id that is different from username";
-
 /// `[identity] NUL user NUL password`.
-fn plain(said: &[u8], users: &ScramUsers) -> Result<Next, Refusal> {
-    let unreadable = Refusal::Told("Invalid SASL/PLAIN response: expected 3 tokens");
-    let text = std::str::from_utf8(said).ok();
-    let Some([acts_as, user, password]) =
-        text.map(|text| text.split('\0').collect::<Vec<_>>()).as_deref().and_then(three)
-    else {
-        return Err(unreadable);
-    };
+fn plain(said: &[u8], users: &ScramUsers) -> Result<Next, LoginFailure> {
+    let parts = std::str::from_utf8(said).ok().map(|text| text.split('\0').collect::<Vec<_>>());
+    let [acts_as, user, password] = parts.as_deref().and_then(three).ok_or(LoginError::MalformedMessage)?;
     if user.is_empty() {
-        return Err(Refusal::Told("Authentication failed: username not specified"));
+        return Err(LoginError::EmptyUser.into());
     }
     if password.is_empty() {
-        return Err(Refusal::Told("Authentication failed: password not specified"));
+        return Err(LoginError::EmptyPassword.into());
     }
-    let credentials = users.get(user).into_iter().flatten();
+    let credentials = users.get(user).ok_or(LoginError::UnknownUser)?.iter();
     let mut hashes = credentials.filter_map(|(mechanism, credential)| Some((mechanism.scram()?, credential)));
     // One matching credential is enough: their passwords may differ, and each is valid for its own mechanism.
     if !hashes.any(|(hash, credential)| credential.is_of(hash, password)) {
-        return Err(Refusal::Told("Authentication failed: Invalid username or password"));
+        return Err(LoginError::WrongPassword.of(user));
     }
     if !acts_as.is_empty() && acts_as != user {
-        return Err(Refusal::Told(OTHER_IDENTITY));
+        return Err(LoginError::OtherAuthorizationId.of(user));
     }
     Ok(Next::Known { user: user.to_owned(), last: Vec::new(), until_ms: None, proof: Proof::Own })
 }
@@ -210,8 +208,8 @@ fn plain_name(name: &str) -> Option<String> {
 }
 
 impl Challenged {
-    fn check(self, said: &[u8]) -> Result<Next, Refusal> {
-        let invalid = || Refusal::Invalid(self.mechanism);
+    fn check(self, said: &[u8]) -> Result<Next, LoginFailure> {
+        let invalid = || LoginError::MalformedMessage.of(&self.user);
         let text = std::str::from_utf8(said).map_err(|_| invalid())?;
         let (without_proof, proof) = text.rsplit_once(",p=").ok_or_else(invalid)?;
         let proof = BASE64_STANDARD.decode(proof).map_err(|_| invalid())?;
@@ -221,7 +219,7 @@ impl Challenged {
         }
         let messages = format!("{},{without_proof}", self.said);
         if !self.credential.proves(self.hash, &messages, &proof) {
-            return Err(invalid());
+            return Err(LoginError::WrongPassword.of(&self.user));
         }
         let signature = self.credential.signature(self.hash, &messages);
         let last = format!("v={}", BASE64_STANDARD.encode(signature)).into_bytes();
@@ -271,11 +269,13 @@ pub(super) mod tests {
         Exchange::begin(mechanism).expect("it is spoken")
     }
 
+    const INVALID: &str =
+        "Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-256";
     const NONCE: &str = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
     const PROOF: &str =
         "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
 
-    fn challenged(first: &str) -> Result<(Vec<u8>, Exchange), Refusal> {
+    fn challenged(first: &str) -> Result<(Vec<u8>, Exchange), LoginFailure> {
         match begin(Mechanism::ScramSha256).answer(
             first.as_bytes(),
             &Kept { users: &users(), tokens: None, signed: None },
@@ -319,7 +319,7 @@ pub(super) mod tests {
                 .clone()
                 .answer(proof.as_bytes(), &Kept { users: &users(), tokens: None, signed: None }, "", 0)
                 .expect_err(&proof);
-            assert_eq!(refused, Refusal::Invalid(Mechanism::ScramSha256), "{proof}");
+            assert_eq!(error_message(Mechanism::ScramSha256, refused.error, false), INVALID, "{proof}");
         }
     }
 
@@ -333,9 +333,13 @@ pub(super) mod tests {
             "n,,n=a=b,r=abc",
             "n,,n=user,r=abc,tokenauth=true",
         ] {
-            assert_eq!(challenged(first).expect_err(first), Refusal::Invalid(Mechanism::ScramSha256), "{first}");
+            let refused = challenged(first).expect_err(first);
+            assert_eq!(error_message(Mechanism::ScramSha256, refused.error, false), INVALID, "{first}");
         }
-        assert_eq!(challenged("n,a=admin,n=user,r=abc").expect_err("another"), Refusal::Told(OTHER_IDENTITY));
+        assert_eq!(
+            challenged("n,a=admin,n=user,r=abc").expect_err("another"),
+            LoginError::OtherAuthorizationId.of("user")
+        );
         assert!(challenged("n,a=user,n=user,r=abc").is_ok());
         assert_eq!(plain_name("a=2Cb=3D2C").as_deref(), Some("a,b=2C"));
     }
@@ -381,24 +385,18 @@ pub(super) mod tests {
             matches!(answer("\0user\0pencil"), Ok(Next::Known { user, last, .. }) if user == "user" && last.is_empty())
         );
         assert!(answer("user\0user\0pencil").is_ok());
-        for said in
-            ["\0user\0pen", "\0nobody\0pencil", "\0\0pencil", "\0user\0", "admin\0user\0pencil", "user", "a\0b\0c\0d"]
-        {
-            assert!(matches!(answer(said), Err(Refusal::Told(_))), "{said:?}");
+        for (said, failure) in [
+            ("\0user\0pen", LoginError::WrongPassword.of("user")),
+            ("\0nobody\0pencil", LoginError::UnknownUser.into()),
+            ("\0\0pencil", LoginError::EmptyUser.into()),
+            ("\0user\0", LoginError::EmptyPassword.into()),
+            ("admin\0user\0pencil", LoginError::OtherAuthorizationId.of("user")),
+            ("user", LoginError::MalformedMessage.into()),
+            ("a\0b\0c\0d", LoginError::MalformedMessage.into()),
+        ] {
+            assert_eq!(answer(said).expect_err(said), failure, "{said:?}");
         }
-    }
-
-    #[test]
-    fn a_token_that_is_not_good_is_refused_in_two_steps() {
-        let shown = |exp: &str| token::tests::said(r#"{"alg":"none"}"#, &format!(r#"{{"sub":"app","exp":{exp}}}"#), "");
-        let answer = |exp| {
-            begin(Mechanism::OauthBearer)
-                .answer(&shown(exp), &Kept { users: &users(), tokens: None, signed: None }, "", 2_000)
-                .expect("an answer")
-        };
-        assert!(matches!(answer("3"), Next::Known { user, until_ms: Some(3_000), .. } if user == "app"));
-        let Next::Challenge(why, exchange) = answer("2") else { panic!("it is over") };
-        assert_eq!(why, token::INVALID);
-        assert!(exchange.answer(&[1], &Kept { users: &users(), tokens: None, signed: None }, "", 2_000).is_err());
+        let message = |error| error_message(Mechanism::Plain, error, false);
+        assert_eq!(message(LoginError::UnknownUser), message(LoginError::WrongPassword));
     }
 }

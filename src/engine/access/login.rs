@@ -7,13 +7,17 @@
 //! | during an exchange | SaslAuthenticate | the connection is closed |
 //! | logged in | all; SaslHandshake starts the next login (KIP-368) | |
 //!
-//! Invariant: a client that has to log in gets no other response before its login.
+//! Invariants: a client that has to log in gets no other response before its login. Each refusal has one event.
 //!
 //! Deviation: for an invalid request during an exchange the connection is closed without a response.
+//!
+//! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
 
 use crate::engine::access::acl::Who;
-use crate::engine::access::exchange::{Exchange, Kept, Next, Refusal};
-use crate::engine::access::{Arrival, Login, mapping};
+use crate::engine::access::exchange::{self, Exchange, Kept, Next};
+use crate::engine::access::failure::{LoginError, LoginFailure};
+use crate::engine::access::{Arrival, Login, mapping, token};
+use crate::engine::observe::EventKind;
 use crate::engine::time::Instant;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
@@ -29,6 +33,8 @@ pub const ANONYMOUS: &str = "User:ANONYMOUS";
 
 /// The minimum time between two logins, in milliseconds (`MIN_REAUTH_INTERVAL_ONE_SECOND_NANOS`).
 const AGAIN_AFTER_MS: u64 = 1_000;
+/// The longest session, a hundred years in milliseconds. A client chooses `exp`, and monotonic time ends after 584 years.
+const LIFETIME_MAX_MS: u64 = 100 * 365 * 86_400_000;
 
 /// The type of a client's credentials.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,6 +85,8 @@ enum Stage {
     Exchange(Mechanism, Exchange),
     /// It wants to log in again with another mechanism. Its next message gets the error.
     OtherMechanism(Mechanism),
+    /// Its token is invalid, which is reported already. Its next message gets the error.
+    Rejected,
     In,
     /// The connection is being closed.
     Out,
@@ -123,27 +131,48 @@ pub(super) struct Session {
     ends_at: Option<Instant>,
     /// When its last repeated login started.
     again_at: Option<Instant>,
+    /// A refusal that is not reported yet, with the requested mechanism.
+    failure: Option<(Option<Mechanism>, LoginFailure)>,
 }
 
 impl Session {
     /// A new connection. `mapping_rules` determine the principal of its certificate.
     pub fn new(arrival: Arc<Arrival>, mapping_rules: &str) -> Session {
         let mut client = Client::anonymous(Some(arrival.host));
-        let mut stage = Stage::In;
+        let (mut stage, mut failure) = (Stage::In, None);
         match (&arrival.login, &arrival.certificate) {
             (Login::Sasl { .. }, _) => stage = Stage::New { has_versions: false },
             (Login::None, Some(subject)) => match mapping::name_of(subject, mapping_rules) {
                 Some(name) => (client.principal, client.proof) = (format!("User:{name}"), Proof::Own),
-                None => stage = Stage::Out,
+                None => (stage, failure) = (Stage::Out, Some((None, LoginError::UnmappedCertificate.into()))),
             },
             (Login::None, None) => {}
         }
-        Session { arrival, client: Arc::new(client), stage, mechanism: None, ends_at: None, again_at: None }
+        Session { arrival, client: Arc::new(client), stage, mechanism: None, ends_at: None, again_at: None, failure }
     }
 
     /// The client's principal.
     pub fn principal(&self) -> &str {
         &self.client.principal
+    }
+
+    /// Whether the client may send every request.
+    pub fn is_logged_in(&self) -> bool {
+        matches!(self.stage, Stage::In)
+    }
+
+    /// The event for a refusal by the last call of [`Session::admit`].
+    pub fn take_failure(&mut self) -> Option<EventKind> {
+        let (mechanism, LoginFailure { error, user }) = self.failure.take()?;
+        Some(EventKind::AuthenticationFailed { host: self.client.host.clone(), mechanism, user, error })
+    }
+
+    /// Notes a refusal for its event. A client that has logged in before is known by that login.
+    fn fail(&mut self, mechanism: Option<Mechanism>, failure: impl Into<LoginFailure>) {
+        let mut failure = failure.into();
+        let previous = self.mechanism.and(self.client.principal.strip_prefix("User:"));
+        failure.user = failure.user.or_else(|| previous.map(str::to_owned));
+        self.failure = Some((mechanism, failure));
     }
 
     /// Checks a request before any other part of the broker.
@@ -160,17 +189,24 @@ impl Session {
                 self.hear(by, version, &said.auth_bytes, mechanism, exchange)
             }
             (Request::SaslAuthenticate(_), Stage::OtherMechanism(wanted)) => {
+                self.fail(Some(wanted), LoginError::MechanismChanged);
                 let was = self.mechanism.map_or("none", Mechanism::name);
                 refused(format!(
                     "SASL mechanism '{wanted}' requested by client is not supported for re-authentication of mechanism '{was}'"
                 ))
             }
-            _ => Gate::Close,
+            (Request::SaslAuthenticate(_), Stage::Rejected) => refused(token::INVALID.to_owned()),
+            (_, Stage::Rejected) => Gate::Close,
+            _ => {
+                self.fail(None, LoginError::UnexpectedRequest);
+                Gate::Close
+            }
         }
     }
 
     fn serve(&mut self, now: Instant) -> Gate {
         if self.ends_at.is_some_and(|end| end < now) {
+            self.fail(self.mechanism, LoginError::SessionExpired);
             return Gate::Close;
         }
         self.stage = Stage::In;
@@ -194,11 +230,15 @@ impl Session {
             }
             Stage::In => self.again_at = Some(by.now),
             Stage::New { .. } => {}
-            _ => return Gate::LastAnswer(answer(ErrorCode::IllegalSaslState, &[])),
+            _ => {
+                self.fail(None, LoginError::UnexpectedRequest);
+                return Gate::LastAnswer(answer(ErrorCode::IllegalSaslState, &[]));
+            }
         }
         let spoken: Vec<Mechanism> = mechanisms.iter().copied().filter(|one| Exchange::begin(*one).is_some()).collect();
         let found = spoken.iter().copied().find(|mechanism| mechanism.name() == wanted);
         let Some((mechanism, exchange)) = found.and_then(|found| Some((found, Exchange::begin(found)?))) else {
+            self.fail(wanted.parse().ok(), LoginError::UnsupportedMechanism);
             return Gate::LastAnswer(answer(ErrorCode::UnsupportedSaslMechanism, &spoken));
         };
         self.stage = match is_again && self.mechanism != Some(mechanism) {
@@ -224,16 +264,21 @@ impl Session {
                 return Gate::Answer(answer(challenge).into());
             }
             Ok(Next::Known { user, last, until_ms, proof }) => (user, last, until_ms, proof),
-            Err(Refusal::Told(words)) => return refused(words.to_owned()),
-            Err(Refusal::Invalid(mechanism)) => {
-                let what = if self.mechanism.is_some() { "re-authentication" } else { "authentication" };
-                return refused(format!(
-                    "Authentication failed during {what} due to invalid credentials with SASL mechanism {mechanism}"
-                ));
+            // The client gets a challenge first (RFC 7628, 3.2.2), and may close the connection at once.
+            Err(failure) if mechanism == Mechanism::OauthBearer => {
+                self.fail(Some(mechanism), failure);
+                self.stage = Stage::Rejected;
+                return Gate::Answer(answer(token::INVALID.into()).into());
+            }
+            Err(failure) => {
+                let message = exchange::error_message(mechanism, failure.error, self.mechanism.is_some());
+                self.fail(Some(mechanism), failure);
+                return refused(message);
             }
         };
         let principal = format!("User:{user}");
         if self.mechanism.is_some() && self.client.principal != principal {
+            self.fail(Some(mechanism), LoginError::PrincipalChanged.of(&user));
             let name = |principal: &str| principal.replacen(':', ".", 1);
             let (was, is) = (name(&self.client.principal), name(&principal));
             return refused(format!("Cannot change principals during re-authentication from {was}: {is}"));
@@ -242,7 +287,7 @@ impl Session {
         self.mechanism = Some(mechanism);
         let of_proof = until_ms.map(|until_ms| u64::try_from(until_ms - by.wall_ms).unwrap_or(0));
         let of_broker = Some(by.max_reauth_ms).filter(|most_ms| *most_ms > 0);
-        let lifetime_ms = of_proof.into_iter().chain(of_broker).min();
+        let lifetime_ms = of_proof.into_iter().chain(of_broker).min().map(|ms| ms.min(LIFETIME_MAX_MS));
         self.ends_at = lifetime_ms.map(|lifetime_ms| by.now.plus_millis(lifetime_ms));
         self.stage = Stage::In;
         let mut answer = answer(last);

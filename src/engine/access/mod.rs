@@ -6,6 +6,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `login.rs`, `exchange.rs`, `token.rs`, `signed.rs` | logins with SASL |
+//! | `failure.rs`, `random.rs` | why a login fails; nonces and ids that no client may predict |
 //! | `mapping.rs` | the principal of a certificate |
 //! | `refusals.rs` | which client lacks which right, as events |
 //! | `acl.rs` | the decision of ACLs, as a pure function that works for any cluster |
@@ -21,10 +22,12 @@
 pub mod acl;
 pub mod delegation;
 mod exchange;
+pub mod failure;
 pub(in crate::engine) mod filter;
 pub mod image;
 pub(in crate::engine) mod login;
 pub mod mapping;
+pub mod random;
 pub(in crate::engine) mod refusals;
 pub(in crate::engine) mod rules;
 pub mod scram;
@@ -40,16 +43,12 @@ use crate::engine::api::Caller;
 use crate::engine::config::ClusterConfig;
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::io::{Ctx, Effect, RequestToken};
-use crate::engine::prng::Prng;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::fetch::FetchReplyPartition;
 use crate::protocol::ids::ConnectionId;
 pub use crate::protocol::sasl::Mechanism;
-use crate::protocol::sasl::ScramHash;
 use crate::sorted::LargeMap;
-use base64::Engine as _;
-use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use core::net::IpAddr;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -108,6 +107,11 @@ impl Access {
         self.sessions.get(&connection).map(Session::principal)
     }
 
+    /// Whether a connection to a secured listener has completed its login.
+    pub fn is_logged_in(&self, connection: ConnectionId) -> bool {
+        self.sessions.get(&connection).is_some_and(Session::is_logged_in)
+    }
+
     /// Removes a closed connection.
     pub fn closed(&mut self, connection: ConnectionId) {
         self.sessions.remove(&connection);
@@ -135,8 +139,11 @@ impl Access {
                 let tokens = config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
                 let kept = Kept { users: &image.access.users, tokens, signed: config.clients.signed_tokens.as_deref() };
                 let max_reauth_ms = config.access.connections_max_reauth_ms;
-                let mut by = Doorkeeper { now, wall_ms, kept, max_reauth_ms, nonce: &mut || nonce(cx.rng) };
-                match session.admit(&mut by, version, &request) {
+                let nonce = &mut || config.clients.random_key.nonce(cx.rng);
+                let gate =
+                    session.admit(&mut Doorkeeper { now, wall_ms, kept, max_reauth_ms, nonce }, version, &request);
+                session.take_failure().into_iter().for_each(|event| cx.emit(event));
+                match gate {
                     Gate::Serve(client) => client,
                     Gate::Answer(answer) => {
                         cx.respond(token, answer);
@@ -220,12 +227,6 @@ fn refuse(cx: &mut Ctx, &Caller { token, connection, .. }: &Caller, request: &Re
     } else {
         cx.respond(token, answer);
     }
-}
-
-/// An unpredictable nonce: earlier ones do not reveal the random numbers behind it.
-fn nonce(rng: &mut Prng) -> String {
-    let drawn: Vec<u8> = (0..4).flat_map(|_| rng.next_u64().to_be_bytes()).collect();
-    BASE64_URL_SAFE_NO_PAD.encode(ScramHash::Sha256.of(&drawn))
 }
 
 #[cfg(test)]

@@ -3,19 +3,17 @@
 //!
 //! Invariant: a token without a signature, or with an algorithm that does not match its key, is refused.
 //!
+//! Deviation: a key's `alg` always has to match (RFC 8725, 3.1). Kafka compares it only to choose among several keys.
+//!
 //! Not here: the source of the keys, which the host reads.
 
-use crate::engine::access::token::{Shown, milliseconds, part};
-use base64::Engine as _;
-use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use ring::signature::{
-    self, ECDSA_P256_SHA256_FIXED, ECDSA_P384_SHA384_FIXED, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey,
-};
+use crate::engine::access::failure::{LoginError, LoginFailure};
+use crate::engine::access::token::{Jwt, Shown, base64url};
+use crate::sorted::LargeSet;
+use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde::Deserialize;
-use serde_json::{Number, Value};
+use serde_json::Value;
 
-/// The maximum clock difference to the provider, in milliseconds (`sasl.oauthbearer.clock.skew.seconds`).
-const SKEW_MS: i64 = 30_000;
 /// The byte before the coordinates of a point on a curve.
 const UNCOMPRESSED: u8 = 4;
 
@@ -24,10 +22,12 @@ const UNCOMPRESSED: u8 = 4;
 pub struct Expected {
     /// `sasl.oauthbearer.expected.issuer`; `None`: any.
     pub issuer: Option<String>,
-    /// `sasl.oauthbearer.expected.audience`: one of these; empty: any.
+    /// `sasl.oauthbearer.expected.audience`: one of these; empty: the token must not have an audience.
     pub audiences: Vec<String>,
     /// `sasl.oauthbearer.sub.claim.name`: the claim with the user's name; `None`: `sub`.
     pub subject: Option<String>,
+    /// `sasl.oauthbearer.clock.skew.seconds`, in milliseconds: the tolerance for `exp` and `nbf`.
+    pub clock_skew_ms: i64,
 }
 
 /// The keys of an identity provider, and the required claims of its tokens.
@@ -40,6 +40,10 @@ pub struct SignedTokens {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Key {
     id: Option<String>,
+    /// The only algorithm that it may be used with.
+    algorithm: Option<String>,
+    /// Whether `use` and `key_ops` allow to verify signatures.
+    may_verify: bool,
     public: Public,
 }
 
@@ -48,6 +52,16 @@ enum Public {
     Rsa { modulus: Vec<u8>, exponent: Vec<u8> },
     P256(Vec<u8>),
     P384(Vec<u8>),
+    Ed25519(Vec<u8>),
+}
+
+/// A supported value of the header `alg`.
+#[derive(Clone, Copy)]
+enum Algorithm {
+    Rsa(&'static RsaParameters),
+    Es256,
+    Es384,
+    EdDsa,
 }
 
 #[derive(Deserialize)]
@@ -55,214 +69,287 @@ struct KeySet {
     keys: Vec<Value>,
 }
 
-#[derive(Deserialize)]
-struct Written {
-    kty: String,
-    kid: Option<String>,
-    crv: Option<String>,
-    n: Option<String>,
-    e: Option<String>,
-    x: Option<String>,
-    y: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Header {
-    alg: String,
-    kid: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Claims {
-    exp: Number,
-    iat: Number,
-    nbf: Option<Number>,
-    iss: Option<String>,
-    aud: Option<Value>,
-}
-
-fn bytes(text: Option<&str>) -> Option<Vec<u8>> {
-    BASE64_URL_SAFE_NO_PAD.decode(text?.trim_end_matches('=')).ok()
+impl Algorithm {
+    fn parse(name: &str) -> Result<Algorithm, LoginError> {
+        Ok(match name {
+            "RS256" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+            "RS384" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+            "RS512" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+            "PS256" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
+            "PS384" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
+            "PS512" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
+            "ES256" => Algorithm::Es256,
+            "ES384" => Algorithm::Es384,
+            "EdDSA" => Algorithm::EdDsa,
+            "none" => return Err(LoginError::UnsignedToken),
+            _ => return Err(LoginError::UnsupportedAlgorithm),
+        })
+    }
 }
 
 impl Key {
     /// Reads a key of the set; `None` if no supported algorithm uses its type.
-    fn read(written: &Value) -> Option<Key> {
-        let key = Written::deserialize(written).ok()?;
-        let point = || {
-            let (x, y) = (bytes(key.x.as_deref())?, bytes(key.y.as_deref())?);
-            Some([vec![UNCOMPRESSED], x, y].concat())
-        };
-        let public = match (key.kty.as_str(), key.crv.as_deref()) {
-            ("RSA", _) => Public::Rsa { modulus: bytes(key.n.as_deref())?, exponent: bytes(key.e.as_deref())? },
+    fn read(jwk: &Value) -> Option<Key> {
+        let text = |name: &str| jwk[name].as_str();
+        let bytes = |name| base64url(text(name)?);
+        // Java's `BigInteger` writes a leading zero, which ring refuses.
+        let number = |name| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<u8>>());
+        let point = || Some([vec![UNCOMPRESSED], bytes("x")?, bytes("y")?].concat());
+        let public = match (text("kty")?, text("crv")) {
+            ("RSA", _) => Public::Rsa { modulus: number("n")?, exponent: number("e")? },
             ("EC", Some("P-256")) => Public::P256(point()?),
             ("EC", Some("P-384")) => Public::P384(point()?),
+            ("OKP", Some("Ed25519")) => Public::Ed25519(bytes("x")?),
             _ => return None,
         };
-        Some(Key { id: key.kid, public })
+        let may_verify = text("use").is_none_or(|usage| usage == "sig")
+            && jwk["key_ops"].as_array().is_none_or(|operations| operations.iter().any(|one| one == "verify"));
+        Some(Key { id: text("kid").map(str::to_owned), algorithm: text("alg").map(str::to_owned), may_verify, public })
     }
 
-    fn has_signed(&self, algorithm: &str, text: &[u8], signed: &[u8]) -> bool {
-        let rsa = |parameters: &'static RsaParameters| match &self.public {
-            Public::Rsa { modulus, exponent } => {
-                RsaPublicKeyComponents { n: modulus, e: exponent }.verify(parameters, text, signed).is_ok()
+    /// Whether a token's signature is this key's; `None` if the algorithm needs another type of key.
+    fn verify(&self, algorithm: Algorithm, jwt: &Jwt) -> Option<bool> {
+        let text = jwt.signed_text.as_bytes();
+        let (verifier, key): (&'static dyn VerificationAlgorithm, _) = match (algorithm, &self.public) {
+            (Algorithm::Rsa(parameters), Public::Rsa { modulus, exponent }) => {
+                let key = RsaPublicKeyComponents { n: modulus, e: exponent };
+                return Some(key.verify(parameters, text, &jwt.signature).is_ok());
             }
-            _ => false,
+            (Algorithm::Es256, Public::P256(key)) => (&signature::ECDSA_P256_SHA256_FIXED, key),
+            (Algorithm::Es384, Public::P384(key)) => (&signature::ECDSA_P384_SHA384_FIXED, key),
+            (Algorithm::EdDsa, Public::Ed25519(key)) => (&signature::ED25519, key),
+            _ => return None,
         };
-        match (algorithm, &self.public) {
-            ("RS256", _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-            ("RS384", _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-            ("RS512", _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-            ("PS256", _) => rsa(&signature::RSA_PSS_2048_8192_SHA256),
-            ("PS384", _) => rsa(&signature::RSA_PSS_2048_8192_SHA384),
-            ("PS512", _) => rsa(&signature::RSA_PSS_2048_8192_SHA512),
-            ("ES256", Public::P256(point)) => {
-                UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).verify(text, signed).is_ok()
-            }
-            ("ES384", Public::P384(point)) => {
-                UnparsedPublicKey::new(&ECDSA_P384_SHA384_FIXED, point).verify(text, signed).is_ok()
-            }
-            _ => false,
-        }
+        Some(UnparsedPublicKey::new(verifier, key).verify(text, &jwt.signature).is_ok())
     }
 }
 
 impl SignedTokens {
-    /// Reads a key set (JWKS).
+    /// Reads a key set (JWKS). Keys of other types are left out.
     ///
     /// # Errors
-    /// If it is invalid, or has no signature key of a supported type.
+    /// If it is invalid.
     pub fn read(key_set: &str, expected: Expected) -> Result<SignedTokens, String> {
         let set: KeySet =
             serde_json::from_str(key_set).map_err(|error| format!("this is no JSON Web Key Set: {error}"))?;
-        let keys: Vec<Key> = set.keys.iter().filter_map(Key::read).collect();
-        if keys.is_empty() {
-            return Err("the JSON Web Key Set has no RSA key and none of the curves P-256 and P-384".to_owned());
-        }
-        Ok(SignedTokens { keys, expected })
+        Ok(SignedTokens { keys: set.keys.iter().filter_map(Key::read).collect(), expected })
     }
 
-    /// The user of a token, if the token is valid now.
-    pub(super) fn open(&self, token: &str, now_ms: i64) -> Option<Shown> {
-        let (text, signed) = token.rsplit_once('.')?;
-        let (header, claims) = text.split_once('.')?;
-        let (header, all): (Header, Value) = (part(header)?, part(claims)?);
-        let signed = bytes(Some(signed))?;
-        let is_meant = |key: &&Key| header.kid.is_none() || key.id.is_none() || key.id == header.kid;
-        let mut keys = self.keys.iter().filter(is_meant);
-        if !keys.any(|key| key.has_signed(&header.alg, text.as_bytes(), &signed)) {
-            return None;
-        }
-        let claims = Claims::deserialize(&all).ok()?;
-        let user = all.get(self.expected.subject.as_deref().unwrap_or("sub"))?.as_str()?;
-        let until_ms = milliseconds(&claims.exp)?;
-        let since_ms = claims.nbf.as_ref().map_or(Some(i64::MIN), milliseconds)?.max(milliseconds(&claims.iat)?);
-        let is_good = !user.is_empty()
-            && since_ms.saturating_sub(SKEW_MS) <= now_ms
-            && now_ms < until_ms.saturating_add(SKEW_MS)
-            && (self.expected.issuer.is_none() || self.expected.issuer == claims.iss)
-            && self.is_for_us(claims.aud.as_ref());
-        is_good.then(|| Shown { user: user.to_owned(), until_ms })
+    /// Whether the set has no key of a supported type.
+    pub fn is_empty(&self) -> bool {
+        self.keys.is_empty()
     }
 
-    fn is_for_us(&self, audience: Option<&Value>) -> bool {
-        let is_one =
-            |value: &Value| value.as_str().is_some_and(|name| self.expected.audiences.iter().any(|one| one == name));
-        match audience {
-            _ if self.expected.audiences.is_empty() => true,
-            Some(Value::Array(names)) => names.iter().any(is_one),
-            Some(name) => is_one(name),
-            None => false,
+    /// The user of a token.
+    ///
+    /// # Errors
+    /// If the token is not valid now.
+    pub(super) fn validate(&self, jwt: &Jwt, now_ms: i64) -> Result<Shown, LoginFailure> {
+        self.check_signature(jwt)?;
+        let subject = self.expected.subject.as_deref();
+        let user = jwt.claims[subject.unwrap_or("sub")].as_str().map(trimmed).filter(|user| !user.is_empty());
+        let user =
+            user.ok_or(LoginError::InvalidClaim(subject.map_or("sub", |_| "of sasl.oauthbearer.sub.claim.name")))?;
+        let until_ms = self.check_times(jwt, now_ms).map_err(|error| error.of(user))?;
+        self.check_claims(&jwt.claims).map_err(|error| error.of(user))?;
+        Ok(Shown { user: user.to_owned(), until_ms })
+    }
+
+    fn check_signature(&self, jwt: &Jwt) -> Result<(), LoginError> {
+        let name = jwt.header["alg"].as_str().ok_or(LoginError::MalformedToken)?;
+        let algorithm = Algorithm::parse(name)?;
+        // Kafka knows one extension, `b64` (RFC 7797). A JWT needs its default.
+        let is_known = |header: &Value| header == "b64" && jwt.header["b64"] != false;
+        let critical = &jwt.header["crit"];
+        if !critical.is_null() && !critical.as_array().is_some_and(|headers| headers.iter().all(is_known)) {
+            return Err(LoginError::CriticalHeader);
+        }
+        let id = &jwt.header["kid"];
+        let fits = |key: &&Key| {
+            key.may_verify
+                && (id.is_null() || key.id.as_ref().is_some_and(|own| id == own))
+                && key.algorithm.as_ref().is_none_or(|own| own == name)
+        };
+        match self.keys.iter().filter(fits).filter_map(|key| key.verify(algorithm, jwt)).max() {
+            Some(true) => Ok(()),
+            Some(false) => Err(LoginError::WrongSignature),
+            None => Err(LoginError::UnknownKey),
         }
     }
+
+    /// Returns the expiry, in milliseconds of wall time. As in Kafka, `iat` is required and may be in the future.
+    fn check_times(&self, jwt: &Jwt, now_ms: i64) -> Result<i64, LoginError> {
+        let (expires_ms, issued_ms) = (jwt.required_time_ms("exp")?, jwt.required_time_ms("iat")?);
+        let not_before_ms = jwt.time_ms("nbf")?.unwrap_or(0);
+        let skew_ms = self.expected.clock_skew_ms;
+        if expires_ms.saturating_add(skew_ms) <= now_ms {
+            Err(LoginError::TokenExpired)
+        } else if expires_ms < issued_ms.max(not_before_ms) {
+            Err(LoginError::InvalidClaim("exp"))
+        } else if now_ms < not_before_ms.saturating_sub(skew_ms) {
+            Err(LoginError::TokenNotYetValid)
+        } else {
+            Ok(expires_ms)
+        }
+    }
+
+    fn check_claims(&self, claims: &Value) -> Result<(), LoginError> {
+        let Expected { issuer, audiences, .. } = &self.expected;
+        if issuer.as_ref().is_some_and(|issuer| claims["iss"] != *issuer) {
+            return Err(LoginError::WrongIssuer);
+        }
+        if audiences.is_empty() && !claims["aud"].is_null() {
+            return Err(LoginError::UnexpectedAudience);
+        }
+        if !audiences.is_empty() && !strings(&claims["aud"]).any(|name| audiences.iter().any(|one| one == name)) {
+            return Err(LoginError::WrongAudience);
+        }
+        // Kafka refuses a scope that is blank or repeated (`ClaimValidationUtils.validateScopes`).
+        let mut scopes = LargeSet::new();
+        if !strings(&claims["scope"]).map(trimmed).all(|scope| !scope.is_empty() && scopes.insert(scope)) {
+            return Err(LoginError::InvalidClaim("scope"));
+        }
+        Ok(())
+    }
+}
+
+/// The values of a claim that is a string or a list of strings.
+fn strings(claim: &Value) -> impl Iterator<Item = &str> {
+    claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice).iter().filter_map(Value::as_str)
+}
+
+/// As Java's `String.trim`, which removes control characters and keeps Unicode's spaces.
+fn trimmed(text: &str) -> &str {
+    text.trim_matches(|character| character <= ' ')
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ring::rand::SystemRandom;
-    use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
+    use crate::engine::access::token;
+    use base64::Engine as _;
+    use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+    use ring::signature::{Ed25519KeyPair, KeyPair};
     use serde_json::json;
 
-    const NOW_MS: i64 = 1_704_067_200_000;
+    const NOW_S: i64 = 1_704_067_200;
 
-    struct Provider(EcdsaKeyPair);
+    /// A valid login, of which a test changes one part.
+    struct Case {
+        jwk: Value,
+        header: Value,
+        claims: Value,
+        expected: Expected,
+    }
 
     fn encoded(bytes: impl AsRef<[u8]>) -> String {
         BASE64_URL_SAFE_NO_PAD.encode(bytes)
     }
 
-    impl Provider {
-        fn new() -> Provider {
-            let (random, algorithm) = (SystemRandom::new(), &ECDSA_P256_SHA256_FIXED_SIGNING);
-            let key = EcdsaKeyPair::generate_pkcs8(algorithm, &random).expect("a key");
-            Provider(EcdsaKeyPair::from_pkcs8(algorithm, key.as_ref(), &random).expect("it was just made"))
-        }
-
-        fn keys(&self, id: &str) -> String {
-            let point = self.0.public_key().as_ref();
-            let (x, y) = (encoded(&point[1..33]), encoded(&point[33..]));
-            let other = json!({"kty": "oct", "k": "AA"});
-            json!({"keys": [other, {"kty": "EC", "crv": "P-256", "kid": id, "x": x, "y": y}]}).to_string()
-        }
-
-        fn token(&self, header: &Value, claims: &Value) -> String {
-            let text = format!("{}.{}", encoded(header.to_string()), encoded(claims.to_string()));
-            let signature = self.0.sign(&SystemRandom::new(), text.as_bytes()).expect("a signature");
-            format!("{text}.{}", encoded(signature))
-        }
+    fn key_pair(seed: u8) -> Ed25519KeyPair {
+        Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).expect("a key")
     }
 
-    fn claims() -> Value {
-        json!({"sub": "app", "iat": NOW_MS / 1_000, "exp": NOW_MS / 1_000 + 60, "iss": "idp", "aud": ["kafka", "x"]})
-    }
-
-    #[test]
-    fn a_token_names_its_user_if_the_provider_has_signed_it() {
-        let provider = Provider::new();
-        let header = json!({"alg": "ES256", "kid": "1"});
-        let token = provider.token(&header, &claims());
-        let expected = Expected { issuer: Some("idp".into()), audiences: vec!["kafka".into()], subject: None };
-        let keys = SignedTokens::read(&provider.keys("1"), expected.clone()).expect("a key set");
-        let shown = Shown { user: "app".to_owned(), until_ms: NOW_MS + 60_000 };
-        assert_eq!(keys.open(&token, NOW_MS), Some(shown));
-        assert_eq!(keys.open(&token, NOW_MS + 60_000 + SKEW_MS), None, "it has expired");
-        assert_eq!(keys.open(&token, NOW_MS - SKEW_MS - 1), None, "it does not hold yet");
-        let other = SignedTokens::read(&Provider::new().keys("1"), expected.clone()).expect("a key set");
-        assert_eq!(other.open(&token, NOW_MS), None, "somebody else has signed it");
-        let renamed = SignedTokens::read(&provider.keys("2"), expected).expect("a key set");
-        assert_eq!(renamed.open(&token, NOW_MS), None, "no key has its id");
-    }
-
-    #[test]
-    fn what_is_unsigned_changed_or_for_others_is_refused() {
-        let provider = Provider::new();
-        let expected = Expected { issuer: Some("idp".into()), audiences: vec!["kafka".into()], subject: None };
-        let keys = SignedTokens::read(&provider.keys("1"), expected).expect("a key set");
-        let token = |header: Value, change: (&str, Value)| {
-            let mut claims = claims();
-            claims[change.0] = change.1;
-            provider.token(&header, &claims)
+    fn log_in(change: impl FnOnce(&mut Case)) -> Result<Shown, LoginFailure> {
+        let (issuer, audiences) = (Some("idp".to_owned()), vec!["kafka".to_owned()]);
+        let mut case = Case {
+            jwk: json!({"kty": "OKP", "crv": "Ed25519", "kid": "1", "x": encoded(key_pair(1).public_key())}),
+            header: json!({"alg": "EdDSA", "kid": "1"}),
+            claims: json!({"sub": "app", "iat": NOW_S, "exp": NOW_S + 60, "iss": "idp", "aud": ["x", "kafka"]}),
+            expected: Expected { issuer, audiences, subject: None, clock_skew_ms: 30_000 },
         };
-        let header = json!({"alg": "ES256"});
-        assert!(keys.open(&token(header.clone(), ("aud", json!("kafka"))), NOW_MS).is_some());
-        for wrong in [
-            token(json!({"alg": "none"}), ("sub", json!("app"))),
-            token(json!({"alg": "RS256"}), ("sub", json!("app"))),
-            token(header.clone(), ("iss", json!("other"))),
-            token(header.clone(), ("aud", json!("other"))),
-            token(header.clone(), ("aud", Value::Null)),
-            token(header.clone(), ("sub", json!(""))),
-            token(header.clone(), ("exp", Value::Null)),
-            token(header.clone(), ("iat", Value::Null)),
-            token(header.clone(), ("sub", json!("app"))).replacen('.', ".e30", 1),
-            "a.b".to_owned(),
-            String::new(),
+        change(&mut case);
+        let key_set = json!({"keys": [{"kty": "oct", "k": "AA"}, case.jwk]}).to_string();
+        let keys = SignedTokens::read(&key_set, case.expected).expect("a key set");
+        let text = format!("{}.{}", encoded(case.header.to_string()), encoded(case.claims.to_string()));
+        let signature = encoded(key_pair(1).sign(text.as_bytes()));
+        token::read(format!("n,,\x01auth=Bearer {text}.{signature}\x01\x01").as_bytes(), Some(&keys), NOW_S * 1_000)
+    }
+
+    #[test]
+    fn a_token_names_its_user() {
+        let shown = |user: &str| Ok(Shown { user: user.to_owned(), until_ms: (NOW_S + 60) * 1_000 });
+        assert_eq!(log_in(|_| ()), shown("app"));
+        assert_eq!(log_in(|case| case.claims["sub"] = json!(" app\n")), shown("app"));
+        assert_eq!(log_in(|case| case.expected.subject = Some("iss".to_owned())), shown("idp"));
+    }
+
+    #[test]
+    fn the_header_and_the_key_have_to_fit() {
+        use LoginError::{CriticalHeader, UnknownKey, UnsignedToken, UnsupportedAlgorithm, WrongSignature};
+        for (name, value, error) in [
+            ("kid", Value::Null, None),
+            ("kid", json!("2"), Some(UnknownKey)),
+            ("typ", json!("at+jwt"), None),
+            ("alg", json!("none"), Some(UnsignedToken)),
+            ("alg", json!("HS256"), Some(UnsupportedAlgorithm)),
+            ("alg", json!("RS256"), Some(UnknownKey)),
+            ("crit", json!(["b64"]), None),
+            ("crit", json!(["exp"]), Some(CriticalHeader)),
+            ("crit", json!("b64"), Some(CriticalHeader)),
         ] {
-            assert_eq!(keys.open(&wrong, NOW_MS), None, "{wrong}");
+            let failure = log_in(|case| case.header[name] = value.clone()).err();
+            assert_eq!(failure, error.map(LoginFailure::from), "header {name}: {value}");
         }
-        for wrong in ["", "{}", r#"{"keys":[]}"#, r#"{"keys":[{"kty":"RSA"}]}"#] {
-            assert!(SignedTokens::read(wrong, Expected::default()).is_err(), "{wrong}");
+        for (name, value, error) in [
+            ("kid", Value::Null, Some(UnknownKey)),
+            ("use", json!("sig"), None),
+            ("use", json!("enc"), Some(UnknownKey)),
+            ("key_ops", json!(["verify"]), None),
+            ("key_ops", json!(["encrypt"]), Some(UnknownKey)),
+            ("alg", json!("EdDSA"), None),
+            ("alg", json!("ES256"), Some(UnknownKey)),
+            ("x", json!(encoded(key_pair(2).public_key())), Some(WrongSignature)),
+        ] {
+            let failure = log_in(|case| case.jwk[name] = value.clone()).err();
+            assert_eq!(failure, error.map(LoginFailure::from), "key {name}: {value}");
         }
+    }
+
+    #[test]
+    fn claims_are_checked_as_in_kafka() {
+        use LoginError::{InvalidClaim, TokenExpired, TokenNotYetValid, WrongAudience, WrongIssuer};
+        for (claims, error) in [
+            (json!({"aud": "kafka"}), None),
+            (json!({"aud": "other"}), Some(WrongAudience)),
+            (json!({"aud": null}), Some(WrongAudience)),
+            (json!({"iss": "other"}), Some(WrongIssuer)),
+            (json!({"iss": null}), Some(WrongIssuer)),
+            (json!({"sub": " "}), Some(InvalidClaim("sub"))),
+            (json!({"exp": null}), Some(InvalidClaim("exp"))),
+            (json!({"exp": "soon"}), Some(InvalidClaim("exp"))),
+            (json!({"iat": 0, "exp": NOW_S - 29}), None),
+            (json!({"iat": 0, "exp": NOW_S - 30}), Some(TokenExpired)),
+            (json!({"iat": null}), Some(InvalidClaim("iat"))),
+            (json!({"iat": -1}), Some(InvalidClaim("iat"))),
+            (json!({"iat": NOW_S + 60}), None),
+            (json!({"iat": NOW_S + 61}), Some(InvalidClaim("exp"))),
+            (json!({"nbf": NOW_S + 30}), None),
+            (json!({"nbf": NOW_S + 31}), Some(TokenNotYetValid)),
+            (json!({"scope": "a a"}), None),
+            (json!({"scope": ""}), Some(InvalidClaim("scope"))),
+            (json!({"scope": ["a", "a"]}), Some(InvalidClaim("scope"))),
+        ] {
+            let changes = claims.as_object().expect("an object").clone();
+            let failure = log_in(|case| case.claims.as_object_mut().expect("an object").extend(changes)).err();
+            assert_eq!(failure.map(|failure| failure.error), error, "{claims}");
+        }
+    }
+
+    #[test]
+    fn without_an_expected_audience_a_token_must_name_none() {
+        let with =
+            |audience: Value| log_in(|case| (case.expected.audiences, case.claims["aud"]) = (Vec::new(), audience));
+        assert!(with(Value::Null).is_ok());
+        assert_eq!(with(json!("another-service")), Err(LoginError::UnexpectedAudience.of("app")));
+    }
+
+    #[test]
+    fn a_key_set_keeps_its_supported_keys() {
+        let read = |text: &str| SignedTokens::read(text, Expected::default());
+        assert!(read("").is_err() && read("{}").is_err());
+        assert!(read(r#"{"keys":[{"kty":"RSA"},7]}"#).expect("a key set").is_empty());
+        let padded = read(r#"{"keys":[{"kty":"RSA","n":"AIA","e":"AQAB"}]}"#).expect("a key set");
+        assert_eq!(padded.keys[0].public, Public::Rsa { modulus: vec![0x80], exponent: vec![1, 0, 1] });
     }
 }

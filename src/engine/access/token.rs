@@ -3,14 +3,14 @@
 //! `OAuthBearerUnsecuredValidatorCallbackHandler`): a JWT without a signature, which names a user and proves nothing.
 //! They are for tests.
 
+use crate::engine::access::failure::{Claim, LoginError, LoginFailure};
 use crate::engine::access::signed::SignedTokens;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use serde::Deserialize;
-use serde_json::Number;
+use serde_json::Value;
 
-/// The first response to an invalid token; the refusal follows.
-pub(super) const INVALID: &[u8] = br#"{"status":"invalid_token"}"#;
+/// The first response to an invalid token, and the message of the refusal that follows.
+pub(super) const INVALID: &str = r#"{"status":"invalid_token"}"#;
 
 /// The user and the expiry of a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,54 +21,85 @@ pub(super) struct Shown {
     pub until_ms: i64,
 }
 
-#[derive(Deserialize)]
-struct Header {
-    alg: String,
+/// A JWT in its compact form (RFC 7519), before any check.
+pub(super) struct Jwt<'a> {
+    pub header: Value,
+    pub claims: Value,
+    /// The encoded header and claims, which the signature covers.
+    pub signed_text: &'a str,
+    pub signature: Vec<u8>,
 }
 
-#[derive(Deserialize)]
-struct Claims {
-    sub: String,
-    exp: Number,
-    iat: Option<Number>,
+impl Jwt<'_> {
+    fn parse(token: &str) -> Option<Jwt<'_>> {
+        let (signed_text, signature) = token.rsplit_once('.')?;
+        let (header, claims) = signed_text.split_once('.')?;
+        let object = |part| serde_json::from_slice(&base64url(part)?).ok().filter(Value::is_object);
+        Some(Jwt { header: object(header)?, claims: object(claims)?, signed_text, signature: base64url(signature)? })
+    }
+
+    /// A claim with a time, in milliseconds of wall time; `None` if the token does not have it.
+    pub fn time_ms(&self, claim: Claim) -> Result<Option<i64>, LoginError> {
+        let seconds = &self.claims[claim];
+        if seconds.is_null() {
+            return Ok(None);
+        }
+        // Some libraries write fractions of seconds.
+        let whole = || seconds.as_number()?.to_string().split('.').next()?.parse::<i64>().ok();
+        let time_ms = whole().and_then(|whole| whole.checked_mul(1_000)).filter(|time_ms| *time_ms >= 0);
+        time_ms.map(Some).ok_or(LoginError::InvalidClaim(claim))
+    }
+
+    /// The same for a claim that is required.
+    pub fn required_time_ms(&self, claim: Claim) -> Result<i64, LoginError> {
+        self.time_ms(claim)?.ok_or(LoginError::InvalidClaim(claim))
+    }
+}
+
+/// Decodes base 64 for URLs, with or without padding.
+pub(super) fn base64url(text: &str) -> Option<Vec<u8>> {
+    BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
 }
 
 /// Reads a client's first message: `n,[a=IDENTITY],` and fields between control characters, with one for the token:
-/// `auth=Bearer TOKEN`. `None` if it is invalid, or the token is not valid now.
-pub(super) fn read(said: &[u8], signed: Option<&SignedTokens>, now_ms: i64) -> Option<Shown> {
-    let text = std::str::from_utf8(said).ok()?;
-    let (acts_as, fields) = text.strip_prefix("n,")?.split_once(',')?;
-    let auth = fields.split('\u{1}').find_map(|field| field.strip_prefix("auth="))?;
-    let (scheme, token) = auth.split_once(' ')?;
+/// `auth=Bearer TOKEN`.
+///
+/// # Errors
+/// If the message is malformed, or the token is not valid now.
+pub(super) fn read(said: &[u8], signed: Option<&SignedTokens>, now_ms: i64) -> Result<Shown, LoginFailure> {
+    let (acts_as, token) = bearer(said).ok_or(LoginError::MalformedMessage)?;
+    let jwt = Jwt::parse(token).ok_or(LoginError::MalformedToken)?;
     let shown = match signed {
-        Some(signed) => signed.open(token.trim(), now_ms),
-        None => open(token.trim(), now_ms),
+        Some(signed) => signed.validate(&jwt, now_ms)?,
+        None => validate_unsecured(&jwt, now_ms)?,
     };
-    let shown = shown.filter(|_| scheme.eq_ignore_ascii_case("bearer"))?;
-    let is_self = acts_as.is_empty() || acts_as.strip_prefix("a=") == Some(&shown.user);
-    is_self.then_some(shown)
+    if !acts_as.is_empty() && acts_as.strip_prefix("a=") != Some(&shown.user) {
+        return Err(LoginError::OtherAuthorizationId.of(&shown.user));
+    }
+    Ok(shown)
 }
 
-fn open(token: &str, now_ms: i64) -> Option<Shown> {
-    let (header, rest) = token.split_once('.')?;
-    let claims = rest.strip_suffix('.')?;
-    let header: Header = part(header)?;
-    let claims: Claims = part(claims)?;
-    let until_ms = milliseconds(&claims.exp)?;
-    let since_ms = claims.iat.as_ref().map_or(Some(i64::MIN), milliseconds)?;
-    let is_good = header.alg == "none" && !claims.sub.is_empty() && since_ms <= now_ms && now_ms < until_ms;
-    is_good.then_some(Shown { user: claims.sub, until_ms })
+/// The authorization id and the token of a message.
+fn bearer(said: &[u8]) -> Option<(&str, &str)> {
+    let (acts_as, fields) = std::str::from_utf8(said).ok()?.strip_prefix("n,")?.split_once(',')?;
+    let (scheme, token) = fields.split('\u{1}').find_map(|field| field.strip_prefix("auth="))?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then_some((acts_as, token.trim()))
 }
 
-pub(super) fn part<'de, T: Deserialize<'de>>(text: &str) -> Option<T> {
-    let bytes = BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()?;
-    T::deserialize(serde_json::from_slice::<serde_json::Value>(&bytes).ok()?).ok()
-}
-
-/// Seconds, of which some libraries write fractions.
-pub(super) fn milliseconds(seconds: &Number) -> Option<i64> {
-    let text = seconds.to_string();
-    text.split('.').next()?.parse::<i64>().ok()?.checked_mul(1_000)
+fn validate_unsecured(jwt: &Jwt, now_ms: i64) -> Result<Shown, LoginError> {
+    if jwt.header["alg"] != "none" || !jwt.signature.is_empty() {
+        return Err(LoginError::SignedToken);
+    }
+    let user = jwt.claims["sub"].as_str().filter(|user| !user.trim().is_empty());
+    let user = user.ok_or(LoginError::InvalidClaim("sub"))?.to_owned();
+    let until_ms = jwt.required_time_ms("exp")?;
+    if until_ms <= now_ms {
+        return Err(LoginError::TokenExpired);
+    }
+    if jwt.time_ms("iat")?.is_some_and(|issued_ms| now_ms < issued_ms) {
+        return Err(LoginError::TokenNotYetValid);
+    }
+    Ok(Shown { user, until_ms })
 }
 
 #[cfg(test)]
@@ -88,24 +119,27 @@ pub(super) mod tests {
         let header = r#"{"alg":"none"}"#;
         let claims = r#"{"sub":"app","iat":1704067200,"exp":1704070800.5,"scope":"a"}"#;
         let shown = read(&said(header, claims, ""), None, NOW_MS);
-        assert_eq!(shown, Some(Shown { user: "app".to_owned(), until_ms: NOW_MS + 3_600_000 }));
-        assert!(read(&said(header, claims, "a=app"), None, NOW_MS).is_some());
-        assert_eq!(read(&said(header, claims, "a=admin"), None, NOW_MS), None);
-        assert_eq!(read(&said(header, claims, ""), None, NOW_MS - 1_000), None, "not yet");
-        assert_eq!(read(&said(header, claims, ""), None, NOW_MS + 3_600_000), None, "no longer");
+        assert_eq!(shown, Ok(Shown { user: "app".to_owned(), until_ms: NOW_MS + 3_600_000 }));
+        assert!(read(&said(header, claims, "a=app"), None, NOW_MS).is_ok());
+        assert_eq!(
+            read(&said(header, claims, "a=admin"), None, NOW_MS),
+            Err(LoginError::OtherAuthorizationId.of("app"))
+        );
+        assert_eq!(read(&said(header, claims, ""), None, NOW_MS - 1_000), Err(LoginError::TokenNotYetValid.into()));
+        assert_eq!(read(&said(header, claims, ""), None, NOW_MS + 3_600_000), Err(LoginError::TokenExpired.into()));
     }
 
     #[test]
     fn what_is_signed_or_incomplete_is_refused() {
         let claims = r#"{"sub":"app","exp":1704070800}"#;
-        for (header, claims) in [
-            (r#"{"alg":"RS256"}"#, claims),
-            (r#"{"alg":"none"}"#, r#"{"sub":"app"}"#),
-            (r#"{"alg":"none"}"#, r#"{"sub":"","exp":1704070800}"#),
-            ("", claims),
+        for (header, claims, error) in [
+            (r#"{"alg":"RS256"}"#, claims, LoginError::SignedToken),
+            (r#"{"alg":"none"}"#, r#"{"sub":"app"}"#, LoginError::InvalidClaim("exp")),
+            (r#"{"alg":"none"}"#, r#"{"sub":" ","exp":1704070800}"#, LoginError::InvalidClaim("sub")),
+            ("", claims, LoginError::MalformedToken),
         ] {
-            assert_eq!(read(&said(header, claims, ""), None, NOW_MS), None, "{header} {claims}");
+            assert_eq!(read(&said(header, claims, ""), None, NOW_MS), Err(error.into()), "{header} {claims}");
         }
-        assert_eq!(read(b"n,,\x01auth=Basic x\x01\x01", None, NOW_MS), None);
+        assert_eq!(read(b"n,,\x01auth=Basic x\x01\x01", None, NOW_MS), Err(LoginError::MalformedMessage.into()));
     }
 }

@@ -3,6 +3,7 @@
 mod certificates;
 mod front;
 mod hosted;
+mod logins;
 mod named;
 mod scram;
 

@@ -7,13 +7,14 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::cluster::hosts::live::conn::{Connection, Service};
+use crate::cluster::hosts::live::conn::Connection;
 use crate::cluster::hosts::live::faults::DiskFaults;
 use crate::cluster::hosts::live::history::{Ended, HostFact};
 use crate::cluster::hosts::live::host::BrokerHost;
 use crate::cluster::hosts::live::mailbox::{Control, End, Item, Mailbox};
 use crate::cluster::hosts::live::messages::{ClientAnswer, ClientRequest};
 use crate::cluster::hosts::live::receipts::Written;
+use crate::cluster::hosts::live::service::Service;
 use crate::cluster::hosts::live::status::{Phase, Status};
 use crate::cluster::store::{
     BrokerStore, Crash, MemoryStore, Notify, StoreError, StoreNote, StoreOptions, panic_message,
@@ -295,6 +296,11 @@ impl Life {
                 if is_lost {
                     return connection.close(true);
                 }
+                if matches!(request, Request::SaslAuthenticate(_))
+                    && let Some(keys) = self.host.jwks.latest()
+                {
+                    self.step(None, Input::ProviderKeys(keys));
+                }
                 scale_waits(&mut request, self.host.clock.speed_permille());
                 let id = connection.id;
                 if let Some(broker) = &self.broker {
@@ -429,6 +435,9 @@ impl Life {
                     if let EventKind::StorageFailed { reason } = &event.kind {
                         self.failure = Some(reason.clone());
                     }
+                    if let EventKind::AuthenticationFailed { error, .. } = &event.kind {
+                        self.host.jwks.on_login_error(*error);
+                    }
                     if self.host.receipts.is_on() {
                         self.written.hear(&event.kind);
                     }
@@ -460,6 +469,9 @@ impl Life {
             && let (Some(broker), Some(store)) = (&self.broker, &self.store)
         {
             self.written.acknowledge(&self.host.receipts, (broker, store), told);
+        }
+        if matches!(response, Response::SaslAuthenticate(_)) && self.broker().is_logged_in(connection.id) {
+            connection.login.complete();
         }
         self.count(connection.id, token, Some(response));
         connection.answer(token, Some(response));

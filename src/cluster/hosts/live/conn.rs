@@ -4,7 +4,7 @@
 //! does.
 //!
 //! Invariants: a connection has at most [`MAX_REQUESTS`] unanswered requests, and reads no more while the client does
-//! not take responses. All connections of a broker together use at most the bytes of its [`Budget`]. Invalid input
+//! not take responses. All connections of a broker together use at most the bytes of its budget. Invalid input
 //! closes only its own connection, and is reported with the peer and the reason. An idle connection has no buffer and
 //! no thread, and uses no CPU time until its idle timeout.
 //!
@@ -13,33 +13,30 @@
 use crate::cluster::hosts::live::client_link::ClientLink;
 use crate::cluster::hosts::live::counts::Requests;
 use crate::cluster::hosts::live::entrance::Way;
-use crate::cluster::hosts::live::flow::{Budget, Gate};
 use crate::cluster::hosts::live::history::HostFact;
-use crate::cluster::hosts::live::host::BrokerHost;
-use crate::cluster::hosts::live::mailbox::{Item, Mailbox};
+use crate::cluster::hosts::live::login::{self, LoginState};
+use crate::cluster::hosts::live::mailbox::Item;
 use crate::cluster::hosts::live::owners::plain;
-use crate::cluster::hosts::live::quotas::{Addresses, Mute};
+use crate::cluster::hosts::live::quotas::Mute;
 use crate::cluster::hosts::live::sealed::Sealed;
 use crate::cluster::hosts::live::second_name;
-use crate::common::picture::tally::Account;
+use crate::cluster::hosts::live::service::Service;
 use crate::engine::io::RequestToken;
 use crate::engine::time::Instant;
 use crate::protocol::api::ApiKey;
-use crate::protocol::codec::{EncodeError, EncodedFrame, RequestHeader, Response, decode_request, encode_response};
+use crate::protocol::codec::{EncodeError, EncodedFrame, RequestHeader, Response, encode_response};
 use crate::protocol::frame::{FrameSplitter, LENGTH_SIZE};
 use crate::protocol::ids::ConnectionId;
 use crate::protocol::versions::answer_to_unserved;
 use bytes::{Buf, Bytes, BytesMut};
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
-use tokio::task::AbortHandle;
 
 /// Unanswered requests of one connection.
 const MAX_REQUESTS: usize = 256;
@@ -58,122 +55,6 @@ const COPY_BYTES: usize = 4 * 1024;
 const DISMISSED: Duration = Duration::from_millis(100);
 /// A client that announces a frame of more than [`CLAIM_BYTES`] and sends nothing for this long is disconnected.
 const CLAIM_PATIENCE: Duration = Duration::from_secs(30);
-/// A busy runtime closes a port within this time.
-const CLOSE_TIME: Duration = Duration::from_secs(5);
-
-/// What all connections of a broker share.
-pub struct Service {
-    pub host: Arc<BrokerHost>,
-    /// The broker's mailbox.
-    pub mailbox: Arc<Mailbox>,
-    /// Its connections' budget.
-    pub budget: Budget,
-    /// Whether it reads requests.
-    pub gate: Gate,
-    /// The link between it and its clients.
-    pub link: Arc<ClientLink>,
-    /// The longest frame it takes.
-    pub splitter: FrameSplitter,
-    /// An idle connection is closed after this time (`connections.max.idle.ms`); `None`: never.
-    pub idle_max: Option<Duration>,
-    /// How many connections each address may open.
-    pub addresses: Addresses,
-    /// Counts of its clients' requests.
-    pub requests: Arc<Requests>,
-    /// What its clients did, for [`Service::take_accounts`].
-    accounts: Mutex<Vec<Account>>,
-    connections: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
-    /// The tasks that accept on its ports; the other end of each channel is dropped with the socket.
-    accepting: Mutex<Vec<(AbortHandle, Receiver<()>)>>,
-}
-
-impl Service {
-    /// What a broker's connections share until it ends.
-    pub fn new(
-        host: Arc<BrokerHost>,
-        mailbox: Arc<Mailbox>,
-        link: Arc<ClientLink>,
-        budget_bytes: usize,
-        splitter: FrameSplitter,
-        idle_max: Option<Duration>,
-    ) -> Service {
-        Service {
-            host,
-            mailbox,
-            link,
-            budget: Budget::new(budget_bytes),
-            gate: Gate::default(),
-            splitter,
-            idle_max,
-            addresses: Addresses::default(),
-            requests: Arc::default(),
-            accounts: Mutex::default(),
-            connections: Mutex::default(),
-            accepting: Mutex::default(),
-        }
-    }
-
-    /// The connections, to look at or change.
-    pub fn connections(&self) -> MutexGuard<'_, HashMap<ConnectionId, Arc<Connection>>> {
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Adds what its clients did.
-    pub fn add_accounts(&self, mut accounts: Vec<Account>) {
-        self.accounts.lock().unwrap_or_else(PoisonError::into_inner).append(&mut accounts);
-    }
-
-    /// What its clients did since the last call.
-    pub fn take_accounts(&self) -> Vec<Account> {
-        std::mem::take(&mut *self.accounts.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-
-    /// Reads the faults of the link to the clients again.
-    pub fn look_at_link(&self) {
-        self.link.look_again();
-        self.poke();
-    }
-
-    /// Lets delayed responses check the clock again.
-    pub fn poke(&self) {
-        for connection in self.connections().values() {
-            connection.to_write.notify_one();
-        }
-    }
-
-    /// Adds a task that accepts on a port, to be ended with the rest. `closed` is disconnected when the port is closed.
-    pub fn accept_with(&self, task: AbortHandle, closed: Receiver<()>) {
-        self.accepting().push((task, closed));
-    }
-
-    fn accepting(&self) -> MutexGuard<'_, Vec<(AbortHandle, Receiver<()>)>> {
-        self.accepting.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Waits until the ports of a service that was shut are closed: the runtime does that in its own time.
-    pub fn await_closed(&self) {
-        for (_, closed) in std::mem::take(&mut *self.accepting()) {
-            // Nothing is ever sent: it ends with the sender, or the port is reported as in use.
-            let _ = closed.recv_timeout(CLOSE_TIME);
-        }
-    }
-
-    /// Closes the ports and every connection: with resets, as the end of a process does it, or in the usual way.
-    pub fn shut(&self, with_resets: bool) {
-        for (task, _) in self.accepting().iter() {
-            task.abort();
-        }
-        let connections: Vec<_> = self.connections().values().cloned().collect();
-        for connection in connections {
-            connection.close(with_resets);
-        }
-    }
-
-    /// Stops reading and writing, like a machine without power. Its clients do not notice.
-    pub fn fall_silent(&self) {
-        self.gate.set_shut(true);
-    }
-}
 
 enum Reply {
     Awaited,
@@ -186,6 +67,8 @@ struct Slot {
     came: std::time::Instant,
     /// Its response may be larger than any other.
     is_fetch: bool,
+    /// It is a SASL message without a header, and so is its response.
+    is_raw: bool,
     header: Option<RequestHeader>,
     reply: Reply,
     _bytes: Option<OwnedSemaphorePermit>,
@@ -231,6 +114,7 @@ pub struct Connection {
     way: Option<Way>,
     /// TLS, if the listener speaks it.
     sealed: Option<Box<Sealed>>,
+    pub login: LoginState,
     requests: Arc<Requests>,
     mute: Mute,
     state: Mutex<State>,
@@ -263,6 +147,7 @@ impl Connection {
             stream,
             link,
             sealed: way.as_ref().and_then(Way::seal).map(Box::new),
+            login: LoginState::new(way.as_ref().is_some_and(Way::has_login)),
             way,
             requests,
             mute: Mute::default(),
@@ -284,6 +169,24 @@ impl Connection {
     fn note_activity(&self) {
         let passed = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.active_ms.store(passed, Ordering::Relaxed);
+    }
+
+    /// Lets delayed responses check the clock again.
+    pub fn wake_writer(&self) {
+        self.to_write.notify_one();
+    }
+
+    /// The step that the client has to complete before it is served; `None`: there is none left.
+    fn pending_step(&self) -> Option<&'static str> {
+        if self.sealed.as_ref().is_some_and(|sealed| sealed.is_handshaking()) {
+            return Some("TLS handshake");
+        }
+        self.login.is_pending().then_some("login")
+    }
+
+    /// The splitter with the size limit for its next frame.
+    fn splitter(&self, service: &Service) -> FrameSplitter {
+        if self.login.is_pending() { service.login_splitter } else { service.splitter }
     }
 
     /// Its two ends, the client's first. `listens` is where its broker does.
@@ -315,7 +218,11 @@ impl Connection {
         if let Some(header) = &header {
             self.requests.answered(header.api, slot.came);
         }
-        match response.zip(header).map(|(response, header)| encode_response(&header, response)).transpose() {
+        let encoded = match slot.is_raw {
+            true => Ok(response.and_then(login::raw_response)),
+            false => response.zip(header).map(|(response, header)| encode_response(&header, response)).transpose(),
+        };
+        match encoded {
             Ok(frame) => slot.reply = Reply::Ready(frame),
             Err(error) => {
                 state.unsayable = Some(error);
@@ -468,10 +375,14 @@ pub async fn serve(service: Arc<Service>, connection: Arc<Connection>) {
     service.connections().insert(connection.id, Arc::clone(&connection));
     let writing = write(&connection);
     let reading = read(&service, &connection);
+    let is_delayed = || service.gate.is_shut() || connection.link.is_faulty() || !connection.lock().slots.is_empty();
     let outcome = tokio::select! {
         outcome = reading => outcome,
         outcome = writing => outcome.map_err(Trouble::from),
         () = idled(&service, &connection) => Ok(()),
+        step = login::timed_out(login::TIMEOUT, || connection.pending_step(), is_delayed) => {
+            Err(Trouble::Hostile(format!("it has not completed the {step} within {} s", login::TIMEOUT.as_secs())))
+        }
         () = connection.closed.notified() => Ok(()),
     };
     if connection.is_dismissed.load(Ordering::SeqCst) && !connection.is_closed() {
@@ -571,7 +482,7 @@ async fn read(service: &Service, connection: &Arc<Connection>) -> Result<(), Tro
     let mut is_new = true;
     loop {
         while let Some(frame) =
-            service.splitter.next(&mut buffer).map_err(|error| Trouble::Hostile(error.to_string()))?
+            connection.splitter(service).next(&mut buffer).map_err(|error| Trouble::Hostile(error.to_string()))?
         {
             if connection.mute.is_on() {
                 service.mailbox.push_all(&mut items, &service.host.clock);
@@ -591,21 +502,18 @@ async fn read(service: &Service, connection: &Arc<Connection>) -> Result<(), Tro
                     service.budget.take(frame.len()).await
                 }
             };
-            while connection.is_full(is_fetch) {
-                service.mailbox.push_all(&mut items, &service.host.clock);
-                connection.answered.notified().await;
-                if connection.is_closed() {
-                    return Ok(());
-                }
-            }
+            await_responses(service, connection, &mut items, || connection.is_full(is_fetch)).await?;
             take_frame(service, connection, frame, bytes, &mut items)?;
+            // During a login, the response decides the format and the size limit of the next frame.
+            let is_undecided = || connection.login.is_pending() && !connection.lock().slots.is_empty();
+            await_responses(service, connection, &mut items, is_undecided).await?;
         }
         service.mailbox.push_all(&mut items, &service.host.clock);
         let length = buffer.first_chunk::<LENGTH_SIZE>().map_or(0, |length| u32::from_be_bytes(*length) as usize);
         if claimed.is_none() && length > CLAIM_BYTES {
             claimed = service.budget.claim(length).await;
         }
-        let room = service.splitter.room(&buffer, claimed.is_some());
+        let room = connection.splitter(service).room(&buffer, claimed.is_some());
         let room = room.map_err(|error| Trouble::Hostile(error.to_string()))?;
         if buffer.is_empty() {
             // An idle client needs no buffer.
@@ -634,6 +542,23 @@ async fn read(service: &Service, connection: &Arc<Connection>) -> Result<(), Tro
     }
 }
 
+/// Passes the requests that were read to the broker, and waits for responses while `has_to_wait`.
+async fn await_responses(
+    service: &Service,
+    connection: &Connection,
+    items: &mut Vec<Item>,
+    has_to_wait: impl Fn() -> bool,
+) -> Result<(), Trouble> {
+    while has_to_wait() {
+        service.mailbox.push_all(items, &service.host.clock);
+        connection.answered.notified().await;
+        if connection.is_closed() {
+            return Err(Trouble::Io);
+        }
+    }
+    Ok(())
+}
+
 /// Waits until the client has sent something, with a limit if it owes data.
 async fn readable(connection: &Connection, is_owed: bool) -> Result<(), Trouble> {
     if !is_owed {
@@ -655,13 +580,14 @@ fn take_frame(
     let (token, came) = (service.host.next_token(), std::time::Instant::now());
     let arrival = connection.arrival(frame.len());
     let frame = if frame.len() <= COPY_BYTES { Bytes::copy_from_slice(&frame) } else { frame };
-    match decode_request(frame) {
+    let is_raw = connection.login.is_raw();
+    match connection.login.decode(frame) {
         Ok((header, request)) => {
             let header = RequestHeader { client_host: Some(connection.peer.ip()), ..header };
             service.requests.add(header.api);
             let is_fetch = header.api == ApiKey::Fetch;
             let (header_kept, reply) = (Some(header.clone()), Reply::Awaited);
-            let slot = Slot { token, came, is_fetch, header: header_kept, reply, _bytes: bytes };
+            let slot = Slot { token, came, is_fetch, is_raw, header: header_kept, reply, _bytes: bytes };
             connection.lock().slots.push_back(slot);
             let item = Item::Request { connection: Arc::clone(connection), token, header, request };
             match arrival {
@@ -677,7 +603,7 @@ fn take_frame(
             let answer = answer_to_unserved(&error).ok_or_else(|| Trouble::Hostile(error.to_string()))?;
             let mut state = connection.lock();
             let reply = Reply::Ready(Some(answer));
-            state.slots.push_back(Slot { token, came, is_fetch: false, header: None, reply, _bytes: bytes });
+            state.slots.push_back(Slot { token, came, is_fetch: false, is_raw, header: None, reply, _bytes: bytes });
             connection.send_ready(state);
         }
     }
@@ -688,6 +614,7 @@ fn take_frame(
 mod tests {
     use super::*;
     use crate::cluster::hosts::live::flow::UNIT;
+    use crate::cluster::hosts::live::host::BrokerHost;
     use crate::protocol::ids::BrokerId;
     use kafka_protocol::messages::ElectLeadersResponse;
     use std::io::{Read, Write};
@@ -703,7 +630,15 @@ mod tests {
     }
 
     fn awaited(token: RequestToken, is_fetch: bool, header: Option<RequestHeader>) -> Slot {
-        Slot { token, came: std::time::Instant::now(), is_fetch, header, reply: Reply::Awaited, _bytes: None }
+        Slot {
+            token,
+            came: std::time::Instant::now(),
+            is_fetch,
+            is_raw: false,
+            header,
+            reply: Reply::Awaited,
+            _bytes: None,
+        }
     }
 
     async fn connected() -> (Connection, std::net::TcpStream) {

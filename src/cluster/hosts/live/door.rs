@@ -32,7 +32,7 @@ struct LiveDoor {
 impl LiveCluster {
     /// Access for other programs.
     pub fn door(&self) -> Arc<dyn Door> {
-        let places = self.inner.host.lend_places(PLACES_MAX);
+        let places = self.inner.host.connection_limit.lend(PLACES_MAX);
         self.inner.host.receipts.begin();
         let _watching = self.watched().ok();
         Arc::new(LiveDoor { cluster: self.clone(), places, lines: Mutex::default(), _watching })

@@ -39,6 +39,8 @@ struct Terms {
     options: ListenerOptions,
     /// The host names of the brokers.
     names: Vec<String>,
+    /// The address to listen on; `None`: that of the plain listener.
+    listen: Option<IpAddr>,
 }
 
 /// A broker's port of the listener.
@@ -61,7 +63,7 @@ pub struct Way {
 /// Every name and address that a client may use for a broker.
 fn names(options: &ClusterOptions) -> Vec<String> {
     let here = ["localhost".to_owned(), Ipv4Addr::LOCALHOST.to_string(), Ipv6Addr::LOCALHOST.to_string()];
-    let told = [Some(options.listen.to_string()), options.advertise.clone()];
+    let told = [Some(options.secured_listen.unwrap_or(options.listen).to_string()), options.advertise.clone()];
     let second = options.second_name.as_ref().map(|name| name.host.clone());
     let told =
         told.into_iter().flatten().chain(second).chain(options.listeners.iter().filter_map(|one| one.host.clone()));
@@ -102,6 +104,7 @@ impl Entrance {
                 tls: authority.filter(|_| listener.protocol.is_encrypted()).cloned(),
                 options: listener.clone(),
                 names: names(options),
+                listen: options.secured_listen.filter(|_| listener.is_secured()),
             }),
             places: Mutex::default(),
         });
@@ -117,6 +120,11 @@ impl Entrance {
         self.terms.as_ref().map(|terms| &terms.options)
     }
 
+    /// Whether it has TLS or a login.
+    pub fn is_secured(&self) -> bool {
+        self.listener().is_some_and(ListenerOptions::is_secured)
+    }
+
     /// A broker's port; 0 if it has none.
     pub fn port_of(&self, broker: BrokerId) -> u16 {
         if self.first_port > 0 {
@@ -125,11 +133,12 @@ impl Entrance {
         self.places().get(&broker).map_or(0, |place| place.port)
     }
 
-    /// Binds a broker's port.
+    /// Binds a broker's port. `listen` is the address of the plain listener.
     ///
     /// # Errors
     /// If it is in use, or cannot be bound for another reason.
     pub fn bind(&self, listen: IpAddr, broker: BrokerId) -> Result<TcpListener, StartError> {
+        let listen = self.terms.as_ref().and_then(|terms| terms.listen).unwrap_or(listen);
         let mut address = SocketAddr::new(listen, self.port_of(broker));
         if address.port() == 0
             && let Some(kept) = listener::keep(address)
@@ -170,6 +179,11 @@ impl Way {
     /// The session of a new connection; `None`: it speaks plain text.
     pub fn seal(&self) -> Option<Sealed> {
         self.showcase.as_ref().map(|showcase| Sealed::new(showcase.config()))
+    }
+
+    /// Whether clients have to log in with SASL.
+    pub fn has_login(&self) -> bool {
+        self.entrance.listener().is_some_and(|listener| listener.protocol.has_login())
     }
 
     /// The announcement of a client to the broker; `None`: there is none.

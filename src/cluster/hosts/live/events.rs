@@ -12,7 +12,7 @@
 use crate::cluster::hosts::live::{Ended, Fact, FactKind, FaultSort, HostFact, LiveCluster};
 use crate::engine::log::Cleaned;
 use crate::engine::observe::EventKind::{
-    AuthorizationFailed, ClientThrottled, LeadsWithLoss, LogDamaged, LogWhole, StoreDamaged,
+    AuthenticationFailed, AuthorizationFailed, ClientThrottled, LeadsWithLoss, LogDamaged, LogWhole, StoreDamaged,
 };
 use crate::engine::observe::{ElectionReason, EventKind, GroupEvent, QuorumRole, TransactionEvent, TruncationReason};
 use crate::engine::time::Instant;
@@ -130,6 +130,7 @@ fn describe_host(fact: &HostFact) -> (&'static str, Value) {
         HostFact::ClientRefused { peer, reason } => {
             ("client_refused", json!({"peer": peer.to_string(), "reason": reason}))
         }
+        HostFact::Warning { text } => ("warning", json!({"text": text})),
     }
 }
 
@@ -231,7 +232,7 @@ fn describe<'n>(kind: &EventKind, name_of: &dyn Fn(TopicId) -> Option<&'n str>) 
         }
         EventKind::Group(event) => group(event, name),
         EventKind::Transaction(event) => transaction(event, name),
-        ClientThrottled { .. } | AuthorizationFailed { .. } => of_client(kind),
+        ClientThrottled { .. } | AuthenticationFailed { .. } | AuthorizationFailed { .. } => of_client(kind),
         EventKind::StorageFailed { reason } => ("storage_failed", json!({"reason": reason})),
         StoreDamaged { .. } | LogDamaged { .. } | LogWhole { .. } | LeadsWithLoss { .. } => damage(kind, name),
     }
@@ -245,6 +246,13 @@ fn of_client(kind: &EventKind) -> (&'static str, Value) {
             json!({
                 "user": user, "client_id": client_id, "quota": quota.name(), "limit": limit.to_wire(),
                 "throttle_ms": throttle_ms,
+            }),
+        ),
+        AuthenticationFailed { host, mechanism, user, error } => (
+            "authentication_failed",
+            json!({
+                "host": host, "mechanism": mechanism.map(|mechanism| mechanism.name()), "user": user,
+                "reason": error.to_string(),
             }),
         ),
         AuthorizationFailed { principal, host, operation, resource, name, is_denied } => (

@@ -6,7 +6,8 @@
 //! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
 
 use crate::cluster::hosts::data_dir::DataDir;
-use crate::cluster::hosts::live::history::{Ended, Fact, FactKind};
+use crate::cluster::hosts::live::history::{Ended, Fact, FactKind, HostFact};
+use crate::cluster::hosts::live::jwks;
 use crate::cluster::hosts::live::status::Phase;
 use crate::cluster::hosts::live::supervisor::{StartError, Supervisor};
 use crate::cluster::hosts::options::ClusterOptions;
@@ -67,7 +68,12 @@ impl LiveCluster {
     /// # Errors
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
     pub fn start(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, StartError> {
-        Ok(LiveCluster { inner: Supervisor::start(options, data)? })
+        let inner = Supervisor::start(options, data)?;
+        jwks::start_refresh(&inner.host, &inner.config)?;
+        if let Some(text) = inner.options.open_plaintext_warning() {
+            inner.host.tell(HostFact::Warning { text });
+        }
+        Ok(LiveCluster { inner })
     }
 
     /// `HOST:PORT,…` as a client wants it.

@@ -76,6 +76,8 @@ pub enum HostFact {
     Speed { permille: u32 },
     /// A client was disconnected: its request is invalid, or the requested version cannot express the response.
     ClientRefused { peer: SocketAddr, reason: String },
+    /// Something that the operator should know. `serve` also prints it to standard error.
+    Warning { text: String },
 }
 
 #[derive(Debug, Clone, PartialEq)]

@@ -6,8 +6,9 @@
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
 use crate::cluster::hosts::live::clock::LiveClock;
-use crate::cluster::hosts::live::files;
+use crate::cluster::hosts::live::files::{self, ConnectionLimit};
 use crate::cluster::hosts::live::history::{History, HostFact};
+use crate::cluster::hosts::live::jwks::Jwks;
 use crate::cluster::hosts::live::mailbox::{Item, Mailbox};
 use crate::cluster::hosts::live::messages::{Recorder, peer_key};
 use crate::cluster::hosts::live::receipts::Receipts;
@@ -23,7 +24,6 @@ use crate::protocol::peer::{EventId, PeerMessage};
 use crate::sorted::{SortedMap, SortedSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// See the module.
 pub struct BrokerHost {
@@ -37,8 +37,10 @@ pub struct BrokerHost {
     has_faults: AtomicBool,
     peers: RwLock<Peers>,
     numbers: AtomicU64,
-    /// One for each connection that may be open.
-    places: Arc<Semaphore>,
+    /// How many connections may be open.
+    pub connection_limit: ConnectionLimit,
+    /// The keys of the identity provider.
+    pub jwks: Jwks,
     /// Records messages while they are in view.
     pub wire: Recorder,
     /// What was acknowledged to producers, while receipts are on.
@@ -64,7 +66,8 @@ impl BrokerHost {
             has_faults: AtomicBool::new(false),
             peers: RwLock::default(),
             numbers: AtomicU64::new(1),
-            places: Arc::new(Semaphore::new(files::room_for_connections())),
+            connection_limit: ConnectionLimit::new(files::room_for_connections()),
+            jwks: Jwks::default(),
             wire: Recorder::default(),
             receipts: Receipts::default(),
         }
@@ -78,16 +81,6 @@ impl BrokerHost {
     /// A token that is given once; those of one connection rise.
     pub fn next_token(&self) -> RequestToken {
         RequestToken(self.next_number())
-    }
-
-    /// A permit for a client's connection, held until it closes; `None` if there are too many.
-    pub fn place(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.places).try_acquire_owned().ok()
-    }
-
-    /// Reserves up to `most` connections for others than clients, and a quarter of what is left at most. Returns how many.
-    pub fn lend_places(&self, most: usize) -> usize {
-        self.places.forget_permits(most.min(self.places.available_permits() / 4))
     }
 
     /// Reports an event of the host. Returns its id, to be the cause of others.

@@ -5,9 +5,10 @@
 //!
 //! Not here: connections (`conn.rs`).
 
-use crate::cluster::hosts::live::conn::{Connection, Service, serve};
+use crate::cluster::hosts::live::conn::{Connection, serve};
 use crate::cluster::hosts::live::entrance::Way;
 use crate::cluster::hosts::live::history::HostFact;
+use crate::cluster::hosts::live::service::Service;
 use crate::protocol::ids::ConnectionId;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
@@ -81,13 +82,17 @@ pub fn open(port: StdListener, service: &Arc<Service>, way: Option<Way>) -> io::
 }
 
 async fn accept(port: Port, service: Arc<Service>, way: Option<Way>) {
+    let is_secured = way.as_ref().is_some_and(|way| way.entrance.is_secured());
     loop {
         service.gate.passed().await;
         match port.listener.accept().await {
             Ok((stream, peer)) => {
-                let Some(place) = service.host.place() else {
+                let Some(place) = service.host.connection_limit.acquire(is_secured) else {
                     let reason = "too many connections for the files that may be open (ulimit -n)".to_owned();
                     service.host.tell(HostFact::ClientRefused { peer, reason });
+                    if let Some(text) = service.host.connection_limit.warning() {
+                        service.host.tell(HostFact::Warning { text });
+                    }
                     continue;
                 };
                 if let Some(held) = service.addresses.hold(service.host.clock.now(), peer.ip()) {

@@ -90,6 +90,11 @@ impl Sealed {
         }
     }
 
+    /// Whether the handshake is not complete yet.
+    pub fn is_handshaking(&self) -> bool {
+        self.lock().is_handshaking()
+    }
+
     /// Whether encrypted data was not written yet.
     pub fn wants_write(&self) -> bool {
         self.lock().wants_write()

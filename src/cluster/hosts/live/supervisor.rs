@@ -10,21 +10,22 @@ use crate::cluster::hosts::data_dir::{DataDir, DataDirError};
 use crate::cluster::hosts::live::broker_thread::{Home, LifeEnd, LifeSetup, live};
 use crate::cluster::hosts::live::client_link::ClientLink;
 use crate::cluster::hosts::live::clock::TICK;
-use crate::cluster::hosts::live::conn::Service;
 use crate::cluster::hosts::live::entrance::{Entrance, Way};
 use crate::cluster::hosts::live::faults::Faults;
 use crate::cluster::hosts::live::history::{Ended, HostFact};
 use crate::cluster::hosts::live::host::BrokerHost;
+use crate::cluster::hosts::live::jwks;
 use crate::cluster::hosts::live::listener::{self, Ports};
+use crate::cluster::hosts::live::login;
 use crate::cluster::hosts::live::mailbox::{Control, End, Item, Mailbox};
 use crate::cluster::hosts::live::owners::Owners;
 use crate::cluster::hosts::live::port::Watching;
 use crate::cluster::hosts::live::roster::{self, Member, Roster, RosterError};
 use crate::cluster::hosts::live::secured::Security;
+use crate::cluster::hosts::live::service::{Service, login_splitter};
 use crate::cluster::hosts::live::status::{Phase, Status};
 use crate::cluster::hosts::options::{ClusterOptions, DataPlace, Durability};
 use crate::cluster::hosts::racks::Racks;
-use crate::cluster::security::identity;
 use crate::cluster::store::{self, MemoryStore, StoreOptions};
 use crate::cluster::workload::Workload;
 use crate::common::admin::dial::address::joined;
@@ -38,7 +39,6 @@ use crate::engine::io::{LogInfo, Sequences};
 use crate::engine::observe::{BrokerSnapshot, Scope};
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
-use crate::protocol::frame::FrameSplitter;
 use crate::protocol::ids::{BrokerId, DirectoryId};
 use crate::protocol::peer::EventId;
 use crate::sorted::{SortedMap, Sorting};
@@ -162,9 +162,8 @@ impl Supervisor {
         let security = Security::open(data.folder(), &options).map_err(StartError::Security)?;
         let token_key = security.as_ref().and_then(Security::token_key);
         config.clients.tokens.key = config.clients.tokens.key.or_else(|| token_key.cloned());
-        config.clients.signed_tokens = identity::keys(&config)
-            .map_err(|reason| StartError::Setting { name: identity::KEYS.to_owned(), reason })?
-            .map(Arc::new);
+        config.clients.signed_tokens = jwks::load(&config)?;
+        config.clients.random_key = login::random_key();
         let entrances = Entrance::all(&options, security.as_ref().map(Security::authority));
         let (listeners, kept) = bind_all(&options, &roster, &entrances)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -276,7 +275,7 @@ impl Supervisor {
         let id = slot.member.id;
         let cause = self.host.tell(HostFact::BrokerStarting { broker: id });
         (slot.status, slot.mailbox, slot.logs) = (Arc::default(), Arc::default(), Arc::default());
-        let splitter = FrameSplitter::default();
+        let splitter = login_splitter(&self.config);
         let link = Arc::new(ClientLink::new(Arc::clone(&self.host), id));
         let (host, mailbox) = (Arc::clone(&self.host), Arc::clone(&slot.mailbox));
         let idle_max = idle_max(&self.config);

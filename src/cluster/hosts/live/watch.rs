@@ -147,6 +147,7 @@ impl Watch {
             HostFact::ClientRefused { peer, reason } => {
                 self.note(EventKind::Mark, format!("client {peer} refused: {reason}"), None, cause, false)
             }
+            HostFact::Warning { text } => self.note(EventKind::Mark, format!("warning: {text}"), None, cause, false),
         }
     }
 

@@ -287,6 +287,12 @@ impl Line {
     }
 }
 
+/// Gets the token for a login before a connection is opened: that can take longer than a broker waits for the login.
+pub async fn prefetch_token(access: &Access) -> Result<(), Trouble> {
+    let Some(account) = &access.account else { return Ok(()) };
+    account.credentials().await.map(drop).map_err(|reason| Trouble::new(Step::Login, reason))
+}
+
 async fn begin_login(access: &Access, versions: &Versions) -> Result<Option<Login>, Trouble> {
     let Some(account) = &access.account else { return Ok(None) };
     if let Some(reason) = account.given_up() {
@@ -334,7 +340,9 @@ pub(super) struct Opened {
 
 /// Takes all steps to a broker.
 async fn open(address: &Address, access: &Access, watch: Watch) -> Result<Opened, Trouble> {
-    let stream = connect(&resolve(address).await?).await?;
+    let addresses = resolve(address).await?;
+    prefetch_token(access).await?;
+    let stream = connect(&addresses).await?;
     let mut line = Line::secured(stream, address, access, watch).await.map_err(|trouble| trouble.seen_by(access))?;
     let versions = line.versions(&access.client_id).await.map_err(|trouble| trouble.seen_by(access))?;
     let session = line.login(access, &versions).await?;

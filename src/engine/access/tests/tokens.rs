@@ -1,11 +1,16 @@
-//! Tests delegation tokens: who may create, change and list them, and the rights of a login with one.
+//! Tests delegation tokens: who may create, change and list them, and the rights of a login with one. Tests the events of
+//! refused logins.
 
 use super::{allow, arrival, secured};
 use crate::engine::access::acl::{Operation, ResourceType};
 use crate::engine::access::delegation::TokenKey;
 use crate::engine::access::exchange::tests::last_message;
+use crate::engine::access::failure::LoginError;
+use crate::engine::access::random::RandomKey;
+use crate::engine::access::token;
 use crate::engine::access::{Login, Mechanism};
 use crate::engine::group::tests::{Cluster, text};
+use crate::engine::observe::EventKind;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::ConnectionId;
@@ -144,4 +149,66 @@ fn tokens_for_others_need_a_right_and_a_login() {
     off.arrive_as(7, "app");
     assert_eq!(off.create_token(None, "reader").error_code, ErrorCode::DelegationTokenAuthDisabled.code());
     assert_eq!(off.connection, ConnectionId(7));
+}
+
+#[test]
+fn nonces_and_token_ids_depend_on_the_key_of_the_host() {
+    let with_key = |byte| {
+        let mut cluster = secured(|config| {
+            config.clients.tokens.key = TokenKey::new("secret");
+            config.clients.random_key = RandomKey([byte; 32]);
+        });
+        cluster.set_password("app", "pencil");
+        cluster.arrive_as(7, "app");
+        let id = cluster.create_token(None, "reader").token_id;
+        cluster.arrive(8, super::sasl());
+        cluster.shake("SCRAM-SHA-256");
+        (id, cluster.say("n,,n=app,r=abc".to_owned()).auth_bytes)
+    };
+    let (one, other) = (with_key(1), with_key(2));
+    assert_eq!(one, with_key(1), "a simulated run is repeatable");
+    assert!(one.0 != other.0 && one.1 != other.1, "{one:?}");
+}
+
+#[test]
+fn each_refused_login_has_one_event_with_its_reason() {
+    let mut cluster = Cluster::with(|config| config.access.connections_max_reauth_ms = 10_000);
+    cluster.set_password("app", "pencil");
+    let mut number = 6;
+    let mut check = |mechanism, user: Option<&str>, error, attempt: &dyn Fn(&mut Cluster)| {
+        number += 1;
+        cluster
+            .arrive(number, arrival(Login::Sasl { mechanisms: vec![Mechanism::Plain, Mechanism::OauthBearer] }, None));
+        attempt(&mut cluster);
+        assert!(!cluster.is_served());
+        let (host, user) = ("10.0.0.7".to_owned(), user.map(str::to_owned));
+        let event = EventKind::AuthenticationFailed { host, mechanism, user, error };
+        assert_eq!(std::mem::take(&mut cluster.failed_logins), [event]);
+    };
+    let plain = Some(Mechanism::Plain);
+    check(None, None, LoginError::UnexpectedRequest, &|_| ());
+    check(None, None, LoginError::UnsupportedMechanism, &|cluster| _ = cluster.shake("GSSAPI"));
+    check(plain, Some("app"), LoginError::WrongPassword, &|cluster| _ = cluster.log_in("app", "pen"));
+    check(plain, None, LoginError::UnknownUser, &|cluster| _ = cluster.log_in("pencil", "app"));
+    check(plain, Some("app"), LoginError::SessionExpired, &|cluster| {
+        assert_eq!(cluster.log_in("app", "pencil").error_code, 0);
+        cluster.pass(11_000);
+    });
+    check(Some(Mechanism::OauthBearer), None, LoginError::TokenExpired, &|cluster| {
+        cluster.shake("OAUTHBEARER");
+        let expired = token::tests::said(r#"{"alg":"none"}"#, r#"{"sub":"app","exp":0}"#, "");
+        let challenge = cluster.say(String::from_utf8(expired).expect("text"));
+        assert_eq!((challenge.error_code, &challenge.auth_bytes[..]), (0, token::INVALID.as_bytes()));
+        assert_eq!(cluster.say("\x01".to_owned()).error_message.as_deref(), Some(token::INVALID));
+    });
+}
+
+#[test]
+fn a_token_that_expires_after_the_end_of_monotonic_time_logs_in() {
+    let mut cluster = Cluster::new();
+    cluster.arrive(7, arrival(Login::Sasl { mechanisms: vec![Mechanism::OauthBearer] }, None));
+    cluster.shake("OAUTHBEARER");
+    let message = token::tests::said(r#"{"alg":"none"}"#, r#"{"sub":"app","exp":9000000000000000}"#, "");
+    assert_eq!(cluster.say(String::from_utf8(message).expect("text")).session_lifetime_ms, 3_153_600_000_000);
+    assert!(cluster.is_served());
 }

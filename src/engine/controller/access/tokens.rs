@@ -80,7 +80,7 @@ impl ControllerApi for CreateDelegationTokenRequest {
             format!("{}:{}", one.principal_type, one.principal_name)
         };
         let token = DelegationToken {
-            id: turn.rng.uuid().to_string(),
+            id: config.clients.random_key.uuid(turn.rng).to_string(),
             owner: owner_of(self, &requester),
             requester,
             renewers: self.renewers.iter().map(renewer).collect(),

@@ -58,6 +58,8 @@ pub(in crate::engine) struct Cluster {
     pub muted: Vec<u64>,
     /// The events about throttled clients.
     pub throttled: Vec<EventKind>,
+    /// The events about refused logins.
+    pub failed_logins: Vec<EventKind>,
 }
 
 impl Cluster {
@@ -127,6 +129,7 @@ impl Cluster {
             closed: Vec::new(),
             muted: Vec::new(),
             throttled: Vec::new(),
+            failed_logins: Vec::new(),
         };
         cluster.carry_out(out);
         cluster
@@ -196,6 +199,9 @@ impl Cluster {
                 Effect::Mute { milliseconds, .. } => self.muted.push(milliseconds),
                 Effect::Emit(event) if matches!(event.kind, EventKind::ClientThrottled { .. }) => {
                     self.throttled.push(event.kind);
+                }
+                Effect::Emit(event) if matches!(event.kind, EventKind::AuthenticationFailed { .. }) => {
+                    self.failed_logins.push(event.kind);
                 }
                 _ => {}
             }

@@ -44,7 +44,9 @@ pub(super) fn event_name(kind: &EventKind) -> &'static str {
         EventKind::HighWatermark { .. } => "high watermark moves",
         EventKind::Transaction(_) => "transaction events",
         EventKind::Group(_) => "group events",
-        EventKind::ClientThrottled { .. } | EventKind::AuthorizationFailed { .. } => LIMITED,
+        EventKind::ClientThrottled { .. }
+        | EventKind::AuthenticationFailed { .. }
+        | EventKind::AuthorizationFailed { .. } => LIMITED,
         EventKind::StorageFailed { .. } => "storage failures",
         EventKind::StoreDamaged { .. } => "damaged stores",
         EventKind::LogDamaged { .. } | EventKind::LeadsWithLoss { .. } => "damaged logs",

@@ -124,6 +124,14 @@ impl Observer {
                 self.quorum.turned(event.id, at_ms, *from, *to, *epoch);
                 self.about_brokers(event.id, at_ms, &event.kind)
             }
+            EventKind::AuthenticationFailed { host, user, error, .. } => {
+                let client = user.clone().unwrap_or_else(|| format!("a client at {host}"));
+                let text = format!("{client} cannot log in: {error}");
+                // Clients retry many times a second, which would push other facts out of the timeline.
+                let is_repeated =
+                    self.facts.since(Shown::Access, at_ms.saturating_sub(60_000)).any(|fact| fact.text() == text);
+                (!is_repeated).then(|| Line::new(Shown::Access, text).broker(event.id.broker))
+            }
             kind => self.about_brokers(event.id, at_ms, kind),
         };
         let Some(Line { kind, text, broker, partition, lasts }) = line else {

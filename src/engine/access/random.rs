@@ -1,0 +1,39 @@
+//! Values that no client may predict: SCRAM nonces and the ids of delegation tokens.
+//!
+//! Clients see outputs of the [`Prng`] in member and topic ids, and can compute the next ones. So the `Prng` only makes
+//! each input unique, and an HMAC with the host's secret key makes the value unpredictable.
+
+use crate::engine::prng::Prng;
+use crate::protocol::sasl::ScramHash;
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use ring::hmac::Tag;
+use std::fmt;
+use uuid::Uuid;
+
+/// A key from the operating system's random numbers. The default is all zeros, so that a seed repeats a simulated run.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct RandomKey(pub [u8; 32]);
+
+impl fmt::Debug for RandomKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("RandomKey(..)")
+    }
+}
+
+impl RandomKey {
+    /// A nonce for SCRAM: printable, and without commas.
+    pub(in crate::engine) fn nonce(&self, rng: &mut Prng) -> String {
+        BASE64_URL_SAFE_NO_PAD.encode(self.sign(rng))
+    }
+
+    /// A UUID of version 4.
+    pub(in crate::engine) fn uuid(&self, rng: &mut Prng) -> Uuid {
+        let bytes = *self.sign(rng).as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+        uuid::Builder::from_random_bytes(bytes).into_uuid()
+    }
+
+    fn sign(&self, rng: &mut Prng) -> Tag {
+        ScramHash::Sha256.hmac(&self.0, rng.uuid().as_bytes())
+    }
+}
