@@ -13,8 +13,9 @@ use super::{output, ports};
 use crate::cluster::hosts::control_socket::ControlServer;
 use crate::cluster::hosts::data_dir::DataDir;
 use crate::cluster::hosts::live::events::{self, Lines};
-use crate::cluster::hosts::live::{LiveCluster, StartError};
+use crate::cluster::hosts::live::{FactKind, HostFact, LiveCluster, StartError};
 use crate::cluster::hosts::options::ClusterOptions;
+use crate::common::escape;
 use crate::common::language::Execute;
 use crate::http::Server;
 use clap::Args;
@@ -144,7 +145,7 @@ impl Serve {
         let hosted = host(&self.host, options)?;
         let cluster = &hosted.cluster;
         let bootstrap = cluster.bootstrap_servers();
-        let outlet = Outlet::open(io::stdout(), Arc::clone(&is_ending))?;
+        let outlet = Outlet::open(escape::stdout(), Arc::clone(&is_ending))?;
         let mut teller = Teller { cluster, outlet, last: 0, lines: Lines::default() };
         let told = await_ready(cluster, &mut teller, &is_ending);
         if told.is_err() || is_ending.load(Ordering::Acquire) {
@@ -247,6 +248,9 @@ impl Teller<'_> {
                 }
             }
             *last = fact.number;
+            if let FactKind::Host(HostFact::Warning { text }) = &fact.kind {
+                output::narrate(&format!("kafkarium: warning: {text}"));
+            }
             if let Some(line) = line {
                 if let Some(loss) = events::loss_in_words(&line) {
                     output::narrate(&format!("kafkarium: {loss}"));
