@@ -97,12 +97,20 @@ fn upto_slash(text: &str) -> Option<(&str, &str)> {
     Some((&text[..at], &text[at + 1..]))
 }
 
-/// Inserts the groups of a match: `$1` is the first. A number without a group stays as text.
+/// Inserts the groups of a match: `$1` is the first. A number without a group stays as text. A backslash escapes the
+/// next character, as in Java's `Matcher.replaceAll`.
 fn fill(replacement: &str, found: &Captures) -> String {
     let mut name = String::new();
     let mut rest = replacement;
-    while let Some((before, behind)) = rest.split_once('$') {
-        name.push_str(before);
+    while let Some(at) = rest.find(['$', '\\']) {
+        name.push_str(&rest[..at]);
+        let behind = &rest[at + 1..];
+        if rest[at..].starts_with('\\') {
+            let mut characters = behind.chars();
+            name.extend(characters.next());
+            rest = characters.as_str();
+            continue;
+        }
         let digits = behind.bytes().take_while(u8::is_ascii_digit).count();
         // Uses as many digits as form a group's number: with two groups, `$12` is the first group and a 2.
         let group = (1..=digits).rev().find_map(|length| {
@@ -145,6 +153,7 @@ mod tests {
     fn groups_that_are_not_there_stand_for_themselves() {
         assert_eq!(name_of("CN=a", "RULE:CN=(.)/$1-$2-$11-$/").as_deref(), Some("a-$2-a1-$"));
         assert_eq!(name_of("a/b", r"RULE:(.)\/b/$1/").as_deref(), Some("a"));
+        assert_eq!(name_of("CN=a", r"RULE:CN=(.)/team\/$1\$1\\/").as_deref(), Some(r"team/a$1\"));
     }
 
     #[test]
