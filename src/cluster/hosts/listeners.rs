@@ -1,5 +1,5 @@
 //! Kafka's settings for listeners in `--set`: `listeners`, `advertised.listeners`, `listener.security.protocol.map`,
-//! `ssl.client.auth` and `sasl.enabled.mechanisms`.
+//! `ssl.client.auth`, also for one listener, and `sasl.enabled.mechanisms`.
 //!
 //! All brokers are in one process, so a port is that of broker 1, and the others get the next ones. Brokers exchange
 //! messages without sockets, so `inter.broker.listener.name` has no use.
@@ -72,17 +72,13 @@ fn take(settings: &mut Vec<Setting>, name: &str) -> Option<String> {
 pub fn settled(mut options: ClusterOptions) -> Result<ClusterOptions, String> {
     let settings = &mut options.settings;
     let (map, advertised) = (take(settings, PROTOCOLS), take(settings, ADVERTISED));
-    let (auth, enabled) = (take(settings, CLIENT_AUTH), take(settings, MECHANISMS));
-    let client_auth = ClientAuth::named(auth.as_deref().unwrap_or_default())
-        .ok_or_else(|| format!("--set {CLIENT_AUTH}: write none, requested or required"))?;
-    let enabled = enabled.map(|enabled| mechanisms(&enabled)).transpose()?;
+    let enabled = take(settings, MECHANISMS).map(|enabled| mechanisms(&enabled)).transpose()?;
     for listener in &mut options.listeners {
-        listener.client_auth = client_auth;
         listener.mechanisms = enabled.clone().unwrap_or_else(|| listener.mechanisms.clone());
     }
     let Some(wanted) = take(settings, LISTENERS) else {
         return match (advertised, map) {
-            (None, None) => Ok(options),
+            (None, None) => with_client_auth(options),
             _ => Err(format!("--set {ADVERTISED} and {PROTOCOLS} are about listeners: --set {LISTENERS} names them")),
         };
     };
@@ -108,10 +104,24 @@ pub fn settled(mut options: ClusterOptions) -> Result<ClusterOptions, String> {
         }
         let usual = ListenerOptions::secure(Some(port), port);
         let mechanisms = enabled.clone().unwrap_or(usual.mechanisms);
-        options.listeners.push(ListenerOptions { name, protocol, host, first_port: port, client_auth, mechanisms });
+        options.listeners.push(ListenerOptions { name, protocol, host, first_port: port, mechanisms, ..usual });
     }
     if !is_plain_known {
         return Err(format!("--set {LISTENERS}: one of them has to speak PLAINTEXT, since the console comes by it"));
+    }
+    with_client_auth(options)
+}
+
+/// Applies `ssl.client.auth` to `SSL` listeners. `SASL_SSL` takes it only with the listener's prefix (KIP-684).
+fn with_client_auth(mut options: ClusterOptions) -> Result<ClusterOptions, String> {
+    let mut read = |key: &str| {
+        let invalid = || format!("--set {key}: write none, requested or required");
+        take(&mut options.settings, key).map(|word| ClientAuth::named(&word).ok_or_else(invalid)).transpose()
+    };
+    let general = read(CLIENT_AUTH)?;
+    for listener in options.listeners.iter_mut().filter(|listener| listener.protocol.is_encrypted()) {
+        let own = read(&format!("listener.name.{}.{CLIENT_AUTH}", listener.name.to_ascii_lowercase()))?;
+        listener.client_auth = own.or(general.filter(|_| listener.protocol == Protocol::Ssl)).unwrap_or_default();
     }
     Ok(options)
 }
@@ -144,9 +154,23 @@ mod tests {
         assert_eq!(clients.host.as_deref(), Some("lab.example"));
         assert_eq!(
             (clients.client_auth, clients.mechanisms.as_slice()),
-            (ClientAuth::Required, &[Mechanism::ScramSha256][..])
+            (ClientAuth::None, &[Mechanism::ScramSha256][..])
         );
+        assert_eq!(options.listeners[1].client_auth, ClientAuth::Required);
         assert_eq!(settled_with(&["num.partitions=6"]).map(|options| options.listeners), Ok(Vec::new()));
+    }
+
+    #[test]
+    fn client_auth_with_the_prefix_of_a_listener_overrides_the_general_setting() {
+        let options = settled_with(&[
+            "listeners=PLAINTEXT://:19092,SASL_SSL://:19192,SSL://:19292",
+            "ssl.client.auth=requested",
+            "listener.name.sasl_ssl.ssl.client.auth=required",
+            "listener.name.ssl.ssl.client.auth=none",
+        ])
+        .expect("fine");
+        let client_auth: Vec<_> = options.listeners.iter().map(|listener| listener.client_auth).collect();
+        assert_eq!((client_auth, options.settings), (vec![ClientAuth::Required, ClientAuth::None], Vec::new()));
     }
 
     #[test]
