@@ -5,13 +5,15 @@
 //!
 //! Not here: the brokers' certificates (`showcase.rs`).
 
-use super::certificate::{Contents, Issuer, Key, Purpose, Validity, certificate, moment, pem};
+use super::certificate::{Purpose, Validity, certificate_pem, parameters};
 use super::files;
-use super::subject::valid_until;
+use crate::common::admin::dial::x509;
 use jiff::{Span, Timestamp};
+use rcgen::{Issuer, KeyPair, PublicKeyData};
 use ring::rand::{SecureRandom, SystemRandom};
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, UnixTime};
+use rustls::{CertificateError, RootCertStore};
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -26,15 +28,27 @@ const MEMBER_H: i64 = 365 * 24;
 /// A certificate with its key.
 #[derive(Debug)]
 pub struct Member {
-    pub key: Key,
+    pub key: KeyPair,
     pub certificate: CertificateDer<'static>,
 }
 
-/// See the module.
+impl Member {
+    /// The key as `rustls` takes it.
+    pub fn private_key(&self) -> PrivateKeyDer<'static> {
+        PrivateKeyDer::Pkcs8(self.key.serialize_der().into())
+    }
+}
+
+/// See the module. `Debug` does not show the key.
 #[derive(Debug)]
 pub struct Authority {
-    name: String,
-    own: Member,
+    certificate: CertificateDer<'static>,
+    issuer: Issuer<'static, KeyPair>,
+}
+
+/// A new key on the curve P-256.
+fn generate_key() -> KeyPair {
+    KeyPair::generate().expect("the system has randomness")
 }
 
 /// The time from a day ago until this many hours from now.
@@ -49,11 +63,9 @@ impl Authority {
         let mut number = [0; 4];
         SystemRandom::new().fill(&mut number).expect("the system has randomness");
         let name = format!("kafkarium {:08x}", u32::from_be_bytes(number));
-        let key = Key::generate();
-        let validity = valid_for(AUTHORITY_H);
-        let contents = Contents { name: &name, hosts: &[], purpose: Purpose::Authority, validity };
-        let certificate = certificate(&contents, &key, Issuer { name: &name, key: &key });
-        Authority { own: Member { key, certificate }, name }
+        let (params, key) = (parameters(&name, &[], Purpose::Authority, valid_for(AUTHORITY_H)), generate_key());
+        let certificate = params.self_signed(&key).expect("valid parameters").into();
+        Authority { certificate, issuer: Issuer::new(params, key) }
     }
 
     /// Reads it from a file; creates a new one if there is none, or it has expired.
@@ -68,8 +80,7 @@ impl Authority {
                     io::Error::new(io::ErrorKind::InvalidData, format!("{}: {advice}", path.display()))
                 };
                 let found = Authority::read(&text).ok_or_else(damaged)?;
-                let now = moment(Timestamp::now());
-                if valid_until(&found.own.certificate).is_some_and(|until| *until > *now) {
+                if !found.has_expired() {
                     return Ok(found);
                 }
             }
@@ -77,29 +88,39 @@ impl Authority {
             Err(error) => return Err(files::about(path, &error)),
         }
         let made = Authority::new();
-        let text = pem("CERTIFICATE", &made.own.certificate) + &pem("PRIVATE KEY", made.own.key.der());
+        let text = certificate_pem(&made.certificate) + &made.issuer.key().serialize_pem();
         files::write(path, text.as_bytes())?;
         Ok(made)
     }
 
     fn read(text: &[u8]) -> Option<Authority> {
         let certificate = CertificateDer::from_pem_slice(text).ok()?;
-        let key = PrivatePkcs8KeyDer::from_pem_slice(text).ok()?;
-        let key = Key::read(key.secret_pkcs8_der().to_vec())?;
-        let name = super::subject::distinguished_name(&certificate)?.strip_prefix("CN=")?.to_owned();
-        Some(Authority { name, own: Member { key, certificate } })
+        let key = KeyPair::try_from(&PrivatePkcs8KeyDer::from_pem_slice(text).ok()?).ok()?;
+        // Brokers check clients against it.
+        RootCertStore::empty().add(certificate.clone()).ok()?;
+        if x509::parse(&certificate)?.public_key().raw != key.subject_public_key_info() {
+            return None;
+        }
+        // This takes name and key identifier from the certificate, which clients compare with those in the issued ones.
+        let issuer = Issuer::from_ca_cert_der(&certificate, key).ok()?;
+        Some(Authority { certificate, issuer })
+    }
+
+    fn has_expired(&self) -> bool {
+        x509::parse(&self.certificate)
+            .is_some_and(|parsed| x509::verify_validity(&parsed, UnixTime::now()) == Err(CertificateError::Expired))
     }
 
     /// Its own certificate, which clients trust.
     pub fn certificate(&self) -> &CertificateDer<'static> {
-        &self.own.certificate
+        &self.certificate
     }
 
     /// Certifies a new key. `validity`: a year from now by default.
     pub fn vouch(&self, name: &str, hosts: &[String], purpose: Purpose, validity: Option<Validity>) -> Member {
-        let key = Key::generate();
-        let contents = Contents { name, hosts, purpose, validity: validity.unwrap_or_else(|| valid_for(MEMBER_H)) };
-        let certificate = certificate(&contents, &key, Issuer { name: &self.name, key: &self.own.key });
+        let key = generate_key();
+        let params = parameters(name, hosts, purpose, validity.unwrap_or_else(|| valid_for(MEMBER_H)));
+        let certificate = params.signed_by(&key, &self.issuer).expect("valid parameters").into();
         Member { key, certificate }
     }
 
@@ -118,11 +139,17 @@ mod tests {
     use crate::cluster::security::showcase::{ClientAuth, Showcase, Shown};
     use crate::cluster::security::{store, subject};
     use crate::common::admin::dial::tls::cryptography;
-    use crate::common::admin::settings::pkcs12;
+    use crate::common::admin::settings::stores;
     use rustls::pki_types::ServerName;
-    use rustls::{CertificateError, ClientConfig, ClientConnection, Error, RootCertStore, ServerConnection};
+    use rustls::sign::{CertifiedKey, SingleCertAndKey};
+    use rustls::{ClientConfig, ClientConnection, Error, ServerConnection};
     use std::os::unix::fs::PermissionsExt;
     use std::sync::Arc;
+    use x509_parser::extensions::ParsedExtension;
+
+    fn fixture(name: &str) -> String {
+        fs::read_to_string(format!("{}/../../tests/stores/{name}", env!("CARGO_MANIFEST_DIR"))).expect(name)
+    }
 
     fn names() -> Vec<String> {
         ["localhost", "127.0.0.1", "::1", "lab.example"].map(str::to_owned).to_vec()
@@ -142,7 +169,12 @@ mod tests {
             .expect("versions")
             .with_root_certificates(roots);
         let config = match client {
-            Some(member) => builder.with_client_auth_cert(vec![member.certificate], member.key.private())?,
+            Some(member) => {
+                // Without a check that the key is the certificate's.
+                let key = cryptography().key_provider.load_private_key(member.private_key())?;
+                let own = SingleCertAndKey::from(CertifiedKey::new(vec![member.certificate], key));
+                builder.with_client_cert_resolver(Arc::new(own))
+            }
             None => builder.with_no_client_auth(),
         };
         let name = ServerName::try_from(name.to_owned()).expect("a name");
@@ -210,7 +242,8 @@ mod tests {
         let path = folder.path().join("authority.pem");
         let made = Authority::open(&path).expect("made");
         let again = Authority::open(&path).expect("read");
-        assert_eq!((again.certificate(), &again.name), (made.certificate(), &made.name));
+        assert_eq!(again.certificate(), made.certificate());
+        assert!(!format!("{again:?}").contains(&format!("{:?}", again.issuer.key().serialized_der())));
         assert_eq!(fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
         fs::write(&path, "no certificate").expect("written");
         let refused = Authority::open(&path).expect_err("damaged").to_string();
@@ -218,18 +251,67 @@ mod tests {
     }
 
     #[test]
+    fn a_ca_is_kept_beyond_2049_and_refused_with_another_key() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (path, text) = (folder.path().join("authority.pem"), fixture("x509/ca.pem") + &fixture("x509/ca.key"));
+        fs::write(&path, &text).expect("written");
+        Authority::open(&path).expect("read");
+        assert_eq!(fs::read_to_string(&path).expect("there"), text);
+        assert!(Authority::read((fixture("x509/ca.pem") + &fixture("x509/leaf.key")).as_bytes()).is_none());
+    }
+
+    /// Its key identifier is not the one that `rcgen` would compute. OpenSSL and Java find the issuer by it.
+    #[test]
+    fn a_ca_of_version_0_1_issues_certificates_with_its_key_identifier() {
+        let authority = Arc::new(Authority::read(fixture("authority-0.1.pem").as_bytes()).expect("read"));
+        let member = authority.vouch("app", &[], Purpose::Client, None);
+        let (ca, issued) = (x509::parse(authority.certificate()), x509::parse(&member.certificate));
+        let own = ca.expect("valid").iter_extensions().find_map(|extension| match extension.parsed_extension() {
+            ParsedExtension::SubjectKeyIdentifier(id) => Some(id.0.to_vec()),
+            _ => None,
+        });
+        let named = issued.expect("valid").iter_extensions().find_map(|extension| match extension.parsed_extension() {
+            ParsedExtension::AuthorityKeyIdentifier(issuer) => Some(issuer.key_identifier.as_ref()?.0.to_vec()),
+            _ => None,
+        });
+        assert!(own.is_some() && own == named, "{own:?} {named:?}");
+        let showcase = Showcase::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::Required);
+        assert_eq!(meet(&authority, &showcase, "localhost", Some(member)), Ok(Some("CN=app".to_owned())));
+    }
+
+    #[test]
+    fn a_client_certificate_of_version_1_needs_the_ca_its_validity_and_its_key() {
+        let authority = Authority::read((fixture("x509/ca.pem") + &fixture("x509/ca.key")).as_bytes());
+        let authority = Arc::new(authority.expect("read"));
+        let showcase = Showcase::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::Requested);
+        for (certificate, key, expected) in [
+            ("v1", "leaf", Ok(Some("CN=broker.example".to_owned()))),
+            ("v1", "ca", Err(CertificateError::BadSignature)),
+            ("v1-expired", "leaf", Err(CertificateError::Expired)),
+            ("v1-self-signed", "leaf", Err(CertificateError::UnknownIssuer)),
+        ] {
+            let client = Member {
+                key: KeyPair::from_pem(&fixture(&format!("x509/{key}.key"))).expect("a key"),
+                certificate: CertificateDer::from_pem_slice(fixture(&format!("x509/{certificate}.pem")).as_bytes())
+                    .expect("PEM"),
+            };
+            let result = meet(&authority, &showcase, "localhost", Some(client));
+            assert_eq!(result, expected.map_err(Error::from), "{certificate} with {key}");
+        }
+    }
+
+    #[test]
     fn stores_hold_what_was_put_into_them() {
         let authority = Authority::new();
         let member = authority.vouch("app", &[], Purpose::Client, None);
         let chain = [member.certificate.clone(), authority.certificate().clone()];
+        let password = Secret::from("changeit");
         let stored = store::identity("app", &member.key, &chain, "changeit");
-        let (key, found) = pkcs12::open(&stored, "changeit").expect("opened").identity().expect("a key");
-        assert_eq!((key.as_slice(), found.len()), (member.key.der(), 2));
-        assert_eq!(found[0], member.certificate.as_ref());
-        let trusted = store::trusting(authority.certificate(), "changeit");
-        let secret = Secret::from("changeit");
-        let found = crate::common::admin::settings::stores::certificates(&trusted, Some(&secret)).expect("opened");
-        assert_eq!(found, [authority.certificate().clone()]);
-        assert!(pkcs12::open(&trusted, "another").is_none());
+        let found = stores::identity(&stored, Some(&password), None).expect("opened");
+        assert_eq!((found.key, found.chain), (member.private_key(), chain.to_vec()));
+        let (trusted, ca) = (store::trusting(authority.certificate(), "changeit"), authority.certificate());
+        assert_eq!(stores::certificates(&trusted, Some(&password)), Ok(vec![ca.clone()]));
+        assert!(trusted.windows(ca.len()).any(|bytes| bytes == ca.as_ref()), "Java reads it without a password");
+        assert!(stores::certificates(&trusted, Some(&Secret::from("another"))).is_err());
     }
 }

@@ -5,7 +5,7 @@
 //! Not here: the users' rights.
 
 use super::authority::Authority;
-use super::certificate::{Purpose, pem};
+use super::certificate::{Purpose, certificate_pem};
 use super::users::USERS;
 use super::{files, store};
 use crate::client::secret::Secret;
@@ -220,7 +220,7 @@ impl Facts<'_> {
 /// The error of the disk.
 pub fn write_authority(root: &Path, authority: &Authority) -> io::Result<()> {
     files::folder(root)?;
-    files::write(&root.join(AUTHORITY), pem("CERTIFICATE", authority.certificate()).as_bytes())?;
+    files::write(&root.join(AUTHORITY), certificate_pem(authority.certificate()).as_bytes())?;
     files::write(&root.join(TRUSTED), &store::trusting(authority.certificate(), STORE_PASSWORD))
 }
 
@@ -235,13 +235,13 @@ pub fn write(
     passwords: &SortedMap<String, Secret>,
 ) -> io::Result<()> {
     write_authority(root, authority)?;
-    let authority_pem = pem("CERTIFICATE", authority.certificate());
+    let authority_pem = certificate_pem(authority.certificate());
     for (user, may) in USERS {
         let password = passwords.get(user);
         let folder = root.join(user);
         files::folder(&folder)?;
         let own = authority.vouch(user, &[], Purpose::Client, None);
-        let (certificate, key) = (pem("CERTIFICATE", &own.certificate), pem("PRIVATE KEY", own.key.der()));
+        let (certificate, key) = (certificate_pem(&own.certificate), own.key.serialize_pem());
         let stored =
             store::identity(user, &own.key, &[own.certificate, authority.certificate().clone()], STORE_PASSWORD);
         files::write(&folder.join("keystore.p12"), &stored)?;

@@ -14,3 +14,4 @@ pub mod showcase;
 pub mod store;
 pub mod subject;
 pub mod users;
+mod verifier;

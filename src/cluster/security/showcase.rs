@@ -6,9 +6,10 @@
 
 use super::authority::{Authority, Member};
 use super::certificate::Purpose;
+use super::verifier::ClientVerifier;
 use crate::common::admin::dial::tls::cryptography;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::{RootCertStore, ServerConfig};
+use rustls::ServerConfig;
+use rustls::server::NoServerSessionStorage;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Whether clients show a certificate, too (`ssl.client.auth`).
@@ -94,14 +95,11 @@ fn config(authority: &Authority, member: &Member, client_auth: ClientAuth) -> Ar
     let builder = if client_auth == ClientAuth::None {
         builder.with_no_client_auth()
     } else {
-        let mut roots = RootCertStore::empty();
-        roots.add(authority.certificate().clone()).expect("a certificate of ours");
-        let clients = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider);
-        let clients = if client_auth == ClientAuth::Requested { clients.allow_unauthenticated() } else { clients };
-        builder.with_client_cert_verifier(clients.build().expect("an authority"))
+        let verifier = ClientVerifier::new(authority.certificate(), client_auth == ClientAuth::Required, provider);
+        builder.with_client_cert_verifier(Arc::new(verifier))
     };
     let chain = vec![member.certificate.clone()];
-    let mut config = builder.with_single_cert(chain, member.key.private()).expect("a certificate and its key");
+    let mut config = builder.with_single_cert(chain, member.private_key()).expect("a certificate and its key");
     // A session that is resumed shows no certificate, and its memory would be one for each client.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;

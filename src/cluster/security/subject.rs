@@ -1,111 +1,123 @@
-//! The principal of a certificate, as Kafka's authorizer names it.
+//! The principal of a certificate, as Kafka's authorizer names it: the subject as `X500Principal.getName` writes it.
+//!
+//! `x509-parser` has another spelling. Java 17 reads every string type as UTF-8, which garbles some: the rules here are
+//! those of Java 25.
 
-use crate::common::admin::settings::der::{BMP_STRING, INTEGER, OID, SEQUENCE, SET, explicit, fields};
+use crate::common::admin::dial::x509;
+use x509_parser::asn1_rs::{Any, Class, Tag, ToDer};
+use x509_parser::num_bigint::BigUint;
+use x509_parser::x509::{AttributeTypeAndValue, X509Name};
 
-/// The attributes that have a name in a distinguished name (RFC 2253, section 2.3), by their object identifiers.
-const NAMES: [(&[u8], &str); 9] = [
-    (b"\x55\x04\x03", "CN"),
-    (b"\x55\x04\x06", "C"),
-    (b"\x55\x04\x07", "L"),
-    (b"\x55\x04\x08", "ST"),
-    (b"\x55\x04\x09", "STREET"),
-    (b"\x55\x04\x0A", "O"),
-    (b"\x55\x04\x0B", "OU"),
-    (b"\x09\x92\x26\x89\x93\xF2\x2C\x64\x01\x19", "DC"),
-    (b"\x09\x92\x26\x89\x93\xF2\x2C\x64\x01\x01", "UID"),
+/// The attributes that have a keyword (RFC 2253, section 2.3), by their object identifiers.
+const KEYWORDS: [(&str, &str); 9] = [
+    ("2.5.4.3", "CN"),
+    ("2.5.4.6", "C"),
+    ("2.5.4.7", "L"),
+    ("2.5.4.8", "ST"),
+    ("2.5.4.9", "STREET"),
+    ("2.5.4.10", "O"),
+    ("2.5.4.11", "OU"),
+    ("0.9.2342.19200300.100.1.25", "DC"),
+    ("0.9.2342.19200300.100.1.1", "UID"),
 ];
 
-/// The fields of a certificate between its algorithm and its key: issuer, validity, subject (RFC 5280, section 4.1).
-fn told(certificate: &[u8]) -> Option<[&[u8]; 3]> {
-    let [(SEQUENCE, certificate)] = fields(certificate)?[..] else { return None };
-    let [(SEQUENCE, told), ..] = fields(certificate)?[..] else { return None };
-    let told = fields(told)?;
-    // The version comes first, if it is not the first one.
-    let told = if told.first()?.0 == explicit(0) { &told[1..] } else { &told[..] };
-    let [(INTEGER, _), (SEQUENCE, _), (SEQUENCE, issuer), (SEQUENCE, validity), (SEQUENCE, subject), ..] = told else {
-        return None;
-    };
-    Some([issuer, validity, subject])
-}
-
-/// The last moment at which a certificate is valid, as certificates have it: `YYMMDDhhmmssZ`.
-pub fn valid_until(certificate: &[u8]) -> Option<&str> {
-    let [_, validity, _] = told(certificate)?;
-    str::from_utf8(fields(validity)?.get(1)?.1).ok()
-}
-
-fn text(kind: u8, value: &[u8]) -> String {
-    if kind == BMP_STRING {
-        let wide: Vec<u16> = value.chunks_exact(2).map(|pair| u16::from_be_bytes([pair[0], pair[1]])).collect();
-        return String::from_utf16_lossy(&wide);
+/// The text of a value. `None`: Java writes its type in hexadecimal.
+fn text(value: &Any<'_>) -> Option<String> {
+    match value.tag() {
+        _ if value.class() != Class::Universal => None,
+        Tag::Utf8String => Some(String::from_utf8_lossy(value.data).into_owned()),
+        Tag::PrintableString | Tag::T61String | Tag::Ia5String | Tag::GeneralString => {
+            Some(value.data.iter().copied().map(char::from).collect())
+        }
+        Tag::BmpString => {
+            let units = value.data.chunks(2).map(|pair| pair.try_into().map_or(0xFFFD, u16::from_be_bytes));
+            Some(String::from_utf16_lossy(&units.collect::<Vec<_>>()))
+        }
+        _ => None,
     }
-    String::from_utf8_lossy(value).into_owned()
 }
 
-/// A value with escaped special characters.
+/// Escapes special characters anywhere, and spaces at both ends.
 fn escaped(value: &str) -> String {
-    let last = value.chars().count().saturating_sub(1);
+    const SPACES: [char; 2] = [' ', '\r'];
+    let inner = value.len() - value.trim_start_matches(SPACES).len()..value.trim_end_matches(SPACES).len();
     let mut escaped = String::new();
-    for (at, sign) in value.chars().enumerate() {
-        let is_special = ",+\"\\<>;".contains(sign) || at == 0 && "# ".contains(sign) || at == last && sign == ' ';
-        escaped.extend(is_special.then_some('\\'));
-        escaped.push(sign);
+    for (at, character) in value.char_indices() {
+        match character {
+            '\0' => escaped.push_str("\\00"),
+            _ if ",=+<>#;\"\\".contains(character) || !inner.contains(&at) => escaped.extend(['\\', character]),
+            _ => escaped.push(character),
+        }
     }
     escaped
 }
 
-/// An object identifier with dots.
-fn dotted(bytes: &[u8]) -> String {
-    let mut numbers = Vec::new();
-    let mut number = 0_u64;
-    for byte in bytes {
-        number = number << 7 | u64::from(byte & 0x7F);
-        if byte & 0x80 == 0 {
-            numbers.push(number);
-            number = 0;
-        }
+/// An object identifier with dots (X.690, section 8.19). The parser's own text is wrong for large numbers below arc 2.
+fn dotted(oid: &[u8]) -> Option<String> {
+    let mut numbers = oid
+        .split_inclusive(|byte| byte & 0x80 == 0)
+        .map(|bytes| bytes.iter().fold(BigUint::default(), |number, byte| (number << 7_u8) + (byte & 0x7F)));
+    let first = numbers.next()?;
+    let root = (&first / 40_u8).min(BigUint::from(2_u8));
+    Some(numbers.fold(format!("{root}.{}", first - &root * 40_u8), |text, number| format!("{text}.{number}")))
+}
+
+fn attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
+    let oid = dotted(attribute.attr_type().as_bytes())?;
+    let keyword = KEYWORDS.iter().find(|(known, _)| *known == oid).map(|(_, keyword)| *keyword);
+    Some(match keyword.zip(text(attribute.attr_value())) {
+        Some((keyword, text)) => format!("{keyword}={}", escaped(&text)),
+        // RFC 2253, section 2.4.
+        None => format!("{}=#{}", keyword.unwrap_or(&oid), hex::encode(attribute.attr_value().to_der_vec().ok()?)),
+    })
+}
+
+fn format_name(name: &X509Name<'_>) -> Option<String> {
+    let mut parts = Vec::new();
+    for part in name.iter() {
+        parts.push(part.iter().map(attribute).collect::<Option<Vec<_>>>()?.join("+"));
     }
-    let first = numbers.first().copied().unwrap_or(0);
-    let root = (first / 40).min(2);
-    let rest = numbers.iter().skip(1).map(|number| format!(".{number}")).collect::<String>();
-    format!("{root}.{}{rest}", first - root * 40)
-}
-
-fn attribute(bytes: &[u8]) -> Option<String> {
-    let [(OID, name), (kind, value)] = fields(bytes)?[..] else { return None };
-    let known = NAMES.iter().find(|(known, _)| *known == name);
-    let name = known.map_or_else(|| dotted(name), |(_, name)| (*name).to_owned());
-    Some(format!("{name}={}", escaped(&text(kind, value))))
-}
-
-/// The subject's distinguished name, as Java writes it (`X500Principal.getName`, RFC 2253): the last part first. `None`: it is no certificate.
-pub fn distinguished_name(certificate: &[u8]) -> Option<String> {
-    let [_, _, subject] = told(certificate)?;
-    let part = |(kind, part): &(u8, &[u8])| {
-        let attributes: Vec<String> = fields(part)?.iter().map(|(_, one)| attribute(one)).collect::<Option<_>>()?;
-        (*kind == SET).then(|| attributes.join("+"))
-    };
-    let parts: Vec<String> = fields(subject)?.iter().rev().map(part).collect::<Option<_>>()?;
+    parts.reverse();
     Some(parts.join(","))
+}
+
+/// The subject's distinguished name, with the last part first. `None`: the certificate is invalid.
+pub fn distinguished_name(certificate: &[u8]) -> Option<String> {
+    format_name(x509::parse(certificate)?.subject())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use x509_parser::prelude::FromDer;
 
+    /// The expected names are the output of `X500Principal.getName` in Java 25.
     #[test]
-    fn a_subject_is_named_as_java_names_it() {
-        let mut params = rcgen::CertificateParams::new(Vec::new()).expect("no names");
-        let mut name = rcgen::DistinguishedName::new();
-        name.push(rcgen::DnType::CountryName, "CH");
-        name.push(rcgen::DnType::OrganizationName, "Smith, \"Jones\" + Co");
-        name.push(rcgen::DnType::CustomDnType(vec![1, 2, 840, 113_549, 1, 9, 2]), "x");
-        name.push(rcgen::DnType::CommonName, " app ");
-        params.distinguished_name = name;
-        let key = rcgen::KeyPair::generate().expect("a key");
-        let certificate = params.self_signed(&key).expect("signed");
-        let told = distinguished_name(certificate.der()).expect("a certificate");
-        assert_eq!(told, "CN=\\ app\\ ,1.2.840.113549.1.9.2=x,O=Smith\\, \\\"Jones\\\" \\+ Co,C=CH");
+    fn a_subject_is_spelled_as_in_java() {
+        for (der, expected) in [
+            ("30133111300f06035504030c08613d6223633b3c3e", r"CN=a\=b\#c\;\<\>"),
+            ("300f310d300b06035504030c042c2b225c", r#"CN=\,\+\"\\"#),
+            ("30123110300e06035504030c072020612062200d", "CN=\\ \\ a b\\ \\\r"),
+            ("300d310b300906035504030c022020", r"CN=\ \ "),
+            ("300e310c300a06035504030c0361000a", "CN=a\\00\n"),
+            ("300f310d300b06035504030c045a6fc3ab", "CN=Zoë"),
+            ("300e310c300a060355040314035a6feb", "CN=Zoë"),
+            ("3011310f300d06035504031e06005a006f00eb", "CN=Zoë"),
+            ("300f310d300b06035504031c040000005a", "CN=#1c040000005a"),
+            ("300d310b3009060355040312023132", "CN=#12023132"),
+            ("300d310b300906035504030c0261eb", "CN=a\u{fffd}"),
+            ("30173115300806035504030c01613009060355040b0c026262", "CN=a+OU=bb"),
+            ("3019310b3009060355040613024348310a300806035504030c0161", "CN=a,C=CH"),
+            ("30143112301006092a864886f70d0109011603614062", "1.2.840.113549.1.9.1=#1603614062"),
+            ("300d310b3009060355040513023432", "2.5.4.5=#13023432"),
+            ("300c310a300806038837010c0178", "2.999.1=#0c0178"),
+            ("301431123010060b69828080808080808080000c0178", "2.25.18446744073709551616=#0c0178"),
+            ("3000", ""),
+        ] {
+            let bytes = hex::decode(der).expect("hexadecimal");
+            let (_, name) = X509Name::from_der(&bytes).expect(der);
+            assert_eq!(format_name(&name).as_deref(), Some(expected), "{der}");
+        }
         assert_eq!(distinguished_name(b"\x30\x03abc"), None);
     }
 }

@@ -6,6 +6,7 @@
 //! Not here: certificates (`security/showcase.rs`).
 
 use crate::cluster::security::subject::distinguished_name;
+use crate::common::admin::dial::x509::{self, SUPPORTED_KEYS};
 use bytes::BytesMut;
 use rustls::{AlertDescription, Error, ServerConfig, ServerConnection};
 use std::cell::RefCell;
@@ -157,8 +158,12 @@ fn words(error: &Error) -> String {
             alert => format!("it does not accept this broker's certificate ({alert:?})"),
         },
         Error::InvalidMessage(_) => "it speaks no TLS on a port of TLS".to_owned(),
-        Error::NoCertificatesPresented => "it shows no certificate, and this listener requires one".to_owned(),
-        Error::InvalidCertificate(reason) => format!("its certificate is not accepted ({reason})"),
+        Error::NoCertificatesPresented => {
+            format!("it shows no certificate, and this listener requires one, with a key of {SUPPORTED_KEYS}")
+        }
+        Error::InvalidCertificate(reason) => {
+            x509::unsupported(reason).unwrap_or_else(|| format!("its certificate is not accepted ({reason})"))
+        }
         error => format!("TLS failed: {error}"),
     }
 }

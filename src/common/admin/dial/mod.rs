@@ -15,6 +15,7 @@ mod printed_token;
 pub mod tls;
 pub mod token;
 pub mod web;
+pub mod x509;
 
 use crate::client::address_rotation::AddressRotation;
 use crate::client::{Answer, Call, Machine, Target};

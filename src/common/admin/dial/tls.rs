@@ -4,13 +4,16 @@
 //! Invariants: by default a broker's certificate has to be signed by a trusted authority and valid for the host name.
 //! `Debug` shows no key.
 //!
-//! Not here: reading certificates and keys from files (`settings/stores.rs`).
+//! Not here: reading certificates and keys from files (`settings/stores.rs`), and the checks that `rustls` lacks
+//! (`x509.rs`).
 
+use super::x509::{self, SUPPORTED_KEYS, verify_tls12_signature, verify_tls13_signature};
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{
     AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
     SupportedProtocolVersion,
@@ -40,6 +43,24 @@ pub struct Identity {
     pub chain: Vec<CertificateDer<'static>>,
     /// The key of the first one.
     pub key: PrivateKeyDer<'static>,
+}
+
+impl Identity {
+    /// Loads the key, and checks that it is the certificate's. `rustls` does this only for version 3.
+    fn load(self, provider: &CryptoProvider) -> Result<CertifiedKey, String> {
+        let certificate = self.chain.first().and_then(|first| x509::parse(first));
+        let certificate = certificate.ok_or("the client certificate is damaged")?;
+        let key = provider.key_provider.load_private_key(self.key).map_err(|_| {
+            format!(
+                "the client's key is not that of its certificate, or of a type that is not supported, such as P-521 or DSA: \
+                 use a key of {SUPPORTED_KEYS}"
+            )
+        })?;
+        if key.public_key().is_some_and(|public| public.as_ref() != certificate.public_key().raw) {
+            return Err("the client's key is not that of its certificate".to_owned());
+        }
+        Ok(CertifiedKey::new(self.chain, key))
+    }
 }
 
 /// The options of TLS.
@@ -78,15 +99,15 @@ impl Tls {
         let provider = Arc::new(provider(&options.cipher_suites)?);
         let versions = versions(&options.protocols)?;
         let verifier = Verifier::new(options.trusted, options.checks, &provider)?;
-        let builder = ClientConfig::builder_with_provider(provider)
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&versions)
             .map_err(|error| format!("no cipher suite is left: {error}"))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
         let config = match options.identity {
-            Some(Identity { chain, key }) => builder
-                .with_client_auth_cert(chain, key)
-                .map_err(|error| format!("the client certificate and key cannot be used: {error}"))?,
+            Some(identity) => {
+                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.load(&provider)?)))
+            }
             None => builder.with_no_client_auth(),
         };
         Ok(Tls { config: Arc::new(config), checks: options.checks })
@@ -149,7 +170,7 @@ struct Verifier {
     /// `None`: every certificate is trusted.
     chains: Option<Arc<WebPkiServerVerifier>>,
     /// The trusted certificates. A broker's own may be among them, as Java allows (`PKIXValidator`): it needs no authority.
-    given: Vec<CertificateDer<'static>>,
+    trusted: Vec<CertificateDer<'static>>,
     checks: Checks,
     provider: Arc<CryptoProvider>,
 }
@@ -160,20 +181,13 @@ impl Verifier {
         checks: Checks,
         provider: &Arc<CryptoProvider>,
     ) -> Result<Verifier, String> {
-        let mut verifier = Verifier { chains: None, given: Vec::new(), checks, provider: Arc::clone(provider) };
+        let mut verifier = Verifier { chains: None, trusted: Vec::new(), checks, provider: Arc::clone(provider) };
         if checks == Checks::Nothing {
             return Ok(verifier);
         }
         let mut roots = RootCertStore::empty();
-        match trusted {
-            Some(given) => {
-                roots.add_parsable_certificates(given.iter().cloned());
-                verifier.given = given;
-            }
-            None => {
-                roots.add_parsable_certificates(system_roots()?);
-            }
-        }
+        verifier.trusted = trusted.map_or_else(system_roots, Ok)?;
+        roots.add_parsable_certificates(verifier.trusted.iter().cloned());
         if roots.is_empty() {
             return Err("none of the certificates that are to be trusted can be read".to_owned());
         }
@@ -209,18 +223,34 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let Some(chains) = &self.chains else { return Ok(ServerCertVerified::assertion()) };
-        if self.given.iter().any(|given| given == end_entity) {
-            if self.checks == Checks::Everything {
-                rustls::client::verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
+        let is_trusted_itself = self.trusted.iter().any(|trusted| trusted == end_entity);
+        let verdict = if let Some(certificate) = x509::version_1(end_entity) {
+            if is_trusted_itself {
+                x509::verify_validity(&certificate, now)?;
+            } else {
+                x509::verify_version_1(&certificate, &self.trusted, now)?;
             }
-            return Ok(ServerCertVerified::assertion());
-        }
-        // `rustls` checks the name last.
-        match chains.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now) {
+            Err(CertificateError::NotValidForNameContext { expected: server_name.to_owned(), presented: Vec::new() }
+                .into())
+        } else if !is_trusted_itself {
+            chains.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now).map(drop)
+        } else if self.checks == Checks::Everything {
+            rustls::client::verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)
+        } else {
+            Ok(())
+        };
+        let has_common_name = || {
+            x509::parse(end_entity).is_some_and(|certificate| {
+                x509::common_name_matches(&certificate, server_name)
+                    && !x509::is_constrained(&certificate, intermediates, &self.trusted)
+            })
+        };
+        match verdict {
+            // `rustls` checks the name last, and only in `subjectAltName`.
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.checks == Checks::AllButName => Ok(ServerCertVerified::assertion()),
-            verdict => verdict,
+            )) if self.checks == Checks::AllButName || has_common_name() => Ok(ServerCertVerified::assertion()),
+            verdict => verdict.map(|()| ServerCertVerified::assertion()),
         }
     }
 
@@ -277,18 +307,11 @@ pub fn meaning(error: &Error, host: &str) -> Option<String> {
              ssl.ca.location or ssl.truststore.location"
                 .to_owned()
         }
-        // `rustls` has no variant for this error of `webpki`.
-        Error::InvalidCertificate(CertificateError::Other(error))
-            if format!("{error:?}").contains("UnsupportedCertVersion") =>
-        {
-            "its certificate is of X.509 version 1, which has no names of hosts: it needs one of version 3 with a subjectAltName, \
-             or --insecure, which checks nothing"
-                .to_owned()
-        }
         Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }) if presented.is_empty() => {
-            "its certificate has a common name alone, which does not count as a host's name (RFC 9525): it needs a \
-             subjectAltName; without one, ssl.endpoint.identification.algorithm= checks the authority alone, and --insecure nothing"
-                .to_owned()
+            format!(
+                "its certificate is not for {host}: it has no subjectAltName, and its common name counts only if it is the \
+                 DNS name of the host; ssl.endpoint.identification.algorithm= checks the authority alone"
+            )
         }
         Error::InvalidCertificate(
             error @ (CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. }),
@@ -309,6 +332,7 @@ pub fn meaning(error: &Error, host: &str) -> Option<String> {
         Error::InvalidCertificate(CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. }) => {
             "its certificate is not valid yet: one of the clocks may be wrong".to_owned()
         }
+        Error::InvalidCertificate(error) => return x509::unsupported(error),
         Error::InvalidMessage(_) => "it does not speak TLS there".to_owned(),
         Error::AlertReceived(alert) => match alert {
             AlertDescription::CertificateRequired => "it requires a client certificate: ssl.keystore.location".to_owned(),
@@ -317,7 +341,11 @@ pub fn meaning(error: &Error, host: &str) -> Option<String> {
             | AlertDescription::CertificateUnknown
             | AlertDescription::CertificateExpired
             | AlertDescription::AccessDenied => format!("it rejects the client certificate ({alert:?})"),
-            AlertDescription::HandshakeFailure | AlertDescription::ProtocolVersion => {
+            AlertDescription::HandshakeFailure => format!(
+                "it has no version of TLS and cipher suite in common with us ({alert:?}), or a key that is not supported, such \
+                 as P-521: it needs one of {SUPPORTED_KEYS}"
+            ),
+            AlertDescription::ProtocolVersion => {
                 format!("it has no version of TLS and cipher suite in common with us ({alert:?})")
             }
             _ => return None,
@@ -329,71 +357,112 @@ pub fn meaning(error: &Error, host: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use base64::Engine as _;
-    use base64::prelude::BASE64_STANDARD;
-    use rcgen::{CertificateParams, DnType, KeyPair};
     use rustls::ServerConfig;
-    use rustls::sign::{CertifiedKey, SingleCertAndKey};
+    use rustls::pki_types::pem::PemObject;
     use tokio::net::TcpListener;
     use tokio_rustls::TlsAcceptor;
 
-    /// A certificate of X.509 version 1 for `broker.example`, and its key, from `openssl x509 -req` without extensions.
-    const VERSION_1: [&str; 2] = [
-        "MIIBLTCB1QIUMFOovC6fEa6NIl8XVtaDqnLvrbQwCgYIKoZIzj0EAwIwGTEXMBUGA1UEAwwOYnJva2VyLmV4YW1wbGUwIBcNMjYxMjIyMTI0NjEzWhgPMjEyNjEx\
-         MjgxMjQ2MTNaMBkxFzAVBgNVBAMMDmJyb2tlci5leGFtcGxlMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEyCv9sfUNVeYIrv1ljY5Zsknw9fK0cFQwW2lUT6J2\
-         ijI29bJaMJwCU30Ax8wnm6Gi01D0Xf2AbAVJyaNwYWHwODAKBggqhkjOPQQDAgNHADBEAiADaggjscUttVjaY1FSUu41RGppVfvPbj80iJzWGzSwaQIgSLr9WtjQ\
-         HM9kEPrQzRPP1Rrd1cU8nlpLqBl9BM6STDM=",
-        "MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQg7mXwBf/6wf4SkOryQGN3WpGdgRbNKJxk4a5MfvBVmcmhRANCAATIK/2x9Q1V5giu/WWNjlmySfD1\
-         8rRwVDBbaVRPonaKMjb1slownAJTfQDHzCeboaLTUPRd/YBsBUnJo3BhYfA4",
-    ];
+    const HOST: &str = "broker.example";
 
-    fn version_1() -> (CertificateDer<'static>, PrivateKeyDer<'static>) {
-        let [certificate, key] = VERSION_1.map(|text| BASE64_STANDARD.decode(text).expect("it is base 64"));
-        (certificate.into(), PrivateKeyDer::Pkcs8(key.into()))
+    /// A file that `tests/stores/generate` has written.
+    fn fixture<T: PemObject>(name: &str, extension: &str) -> T {
+        T::from_pem_file(format!("{}/../../tests/stores/x509/{name}.{extension}", env!("CARGO_MANIFEST_DIR")))
+            .expect(name)
     }
 
-    fn common_name_alone() -> (CertificateDer<'static>, PrivateKeyDer<'static>) {
-        let key = KeyPair::generate().expect("a key");
-        let mut wanted = CertificateParams::new(Vec::<String>::new()).expect("no names");
-        wanted.distinguished_name.push(DnType::CommonName, "broker.example");
-        let certificate = wanted.self_signed(&key).expect("a certificate");
-        (certificate.der().clone(), PrivateKeyDer::Pkcs8(key.serialize_der().into()))
-    }
-
-    /// The result of a handshake with a broker that has this certificate, which we trust.
-    async fn shake_hands(
-        (certificate, key): (CertificateDer<'static>, PrivateKeyDer<'static>),
-        checks: Checks,
-    ) -> Result<(), String> {
-        let provider = Arc::new(cryptography());
-        let signing = provider.key_provider.load_private_key(key).expect("a key");
-        let own = SingleCertAndKey::from(CertifiedKey::new(vec![certificate.clone()], signing));
-        let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let config = config.expect("versions").with_no_client_auth().with_cert_resolver(Arc::new(own));
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = listener.local_addr().expect("an address");
-        let server = tokio::spawn(async move {
-            let (stream, _) = listener.accept().await.expect("a client");
-            // The side that refuses the certificate closes the connection.
-            let _ = TlsAcceptor::from(Arc::new(config)).accept(stream).await;
-        });
-        let tls = Tls::new(TlsOptions { trusted: Some(vec![certificate]), checks, ..TlsOptions::default() })?;
-        let stream = TcpStream::connect(address).await.expect("connected");
-        let shaken = tls.secure(stream, "broker.example").await;
-        server.await.expect("it has ended");
-        shaken
-            .map(drop)
-            .map_err(|error| cause(&error).and_then(|cause| meaning(cause, "it")).unwrap_or(error.to_string()))
+    /// The result of a handshake with a broker, which has to be the same in both versions of TLS.
+    async fn handshake(certificate: &str, key: &str, trusted: &str, host: &str, checks: Checks) -> Result<(), String> {
+        let mut results = Vec::new();
+        for version in rustls::ALL_VERSIONS {
+            let provider = Arc::new(cryptography());
+            let signing = provider.key_provider.load_private_key(fixture(key, "key")).expect("a key");
+            let own = SingleCertAndKey::from(CertifiedKey::new(vec![fixture(certificate, "pem")], signing));
+            let config = ServerConfig::builder_with_provider(provider).with_protocol_versions(&[version]);
+            let config = config.expect("a version").with_no_client_auth().with_cert_resolver(Arc::new(own));
+            let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+            let address = listener.local_addr().expect("an address");
+            let server = tokio::spawn(async move {
+                let (stream, _) = listener.accept().await.expect("a client");
+                // The side that refuses the certificate closes the connection.
+                let _ = TlsAcceptor::from(Arc::new(config)).accept(stream).await;
+            });
+            let tls =
+                Tls::new(TlsOptions { trusted: Some(vec![fixture(trusted, "pem")]), checks, ..TlsOptions::default() })?;
+            let result = tls.secure(TcpStream::connect(address).await.expect("connected"), host).await;
+            server.await.expect("it has ended");
+            results.push(result.map(drop).map_err(|error| error.to_string()));
+        }
+        assert_eq!(results[0], results[1]);
+        results.remove(0)
     }
 
     #[tokio::test]
-    async fn old_certificates_are_told_for_what_they_are_and_insecure_takes_any() {
-        for (own, reason) in [(version_1(), "X.509 version 1"), (common_name_alone(), "common name alone")] {
-            let copy = || (own.0.clone(), own.1.clone_key());
-            let refused = shake_hands(copy(), Checks::Everything).await.expect_err("it names no host");
-            assert!(refused.contains(reason) && refused.contains("subjectAltName"), "{refused}");
-            assert_eq!(shake_hands(copy(), Checks::Nothing).await, Ok(()), "{reason}");
+    async fn version_1_and_common_names_are_accepted_as_in_java() {
+        for (certificate, key, trusted, host) in [
+            ("v1", "leaf", "ca", HOST),
+            ("v1", "leaf", "ca", "BROKER.example."),
+            ("v1-rsa", "rsa", "ca", HOST),
+            ("v1-wildcard", "leaf", "ca", "a.shop.example"),
+            ("v1-self-signed", "leaf", "v1-self-signed", HOST),
+            ("v3", "leaf", "ca", HOST),
+            ("v3", "leaf", "v3", HOST),
+        ] {
+            assert_eq!(handshake(certificate, key, trusted, host, Checks::Everything).await, Ok(()), "{certificate}");
         }
-        assert_eq!(shake_hands(common_name_alone(), Checks::AllButName).await, Ok(()));
+    }
+
+    #[tokio::test]
+    async fn a_common_name_counts_only_for_its_host_and_without_other_names_or_constraints() {
+        for (certificate, trusted, host) in [
+            ("v1", "ca", "other.example"),
+            ("v1", "ca", "127.0.0.1"),
+            ("v1-wildcard", "ca", "a.b.shop.example"),
+            ("v1-wildcard", "ca", "shop.example"),
+            ("v1-self-signed", "v1-self-signed", "other.example"),
+            ("v3", "ca", "other.example"),
+            ("v3-other-name", "ca", HOST),
+            ("v3-constrained", "constrained", HOST),
+        ] {
+            let refused = handshake(certificate, "leaf", trusted, host, Checks::Everything).await.expect_err(host);
+            assert!(refused.contains(&format!("is not for {host}")), "{certificate}: {refused}");
+            assert_eq!(
+                handshake(certificate, "leaf", trusted, host, Checks::AllButName).await,
+                Ok(()),
+                "{certificate}"
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn a_certificate_needs_a_trusted_ca_its_validity_and_its_key_unless_nothing_is_checked() {
+        for (certificate, key, trusted, reason) in [
+            ("v1", "leaf", "rsa", "not trusted here"),
+            ("v1", "leaf", "same-name", "not trusted here"),
+            ("v1", "ca", "ca", "not trusted here"),
+            ("v1-self-signed", "leaf", "ca", "not trusted here"),
+            ("v1-no-ca", "leaf", "no-ca", "not trusted here"),
+            ("v1-constrained", "leaf", "constrained", "not trusted here"),
+            ("v1-expired", "leaf", "ca", "has expired"),
+            ("v1-expired", "leaf", "v1-expired", "has expired"),
+            ("v1-sha1", "leaf", "rsa", "such as P-521 or SHA-1"),
+            ("v1-p521", "leaf", "p521", "such as P-521 or SHA-1"),
+            ("v3-p521", "leaf", "p521", "such as P-521 or SHA-1"),
+            ("same-name", "leaf", "ca", "basicConstraints=CA:FALSE"),
+        ] {
+            let refused = handshake(certificate, key, trusted, HOST, Checks::AllButName).await.expect_err(certificate);
+            assert!(refused.contains(reason), "{certificate}: {refused}");
+            assert_eq!(handshake(certificate, key, trusted, HOST, Checks::Nothing).await, Ok(()), "{certificate}");
+        }
+    }
+
+    #[test]
+    fn a_client_key_has_to_be_supported_and_that_of_its_certificate() {
+        for (certificate, key, reason) in
+            [("p521", "p521", "such as P-521 or DSA: use a key of RSA"), ("v1", "ca", "is not that of its certificate")]
+        {
+            let identity = Some(Identity { chain: vec![fixture(certificate, "pem")], key: fixture(key, "key") });
+            let refused = Tls::new(TlsOptions { identity, checks: Checks::Nothing, ..TlsOptions::default() });
+            assert!(refused.as_ref().is_err_and(|refused| refused.contains(reason)), "{refused:?}");
+        }
     }
 }

@@ -6,7 +6,7 @@
 //! Not here: connections (`dial`).
 
 pub mod clusters;
-pub mod der;
+mod encryption;
 mod jaas;
 mod login;
 pub mod pkcs12;

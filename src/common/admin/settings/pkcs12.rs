@@ -1,283 +1,195 @@
-//! Reads certificates and keys from PKCS12 stores (RFC 7292), as `keytool` and `openssl` write them.
+//! Opens PKCS12 stores (RFC 7292) with `p12-keystore`.
 //!
-//! Invariants: a modified or incomplete store is an error, and so is a wrong password. No error contains the content of
-//! a store.
+//! The library refuses some stores of OpenSSL and Java: those with PBMAC1, MD5, two-key 3DES, RC2 of 128 bits, more than a
+//! million iterations, a key with its own password, or a password with an emoji. This module checks and decrypts such a
+//! store, and passes it to the library without its protection.
 //!
-//! Not here: other types of stores, and the choice of a certificate (`stores`).
+//! Invariants: a store with a checksum opens only if the checksum matches. No error contains the content of a store.
+//!
+//! Not here: other types of stores (`stores.rs`), and ciphers (`encryption.rs`).
 
-use super::der::{self, INTEGER, OCTET_STRING, OID, SEQUENCE, SET, explicit, implicit};
+use super::encryption::{KeyStoreError, Password, check_iterations, decrypt, decrypt_key};
 use crate::sorted::Sorting;
-use cbc::Decryptor;
-use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, InnerIvInit, KeyInit, block_padding::Pkcs7};
-use pkcs8::EncryptedPrivateKeyInfoRef;
-use ring::{digest, hmac};
+use hmac::digest::{Digest, FixedOutputReset, block_api::BlockSizeUser};
+use hmac::{KeyInit, Mac, SimpleHmac};
+use kafkarium_sorted::caught;
+use p12_keystore::{Pkcs12Archive, PrivateKeyBag};
+use pkcs8::ObjectIdentifier;
+use pkcs8::der::asn1::OctetString;
+use pkcs8::der::{Any, AnyRef, Decode, Encode, Tag};
+use pkcs8::pkcs5::pbes2::{Kdf, Pbkdf2Prf};
+use pkcs8::spki::AlgorithmIdentifierRef;
+use pkcs12::cms::content_info::ContentInfo;
+use pkcs12::cms::encrypted_data::EncryptedData;
+use pkcs12::kdf::{Pkcs12KeyType, derive_key};
+use pkcs12::safe_bag::SafeContents;
+use pkcs12::{AuthenticatedSafe, MacData, PKCS_12_KEY_BAG_OID, PKCS_12_PKCS8_KEY_BAG_OID, Pfx};
+use ring::pbkdf2;
+use rustls::pki_types::CertificateDer;
+use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
 
-/// Type of contents (RFC 5652): plain data.
-pub const DATA: &[u8] = b"\x2A\x86\x48\x86\xF7\x0D\x01\x07\x01";
-const ENCRYPTED_DATA: &[u8] = b"\x2A\x86\x48\x86\xF7\x0D\x01\x07\x06";
-/// Type of bag: a key.
-const KEY_BAG: &[u8] = b"\x2A\x86\x48\x86\xF7\x0D\x01\x0C\x0A\x01\x01";
-/// An encrypted key.
-pub const SHROUDED_KEY_BAG: &[u8] = b"\x2A\x86\x48\x86\xF7\x0D\x01\x0C\x0A\x01\x02";
-pub const CERTIFICATE_BAG: &[u8] = b"\x2A\x86\x48\x86\xF7\x0D\x01\x0C\x0A\x01\x03";
-/// The type of certificate.
-pub const X509: &[u8] = b"\x2A\x86\x48\x86\xF7\x0D\x01\x09\x16\x01";
-/// An attribute of a bag: its alias.
-pub const FRIENDLY_NAME: &[u8] = b"\x2A\x86\x48\x86\xF7\x0D\x01\x09\x14";
-/// The id that a key shares with its certificate.
-pub const LOCAL_KEY_ID: &[u8] = b"\x2A\x86\x48\x86\xF7\x0D\x01\x09\x15";
-/// The encryption of Java up to 8 and OpenSSL up to 1: the last number is the algorithm.
-const OLD_ENCRYPTION: &[u8] = b"\x2A\x86\x48\x86\xF7\x0D\x01\x0C\x01";
-/// More rounds would only block this program.
-const ROUNDS_MAX: u32 = 1_000_000;
+/// Content types (RFC 5652).
+const DATA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.7.1");
+const ENCRYPTED_DATA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.7.6");
+/// The checksum of RFC 9579.
+const PBMAC1: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.5.14");
+/// The lengths of its key. With a shorter key, wrong passwords could match.
+const PBMAC1_KEY_BYTES: RangeInclusive<u16> = 20..=256;
 
-/// The purpose of a derived key (RFC 7292, appendix B.3).
-#[derive(Clone, Copy)]
-enum Purpose {
-    Encryption = 1,
-    InitialVector = 2,
-    Integrity = 3,
-}
-
-/// The contents of a store, in its order.
-#[derive(Default)]
-pub struct Store {
-    pub keys: Vec<Key>,
-    pub certificates: Vec<Certificate>,
-}
-
-/// A key in PKCS8, decrypted.
-pub struct Key {
-    /// Its alias, in UTF-16.
-    pub name: Vec<u8>,
-    /// The id that its certificate has too.
-    pub id: Option<Vec<u8>>,
-    pub der: Vec<u8>,
-}
-
-pub struct Certificate {
-    /// The id that its key has too, if it has one.
-    pub id: Option<Vec<u8>>,
-    pub der: Vec<u8>,
-}
-
-/// Derives a key from a password, which is in UTF-16 with a zero at its end (RFC 7292, appendix B.2).
-fn derive(
-    with: &'static digest::Algorithm,
-    password: &[u8],
-    salt: &[u8],
-    rounds: u32,
-    purpose: Purpose,
-    size: usize,
-) -> Vec<u8> {
-    let block = with.block_len();
-    let stretched =
-        |bytes: &[u8]| -> Vec<u8> { bytes.iter().copied().cycle().take(bytes.len().div_ceil(block) * block).collect() };
-    let mut mixed = [stretched(salt), stretched(password)].concat();
-    let mut derived = Vec::new();
-    while derived.len() < size {
-        let mut hash = digest::digest(with, &[&vec![purpose as u8; block], mixed.as_slice()].concat());
-        for _ in 1..rounds {
-            hash = digest::digest(with, hash.as_ref());
+/// Opens a store. `key_password` is tried for keys that `password` does not decrypt.
+///
+/// # Errors
+/// See [`KeyStoreError`].
+pub fn open(bytes: &[u8], password: &str, key_password: Option<&str>) -> Result<Pkcs12Archive, KeyStoreError> {
+    // The library panics if the cost of scrypt is zero.
+    caught::silence_expected();
+    match caught::caught(|| Pkcs12Archive::from_pkcs12(bytes, password)) {
+        Ok(Ok(archive)) => return Ok(archive),
+        Ok(Err(p12_keystore::error::Error::MacError(_))) if !password.is_empty() => {
+            return Err(KeyStoreError::WrongPassword);
         }
-        derived.extend(hash.as_ref());
-        // Each block is increased by the hash, plus one.
-        for chunk in mixed.chunks_mut(block) {
-            let hashed = hash.as_ref().iter().copied().cycle().take(block).collect::<Vec<_>>();
-            let mut carry = 1;
-            for (byte, add) in chunk.iter_mut().zip(hashed).rev() {
-                let sum = u16::from(*byte) + u16::from(add) + carry;
-                *byte = sum.to_be_bytes()[1];
-                carry = sum >> 8;
-            }
+        _ => {}
+    }
+    let plain = match unprotected(bytes, &Password::new(password), key_password) {
+        // OpenSSL hashes no final zero if there is no password.
+        Err(KeyStoreError::WrongPassword) if password.is_empty() => {
+            unprotected(bytes, &Password { text: "", utf16: Vec::new() }, key_password)
         }
-    }
-    derived.truncate(size);
-    derived
-}
-
-/// A password in UTF-16 with a final zero, as stores hash it.
-fn wide(password: &str) -> Vec<u8> {
-    password.encode_utf16().chain([0]).flat_map(u16::to_be_bytes).collect()
-}
-
-/// The checksum that proves that a store is complete: HMAC with SHA-256.
-pub fn seal(password: &str, salt: &[u8], rounds: u32, contents: &[u8]) -> Vec<u8> {
-    let key = derive(&digest::SHA256, &wide(password), salt, rounds, Purpose::Integrity, 32);
-    hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &key), contents).as_ref().to_vec()
-}
-
-fn unpadded<C: BlockCipherDecrypt>(cipher: C, vector: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-    let vector = vector.try_into().ok()?;
-    Decryptor::inner_iv_init(cipher, vector).decrypt_padded_vec::<Pkcs7>(sealed).ok()
-}
-
-/// A password, in the two forms in which it is hashed.
-struct Password<'a> {
-    text: &'a str,
-    wide: Vec<u8>,
-}
-
-impl Password<'_> {
-    /// Decrypts data with an algorithm and its parameters. `None`: the password is wrong, or the algorithm is unknown.
-    fn open(&self, algorithm: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-        let [(OID, name), parameters @ ..] = &der::fields(algorithm)?[..] else { return None };
-        let Some([kind]) = name.strip_prefix(OLD_ENCRYPTION) else {
-            let whole =
-                der::field(SEQUENCE, &[&der::field(SEQUENCE, &[algorithm]), &der::field(OCTET_STRING, &[sealed])]);
-            let info = EncryptedPrivateKeyInfoRef::try_from(whole.as_slice()).ok()?;
-            return info.encryption_algorithm.decrypt(self.text, sealed).ok();
-        };
-        let [(SEQUENCE, parameters)] = parameters else { return None };
-        let [(OCTET_STRING, salt), (INTEGER, rounds)] = der::fields(parameters)?[..] else { return None };
-        let rounds = der::number(rounds).filter(|rounds| *rounds <= ROUNDS_MAX)?;
-        let derived =
-            |purpose, size| derive(&digest::SHA1_FOR_LEGACY_USE_ONLY, &self.wide, salt, rounds, purpose, size);
-        let (key, vector) = (|size| derived(Purpose::Encryption, size), derived(Purpose::InitialVector, 8));
-        match kind {
-            3 => unpadded(des::TdesEde3::new_from_slice(&key(24)).ok()?, &vector, sealed),
-            4 => unpadded(des::TdesEde2::new_from_slice(&key(16)).ok()?, &vector, sealed),
-            5 => unpadded(rc2::Rc2::new_with_eff_key_len(&key(16), 128), &vector, sealed),
-            6 => unpadded(rc2::Rc2::new_with_eff_key_len(&key(5), 40), &vector, sealed),
-            _ => None,
-        }
-    }
-
-    /// Whether the checksum of the contents was made with this password. An unknown type of checksum is accepted, because the contents are
-    /// encrypted anyway.
-    fn fits(&self, seal: &[u8], contents: &[u8]) -> Option<bool> {
-        let [(SEQUENCE, hash), (OCTET_STRING, salt), rounds @ ..] = &der::fields(seal)?[..] else { return None };
-        let [(SEQUENCE, algorithm), (OCTET_STRING, expected)] = der::fields(hash)?[..] else { return None };
-        let [(OID, name), ..] = der::fields(algorithm)?[..] else { return None };
-        let (hash, seal) = match name {
-            b"\x2B\x0E\x03\x02\x1A" => (&digest::SHA1_FOR_LEGACY_USE_ONLY, hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY),
-            b"\x60\x86\x48\x01\x65\x03\x04\x02\x01" => (&digest::SHA256, hmac::HMAC_SHA256),
-            b"\x60\x86\x48\x01\x65\x03\x04\x02\x02" => (&digest::SHA384, hmac::HMAC_SHA384),
-            b"\x60\x86\x48\x01\x65\x03\x04\x02\x03" => (&digest::SHA512, hmac::HMAC_SHA512),
-            _ => return Some(true),
-        };
-        let rounds = match rounds {
-            [(INTEGER, rounds)] => der::number(rounds).filter(|rounds| *rounds <= ROUNDS_MAX)?,
-            _ => 1,
-        };
-        let key = derive(hash, &self.wide, salt, rounds, Purpose::Integrity, hash.output_len());
-        Some(hmac::verify(&hmac::Key::new(seal, &key), contents, expected).is_ok())
-    }
-
-    /// The bags in a part of a store.
-    fn bags(&self, part: &[u8]) -> Option<Vec<u8>> {
-        let [(OID, kind), (EXPLICIT_0, content)] = der::fields(part)?[..] else { return None };
-        match kind {
-            DATA => {
-                let [(OCTET_STRING, bags)] = der::fields(content)?[..] else { return None };
-                Some(bags.to_vec())
-            }
-            ENCRYPTED_DATA => {
-                let [(SEQUENCE, content)] = der::fields(content)?[..] else { return None };
-                let [(INTEGER, _), (SEQUENCE, content), ..] = der::fields(content)?[..] else { return None };
-                let [(OID, _), (SEQUENCE, algorithm), (IMPLICIT_0, sealed)] = der::fields(content)?[..] else {
-                    return None;
-                };
-                self.open(algorithm, sealed)
-            }
-            _ => None,
-        }
-    }
-
-    /// Adds the contents of a bag to the store. Other types of bags are not needed.
-    fn unpack(&self, bag: &[u8], store: &mut Store) -> Option<()> {
-        let [(OID, kind), (EXPLICIT_0, value), attributes @ ..] = &der::fields(bag)?[..] else { return None };
-        let attribute = |name| attributes.first().and_then(|(_, attributes)| attribute(attributes, name));
-        let id = attribute(LOCAL_KEY_ID);
-        let [(SEQUENCE, inside)] = der::fields(value)?[..] else { return None };
-        let key = match *kind {
-            KEY_BAG => value.to_vec(),
-            SHROUDED_KEY_BAG => {
-                let [(SEQUENCE, algorithm), (OCTET_STRING, sealed)] = der::fields(inside)?[..] else { return None };
-                self.open(algorithm, sealed)?
-            }
-            CERTIFICATE_BAG => {
-                let [(OID, X509), (EXPLICIT_0, certificate)] = der::fields(inside)?[..] else { return None };
-                let [(OCTET_STRING, der)] = der::fields(certificate)?[..] else { return None };
-                store.certificates.push(Certificate { id, der: der.to_vec() });
-                return Some(());
-            }
-            _ => return Some(()),
-        };
-        store.keys.push(Key { name: attribute(FRIENDLY_NAME).unwrap_or_default(), id, der: key });
-        Some(())
-    }
-
-    fn read(&self, bytes: &[u8]) -> Option<Store> {
-        let [(SEQUENCE, whole)] = der::fields(bytes)?[..] else { return None };
-        let [(INTEGER, _version), (SEQUENCE, contents), seal @ ..] = &der::fields(whole)?[..] else { return None };
-        let [(OID, DATA), (EXPLICIT_0, contents)] = der::fields(contents)?[..] else { return None };
-        let [(OCTET_STRING, contents)] = der::fields(contents)?[..] else { return None };
-        if let [(SEQUENCE, seal)] = seal
-            && !self.fits(seal, contents)?
-        {
-            return None;
-        }
-        let [(SEQUENCE, parts)] = der::fields(contents)?[..] else { return None };
-        let mut store = Store::default();
-        for (_, part) in der::fields(parts)? {
-            let bags = self.bags(part)?;
-            let [(SEQUENCE, bags)] = der::fields(&bags)?[..] else { return None };
-            for (_, bag) in der::fields(bags)? {
-                self.unpack(bag, &mut store)?;
-            }
-        }
-        Some(store)
-    }
-}
-
-const EXPLICIT_0: u8 = explicit(0);
-const IMPLICIT_0: u8 = implicit(0);
-
-/// The value of a bag's attribute.
-fn attribute(attributes: &[u8], wanted: &[u8]) -> Option<Vec<u8>> {
-    der::fields(attributes)?.into_iter().find_map(|(_, attribute)| match der::fields(attribute)?[..] {
-        [(OID, name), (SET, values)] if name == wanted => Some(der::fields(values)?.first()?.1.to_vec()),
-        _ => None,
-    })
-}
-
-/// Opens a store. `None`: its password is wrong, it is damaged, or its format is unknown.
-pub fn open(bytes: &[u8], password: &str) -> Option<Store> {
-    let open = |wide| Password { text: password, wide }.read(bytes);
-    // For an empty password, some tools hash nothing, others an empty text.
-    open(wide(password)).or_else(|| password.is_empty().then(|| open(Vec::new())).flatten())
-}
-
-impl Store {
-    /// The first key by alias that has a certificate, with its certificate chain.
-    pub fn identity(mut self) -> Option<(Vec<u8>, Vec<Vec<u8>>)> {
-        self.keys.order_by(|one, other| one.name.cmp(&other.name));
-        let of_key = |key: &Key| self.certificates.iter().position(|one| one.id.is_some() && one.id == key.id);
-        let (key, first) = self.keys.iter().find_map(|key| Some((key, of_key(key)?)))?;
-        let mut chain = vec![&self.certificates[first].der];
-        while let Some((issuer, subject)) = chain.last().and_then(|last| names(last))
-            && issuer != subject
-            && let Some(next) =
-                self.certificates.iter().find(|one| names(&one.der).is_some_and(|(_, name)| name == issuer))
-            && !chain.contains(&&next.der)
-        {
-            chain.push(&next.der);
-        }
-        Some((key.der.clone(), chain.into_iter().cloned().collect()))
-    }
-}
-
-/// The issuer and the subject of a certificate (RFC 5280, section 4.1).
-fn names(certificate: &[u8]) -> Option<(&[u8], &[u8])> {
-    let [(SEQUENCE, certificate)] = der::fields(certificate)?[..] else { return None };
-    let [(SEQUENCE, told), ..] = der::fields(certificate)?[..] else { return None };
-    let told = der::fields(told)?;
-    // The version comes first, unless it is version 1.
-    let told = if told.first()?.0 == EXPLICIT_0 { &told[1..] } else { &told[..] };
-    let [(INTEGER, _serial), (SEQUENCE, _algorithm), (SEQUENCE, issuer), _validity, (SEQUENCE, subject), ..] = told
-    else {
-        return None;
+        result => result,
     };
-    Some((issuer, subject))
+    Pkcs12Archive::from_pkcs12(&plain?, "").map_err(|_| KeyStoreError::Damaged)
+}
+
+/// The store without checksum and encryption.
+fn unprotected(bytes: &[u8], password: &Password<'_>, key_password: Option<&str>) -> Result<Vec<u8>, KeyStoreError> {
+    let mut pfx = Pfx::from_der(bytes)?;
+    if let Some(mac) = pfx.mac_data.take() {
+        let contents = pfx.auth_safe.content.value();
+        if mac.mac.algorithm.oid == PBMAC1 {
+            verify_pbmac1(&mac, password.text, contents)?;
+        } else if checksum(&mac, password, contents)? != mac.mac.digest.as_bytes() {
+            return Err(KeyStoreError::WrongPassword);
+        }
+    }
+    decrypt_contents(&mut pfx, password, key_password)?;
+    Ok(pfx.to_der()?)
+}
+
+/// The store with its checksum, and without encryption. Java reads such a trust store without a password.
+///
+/// # Errors
+/// See [`KeyStoreError`].
+pub fn without_encryption(bytes: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreError> {
+    let (mut pfx, password) = (Pfx::from_der(bytes)?, Password::new(password));
+    decrypt_contents(&mut pfx, &password, None)?;
+    if let Some(mac) = &mut pfx.mac_data {
+        mac.mac.digest = OctetString::new(checksum(mac, &password, pfx.auth_safe.content.value())?)?;
+    }
+    Ok(pfx.to_der()?)
+}
+
+fn decrypt_contents(pfx: &mut Pfx, password: &Password<'_>, key_password: Option<&str>) -> Result<(), KeyStoreError> {
+    let mut safes = AuthenticatedSafe::from_der(pfx.auth_safe.content.value())?;
+    for safe in &mut safes {
+        let mut bags = match safe.content_type {
+            DATA => SafeContents::from_der(safe.content.value())?,
+            ENCRYPTED_DATA => {
+                let info = safe.content.decode_as::<EncryptedData>()?.enc_content_info;
+                let data = info.encrypted_content.ok_or(KeyStoreError::Damaged)?;
+                SafeContents::from_der(&decrypt(&info.content_enc_alg, data.as_bytes(), password)?)?
+            }
+            other => return Err(KeyStoreError::UnsupportedEncryption(other.to_string())),
+        };
+        // Secret keys are of no use for TLS.
+        bags.retain(|bag| bag.bag_id != pkcs12::PKCS_12_SECRET_BAG_OID);
+        for bag in &mut bags {
+            // Decoding keeps the tag around the value, and encoding adds one.
+            bag.bag_value = AnyRef::from_der(&bag.bag_value)?.value().to_vec();
+            if bag.bag_id == PKCS_12_PKCS8_KEY_BAG_OID {
+                bag.bag_id = PKCS_12_KEY_BAG_OID;
+                bag.bag_value = match (decrypt_key(&bag.bag_value, password), key_password) {
+                    (Err(KeyStoreError::WrongPassword), Some(own)) => decrypt_key(&bag.bag_value, &Password::new(own)),
+                    (result, _) => result,
+                }?;
+            }
+        }
+        *safe = ContentInfo { content_type: DATA, content: Any::new(Tag::OctetString, bags.to_der()?)? };
+    }
+    pfx.auth_safe.content = Any::new(Tag::OctetString, safes.to_der()?)?;
+    Ok(())
+}
+
+/// The checksum of RFC 7292, with the hash, salt and iterations of `mac`.
+fn checksum(mac: &MacData, password: &Password<'_>, contents: &[u8]) -> Result<Vec<u8>, KeyStoreError> {
+    fn with<D>(mac: &MacData, password: &Password<'_>, contents: &[u8]) -> Result<Vec<u8>, KeyStoreError>
+    where
+        D: Digest + FixedOutputReset + BlockSizeUser,
+    {
+        check_iterations(mac.iterations)?;
+        let (salt, length) = (mac.mac_salt.as_bytes(), <D as Digest>::output_size());
+        let key = derive_key::<D>(&password.utf16, salt, Pkcs12KeyType::Mac, mac.iterations, length)?;
+        let hmac = SimpleHmac::<D>::new_from_slice(&key).expect("HMAC takes keys of any length");
+        Ok(hmac.chain_update(contents).finalize().into_bytes().to_vec())
+    }
+    let oid = mac.mac.algorithm.oid.to_string();
+    let with = match oid.as_str() {
+        "1.2.840.113549.2.5" => with::<md5::Md5>,
+        "1.3.14.3.2.26" => with::<sha1::Sha1>,
+        "2.16.840.1.101.3.4.2.1" => with::<sha2::Sha256>,
+        "2.16.840.1.101.3.4.2.2" => with::<sha2::Sha384>,
+        "2.16.840.1.101.3.4.2.3" => with::<sha2::Sha512>,
+        "2.16.840.1.101.3.4.2.4" => with::<sha2::Sha224>,
+        "2.16.840.1.101.3.4.2.5" => with::<sha2::Sha512_224>,
+        "2.16.840.1.101.3.4.2.6" => with::<sha2::Sha512_256>,
+        _ => return Err(KeyStoreError::UnsupportedChecksum(oid)),
+    };
+    with(mac, password, contents)
+}
+
+/// Checks a checksum of RFC 9579: HMAC with a key from PBKDF2.
+fn verify_pbmac1(mac: &MacData, password: &str, contents: &[u8]) -> Result<(), KeyStoreError> {
+    let unsupported = |oid: ObjectIdentifier| KeyStoreError::UnsupportedChecksum(format!("PBMAC1 with {oid}"));
+    let algorithms = |hash: ObjectIdentifier| {
+        let known = [
+            (Pbkdf2Prf::HmacWithSha1, pbkdf2::PBKDF2_HMAC_SHA1, ring::hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY),
+            (Pbkdf2Prf::HmacWithSha256, pbkdf2::PBKDF2_HMAC_SHA256, ring::hmac::HMAC_SHA256),
+            (Pbkdf2Prf::HmacWithSha384, pbkdf2::PBKDF2_HMAC_SHA384, ring::hmac::HMAC_SHA384),
+            (Pbkdf2Prf::HmacWithSha512, pbkdf2::PBKDF2_HMAC_SHA512, ring::hmac::HMAC_SHA512),
+        ];
+        known.into_iter().find(|(prf, ..)| prf.oid() == hash).ok_or_else(|| unsupported(hash))
+    };
+    let parameters = mac.mac.algorithm.parameters.as_ref().ok_or(KeyStoreError::Damaged)?;
+    let [kdf, scheme] = parameters.decode_as::<Vec<AlgorithmIdentifierRef<'_>>>()?[..] else {
+        return Err(KeyStoreError::Damaged);
+    };
+    let (_, _, hmac) = algorithms(scheme.oid)?;
+    let Ok(Kdf::Pbkdf2(kdf)) = Kdf::try_from(kdf) else { return Err(unsupported(kdf.oid)) };
+    let (_, prf, _) = algorithms(kdf.prf.oid())?;
+    check_iterations(kdf.iteration_count)?;
+    let iterations = NonZeroU32::new(kdf.iteration_count).ok_or(KeyStoreError::Damaged)?;
+    let length = kdf.key_length.filter(|length| PBMAC1_KEY_BYTES.contains(length)).ok_or(KeyStoreError::Damaged)?;
+    let mut key = vec![0; usize::from(length)];
+    pbkdf2::derive(prf, iterations, kdf.salt.as_ref(), password.as_bytes(), &mut key);
+    ring::hmac::verify(&ring::hmac::Key::new(hmac, &key), contents, mac.mac.digest.as_bytes())
+        .map_err(|_| KeyStoreError::WrongPassword)
+}
+
+/// The first key by alias that has a certificate, in PKCS8, with its certificate chain.
+pub fn identity(archive: Pkcs12Archive) -> Option<(Vec<u8>, Vec<CertificateDer<'static>>)> {
+    let Pkcs12Archive { mut keys, certs, .. } = archive;
+    keys.order_by(|one, other| one.friendly_name.cmp(&other.friendly_name));
+    let certificate_of = |key: &PrivateKeyBag| {
+        let id = key.local_key_id.as_ref()?;
+        certs.iter().find(|bag| bag.local_key_id.as_ref() == Some(&id.0))
+    };
+    let (key, first) = keys.iter().find_map(|key| Some((key, certificate_of(key)?)))?;
+    let mut chain = vec![&first.cert];
+    while let Some(last) = chain.last().filter(|last| last.issuer() != last.subject())
+        && let Some(next) = certs.iter().find(|bag| bag.cert.subject() == last.issuer())
+        && !chain.contains(&&next.cert)
+    {
+        chain.push(&next.cert);
+    }
+    Some((key.key.as_der().to_vec(), chain.iter().map(|one| one.as_der().to_vec().into()).collect()))
 }

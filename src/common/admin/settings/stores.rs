@@ -1,4 +1,5 @@
-//! Reads certificates and keys from PEM, PKCS12, Java's JKS or DER files.
+//! Reads certificates and keys from PEM, PKCS12, Java's JKS and JCEKS, or DER files. JKS and JCEKS are
+//! parsed here, because the one crate for them is young.
 //!
 //! The first bytes determine the type, because since Java 9 a file named `truststore.jks` is often PKCS12.
 //!
@@ -7,17 +8,27 @@
 //!
 //! Not here: which file is used, and for what.
 
-use super::{der, pkcs12};
+use super::encryption::{self, KeyStoreError, Password};
+use super::pkcs12;
 use crate::client::secret::Secret;
 use crate::common::admin::dial::tls::Identity;
+use crate::common::admin::dial::x509;
+use ::pkcs12::pbe_params::EncryptedPrivateKeyInfo;
+use p12_keystore::Pkcs12Archive;
+use pkcs8::der::asn1::OctetStringRef;
+use pkcs8::der::{Decode, Encode};
+use pkcs8::{ObjectIdentifier, PrivateKeyInfoRef};
 use ring::digest;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use sec1::EcPrivateKey;
 
 const JKS_MAGIC: [u8; 4] = [0xFE, 0xED, 0xFE, 0xED];
 const JCEKS_MAGIC: [u8; 4] = [0xCE, 0xCE, 0xCE, 0xCE];
 /// The text that Java hashes between password and contents.
 const JKS_SALT: &[u8] = b"Mighty Aphrodite";
+/// The encryption of keys in a JKS.
+const JKS_KEY_PROTECTOR: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.4.1.42.2.17.1.1");
 const SHA1_BYTES: usize = 20;
 
 enum StoreFormat {
@@ -32,16 +43,13 @@ fn kind(bytes: &[u8]) -> Result<StoreFormat, String> {
         return Ok(StoreFormat::Pem);
     }
     match bytes {
-        _ if bytes.starts_with(&JKS_MAGIC) => Ok(StoreFormat::Jks),
-        _ if bytes.starts_with(&JCEKS_MAGIC) => {
-            Err("it is a store of the kind JCEKS: `keytool -importkeystore -deststoretype pkcs12` makes one that can be read".to_owned())
-        }
+        _ if bytes.starts_with(&JKS_MAGIC) || bytes.starts_with(&JCEKS_MAGIC) => Ok(StoreFormat::Jks),
         // PKCS12 begins with its version, a certificate with a list.
         [0x30, length, rest @ ..] => {
             let skipped = if *length < 0x80 { 0 } else { usize::from(*length & 0x7F) };
             Ok(if rest.get(skipped) == Some(&0x02) { StoreFormat::Pkcs12 } else { StoreFormat::Der })
         }
-        _ => Err("it holds no certificates: PEM, PKCS12, JKS and DER can be read".to_owned()),
+        _ => Err("it holds no certificates: PEM, PKCS12, JKS, JCEKS and DER can be read".to_owned()),
     }
 }
 
@@ -52,14 +60,11 @@ fn kind(bytes: &[u8]) -> Result<StoreFormat, String> {
 pub fn certificates(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<CertificateDer<'static>>, String> {
     let found = match kind(bytes)? {
         StoreFormat::Pem => pem_certificates(bytes)?,
-        StoreFormat::Der => match der::fields(bytes).as_deref() {
-            Some([(der::SEQUENCE, _)]) => vec![CertificateDer::from(bytes.to_vec())],
-            _ => return Err("it is damaged".to_owned()),
-        },
+        StoreFormat::Der if x509::parse(bytes).is_some() => vec![CertificateDer::from(bytes.to_vec())],
+        StoreFormat::Der => return Err(KeyStoreError::Damaged.to_string()),
         StoreFormat::Jks => jks(bytes, password)?.into_iter().flat_map(|entry| entry.chain).collect(),
         StoreFormat::Pkcs12 => {
-            let store = open(bytes, password)?;
-            store.certificates.into_iter().map(|certificate| CertificateDer::from(certificate.der)).collect()
+            open(bytes, password, None)?.certs.iter().map(|bag| bag.cert.as_der().to_vec().into()).collect()
         }
     };
     if found.is_empty() { Err("it holds no certificates".to_owned()) } else { Ok(found) }
@@ -77,23 +82,41 @@ pub fn identity(bytes: &[u8], store: Option<&Secret>, key: Option<&Secret>) -> R
             let found = jks(bytes, store)?.into_iter().find_map(|entry| Some((entry.key?, entry.chain)));
             let (sealed, chain) = found.ok_or("it holds no key")?;
             let password = key.or(store).ok_or("the key in it has a password, and none is given")?;
-            Ok(pkcs8_identity(chain, &jks_key(&sealed, password)?))
+            Ok(with_public_key(chain, PrivateKeyDer::Pkcs8(jks_key(&sealed, password).map_err(key_error)?.into())))
         }
         StoreFormat::Pkcs12 => {
-            let (key, chain) = open(bytes, store.or(key))?.identity().ok_or("it holds no key with its certificate")?;
-            Ok(pkcs8_identity(chain.into_iter().map(CertificateDer::from).collect(), &key))
+            let archive = open(bytes, store.or(key), key)?;
+            let (key, chain) = pkcs12::identity(archive).ok_or("it holds no key with its certificate")?;
+            Ok(with_public_key(chain, PrivateKeyDer::Pkcs8(key.into())))
         }
     }
 }
 
-/// An identity with a key in PKCS8. `ring` needs the public half of elliptic-curve keys, which Java omits: it comes from the certificate.
-fn pkcs8_identity(chain: Vec<CertificateDer<'static>>, key: &[u8]) -> Identity {
-    let whole = chain.first().and_then(|certificate| der::with_public_key(key, certificate));
-    Identity { chain, key: PrivatePkcs8KeyDer::from(whole.unwrap_or_else(|| key.to_vec())).into() }
+/// `ring` needs the public half of an elliptic-curve key, which Java omits: it comes from the certificate.
+fn with_public_key(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> Identity {
+    let complete = |sec1: &[u8]| {
+        let key = EcPrivateKey::from_der(sec1).ok().filter(|key| key.public_key.is_none())?;
+        let certificate = x509::parse(chain.first()?)?;
+        EcPrivateKey { public_key: Some(&certificate.public_key().subject_public_key.data), ..key }.to_der().ok()
+    };
+    let completed = match &key {
+        PrivateKeyDer::Sec1(key) => complete(key.secret_sec1_der()).map(|key| PrivateKeyDer::Sec1(key.into())),
+        PrivateKeyDer::Pkcs8(key) => PrivateKeyInfoRef::from_der(key.secret_pkcs8_der()).ok().and_then(|info| {
+            let sec1 = complete(info.private_key.as_bytes())?;
+            let info = PrivateKeyInfoRef::new(info.algorithm, OctetStringRef::new(&sec1).ok()?);
+            Some(PrivateKeyDer::Pkcs8(info.to_der().ok()?.into()))
+        }),
+        _ => None,
+    };
+    Identity { chain, key: completed.unwrap_or(key) }
 }
 
 fn pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
+    // Only the sections of certificates are parsed: `pki_types` fails on the headers of an encrypted key between them.
+    let starts_line = |at: usize| at == 0 || matches!(text[at - 1], b'\n' | b'\r');
+    let starts =
+        (0..text.len()).filter(|at| starts_line(*at) && text[*at..].starts_with(b"-----BEGIN CERTIFICATE-----"));
+    let found: Result<Vec<_>, _> = starts.map(|at| CertificateDer::from_pem_slice(&text[at..])).collect();
     found.map_err(|error| format!("its PEM is broken: {error}"))
 }
 
@@ -107,42 +130,46 @@ pub fn pem_identity(certificates: &[u8], key: &[u8], password: Option<&Secret>) 
         return Err("there is a key, but no certificate for it".to_owned());
     }
     let text = String::from_utf8_lossy(key);
-    if text.contains("BEGIN ENCRYPTED PRIVATE KEY") {
+    let key = if text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED") {
         let password = password.ok_or("the key has a password, and none is given: ssl.key.password")?;
-        return Ok(pkcs8_identity(chain, &decrypted(&text, password)?));
+        decrypt_pem(&text, password.reveal()).map_err(key_error)?
+    } else {
+        PrivateKeyDer::from_pem_slice(key).map_err(|_| "there is a certificate, but no key for it".to_owned())?
+    };
+    Ok(with_public_key(chain, key))
+}
+
+/// Decrypts the first encrypted key of a text: in PKCS8, or in OpenSSL's traditional format.
+fn decrypt_pem(text: &str, password: &str) -> Result<PrivateKeyDer<'static>, KeyStoreError> {
+    // `pem` takes everything before an empty line for headers.
+    let has_headers = text.contains("DEK-Info:");
+    let lines: Vec<&str> = text.split_inclusive('\n').filter(|line| has_headers || !line.trim().is_empty()).collect();
+    let text = lines.concat();
+    // Each section is parsed alone, so that a broken one of another kind does not matter.
+    for section in text.match_indices("-----BEGIN ").filter_map(|(at, _)| pem::parse(&text[at..]).ok()) {
+        let key = match section.headers().get("DEK-Info") {
+            Some(dek_info) => encryption::decrypt_traditional(dek_info, section.contents(), password)?,
+            None if section.tag() == "ENCRYPTED PRIVATE KEY" => {
+                encryption::decrypt_key(section.contents(), &Password::new(password))?
+            }
+            None => continue,
+        };
+        return PrivateKeyDer::try_from(key).map_err(|_| KeyStoreError::Damaged);
     }
-    if text.contains("Proc-Type: 4,ENCRYPTED") {
-        return Err(
-            "the key is encrypted in the old way of OpenSSL: `openssl pkcs8 -topk8` makes one that can be read"
-                .to_owned(),
-        );
-    }
-    let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "there is a certificate, but no key for it".to_owned())?;
-    match &key {
-        PrivateKeyDer::Pkcs8(key) => Ok(pkcs8_identity(chain, key.secret_pkcs8_der())),
-        _ => Ok(Identity { chain, key }),
+    Err(KeyStoreError::Damaged)
+}
+
+fn key_error(error: KeyStoreError) -> String {
+    match error {
+        KeyStoreError::WrongPassword => "the key's password is wrong: ssl.key.password".to_owned(),
+        error => format!("the key cannot be read: {error}"),
     }
 }
 
-fn decrypted(text: &str, password: &Secret) -> Result<Vec<u8>, String> {
-    let (begin, end) = ("-----BEGIN ENCRYPTED PRIVATE KEY-----", "-----END ENCRYPTED PRIVATE KEY-----");
-    let body = text.split_once(begin).and_then(|(_, rest)| rest.split_once(end)).map(|(body, _)| body);
-    // `pki_types` reads only unencrypted keys: with the labels of one, the same lines give the same bytes.
-    let open = format!("-----BEGIN PRIVATE KEY-----{}-----END PRIVATE KEY-----\n", body.unwrap_or_default());
-    let sealed =
-        PrivatePkcs8KeyDer::from_pem_slice(open.as_bytes()).map_err(|_| "the key's PEM is broken".to_owned())?;
-    let sealed = pkcs8::EncryptedPrivateKeyInfoRef::try_from(sealed.secret_pkcs8_der())
-        .map_err(|_| "the key is encrypted in a way that is not known here".to_owned())?;
-    let key =
-        sealed.decrypt(password.reveal()).map_err(|_| "the key's password is wrong: ssl.key.password".to_owned())?;
-    Ok(key.as_bytes().to_vec())
-}
-
-fn open(bytes: &[u8], password: Option<&Secret>) -> Result<pkcs12::Store, String> {
-    let opened = pkcs12::open(bytes, password.map_or("", Secret::reveal));
-    opened.ok_or_else(|| match password {
-        Some(_) => "its password is wrong, or it is a kind of PKCS12 that cannot be read".to_owned(),
-        None => "it has a password, and none is given".to_owned(),
+fn open(bytes: &[u8], password: Option<&Secret>, key: Option<&Secret>) -> Result<Pkcs12Archive, String> {
+    pkcs12::open(bytes, password.map_or("", Secret::reveal), key.map(Secret::reveal)).map_err(|error| match error {
+        KeyStoreError::WrongPassword if password.is_none() => "it has a password, and none is given".to_owned(),
+        error => error.to_string(),
     })
 }
 
@@ -220,7 +247,7 @@ fn sha1(parts: &[&[u8]]) -> [u8; SHA1_BYTES] {
     context.finish().as_ref().try_into().expect("SHA-1 has 20 bytes")
 }
 
-/// Reads a JKS (`sun.security.provider.JavaKeyStore`). Without a password, the certificates are not checked against their hash, as in
+/// Reads a JKS or JCEKS (`sun.security.provider.JavaKeyStore`). Without a password, the certificates are not checked against their hash, as in
 /// Java.
 fn jks(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<JksEntry>, String> {
     let broken = || "it is damaged".to_owned();
@@ -230,29 +257,30 @@ fn jks(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<JksEntry>, String>
     {
         return Err("its password is wrong, or it is damaged".to_owned());
     }
-    Fields(contents).entries().ok_or_else(broken)
+    Fields(contents).entries().ok_or_else(|| {
+        if bytes.starts_with(&JCEKS_MAGIC) {
+            "it is damaged, or a JCEKS with secret keys: `keytool -importkeystore -deststoretype pkcs12` converts one"
+                .to_owned()
+        } else {
+            broken()
+        }
+    })
 }
 
-/// Decrypts a key of a JKS (`sun.security.provider.KeyProtector`): XOR with repeated hashes of password and salt.
-fn jks_key(sealed: &[u8], password: &Secret) -> Result<Vec<u8>, String> {
-    let parts = || {
-        let [(_, info)] = der::fields(sealed)?[..] else { return None };
-        let [(_, _algorithm), (_, content)] = der::fields(info)?[..] else { return None };
-        let (salt, rest) = content.split_at_checked(SHA1_BYTES)?;
-        let (key, check) = rest.split_at_checked(rest.len().checked_sub(SHA1_BYTES)?)?;
-        Some((salt, key, check))
-    };
-    let (salt, key, check) = parts().ok_or("the key in it is damaged")?;
+/// Decrypts a key of a JCEKS, or of a JKS (`sun.security.provider.KeyProtector`): XOR with repeated hashes of password and salt.
+fn jks_key(sealed: &[u8], password: &Secret) -> Result<Vec<u8>, KeyStoreError> {
+    let info = EncryptedPrivateKeyInfo::from_der(sealed)?;
+    if info.encryption_algorithm.oid != JKS_KEY_PROTECTOR {
+        return encryption::decrypt_key(sealed, &Password::new(password.reveal()));
+    }
+    let (salt, rest) = info.encrypted_data.as_bytes().split_at_checked(SHA1_BYTES).ok_or(KeyStoreError::Damaged)?;
+    let (key, check) = rest.split_last_chunk::<SHA1_BYTES>().ok_or(KeyStoreError::Damaged)?;
     let (password, mut pad, mut open) = (wide(password), salt.to_vec(), Vec::with_capacity(key.len()));
     for block in key.chunks(SHA1_BYTES) {
         pad = sha1(&[&password, &pad]).to_vec();
         open.extend(block.iter().zip(&pad).map(|(sealed, pad)| sealed ^ pad));
     }
-    if sha1(&[&password, &open]) == *check {
-        Ok(open)
-    } else {
-        Err("the password of the key in it is wrong: ssl.key.password".to_owned())
-    }
+    if sha1(&[&password, &open]) == *check { Ok(open) } else { Err(KeyStoreError::WrongPassword) }
 }
 
 #[cfg(test)]
@@ -301,6 +329,88 @@ mod tests {
             Tls::new(TlsOptions { identity: Some(found), checks, ..TlsOptions::default() })
                 .expect("the key fits the certificate");
         }
+    }
+
+    /// A file that `tests/stores/generate` has written.
+    fn fixture(name: &str) -> Vec<u8> {
+        std::fs::read(format!("{}/../../tests/stores/{name}", env!("CARGO_MANIFEST_DIR"))).expect(name)
+    }
+
+    /// Reads a key store or a key of `formats/`, and loads it for TLS. Returns the length of its chain.
+    fn load(name: &str, bytes: &[u8], secret: &str) -> Result<usize, String> {
+        let found = if name.ends_with(".pem") {
+            pem_identity(&fixture("x509/v1.pem"), bytes, password(secret).as_ref())?
+        } else {
+            identity(bytes, password(secret).as_ref(), None)?
+        };
+        let (length, checks) = (found.chain.len(), crate::common::admin::dial::tls::Checks::Nothing);
+        Tls::new(TlsOptions { identity: Some(found), checks, ..TlsOptions::default() }).map(|_| length)
+    }
+
+    #[test]
+    fn each_format_of_openssl_and_keytool_opens_with_its_password_only() {
+        let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/stores/formats"));
+        let names = folder.expect("a folder").map(|entry| entry.expect("an entry").file_name().into_string());
+        let names: Vec<String> = names.flatten().filter(|name| !name.starts_with("refused-")).collect();
+        assert_eq!(names.len(), 22);
+        for name in names {
+            let bytes = fixture(&format!("formats/{name}"));
+            let secret = match name.as_str() {
+                "password-emoji.p12" => "🔑",
+                "password-empty.p12" => "",
+                _ => "changeit",
+            };
+            assert_eq!(load(&name, &bytes, secret), Ok(if name.ends_with(".pem") { 1 } else { 2 }), "{name}");
+            for wrong in ["hunter2", "🔒", ""].into_iter().filter(|wrong| *wrong != secret) {
+                let reason = load(&name, &bytes, wrong).expect_err(&name);
+                assert!(reason.contains("password is wrong") && !reason.contains("hunter2"), "{name}: {reason}");
+            }
+        }
+    }
+
+    #[test]
+    fn an_encrypted_key_may_share_a_file_with_certificates_and_have_other_line_ends() {
+        for (key, line_end) in [("traditional-des3", "\r\n"), ("pbe-SHA1-3DES", "\n\n")] {
+            let parts = ["x509/v1.pem".to_owned(), format!("formats/{key}.pem"), "x509/ca.pem".to_owned()];
+            let text = String::from_utf8(parts.map(|name| fixture(&name)).concat()).expect("ASCII");
+            assert_eq!(load("both", text.replace('\n', line_end).as_bytes(), "changeit"), Ok(2), "{key}");
+        }
+    }
+
+    #[test]
+    fn what_is_not_supported_is_refused_with_the_reason() {
+        for (name, reason) in [
+            ("refused-sha3.p12", "its checksum (2.16.840.1.101.3.4.2.8) is not supported"),
+            ("refused-iterations.p12", "more than 5000000 iterations"),
+            ("refused-iterations.pem", "more than 5000000 iterations"),
+            ("refused-camellia.pem", "its encryption (1.2.392.200011.61.1.1.1.2) is not supported"),
+        ] {
+            let refused = load(name, &fixture(&format!("formats/{name}")), "changeit").expect_err(name);
+            assert!(refused.contains(reason), "{name}: {refused}");
+        }
+    }
+
+    /// These stores are not encrypted, so only the checksum protects them.
+    #[test]
+    fn no_changed_byte_changes_what_a_store_holds() {
+        for name in ["formats/pbmac1.p12", "formats/sha224.p12"] {
+            let (whole, changeit) = (fixture(name), password("changeit"));
+            let original = certificates(&whole, changeit.as_ref()).expect(name);
+            for at in 0..whole.len() {
+                let mut changed = whole.clone();
+                changed[at] ^= 1;
+                let found = certificates(&changed, changeit.as_ref());
+                assert!(found.is_err() || found.as_ref() == Ok(&original), "{name}: byte {at}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_cost_of_zero_for_scrypt_is_damage() {
+        let mut key = pem::parse(fixture("formats/scrypt.pem")).expect("PEM").into_contents();
+        let cost = key.windows(6).position(|bytes| bytes == [2, 1, 16, 2, 1, 8]).expect("cost and block size");
+        key[cost + 2] = 0;
+        assert_eq!(encryption::decrypt_key(&key, &Password::new("changeit")), Err(KeyStoreError::Damaged));
     }
 
     #[test]

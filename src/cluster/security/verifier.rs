@@ -1,0 +1,82 @@
+//! Checks the certificates of clients against the cluster's CA: version 3 with `rustls`, version 1 with
+//! `admin/dial/x509.rs`.
+//!
+//! Invariant: an accepted certificate has a subject that can be written as a principal.
+
+use super::subject::distinguished_name;
+use crate::common::admin::dial::x509;
+use rustls::client::danger::HandshakeSignatureValid;
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme};
+use std::slice;
+use std::sync::Arc;
+
+/// See the module.
+#[derive(Debug)]
+pub struct ClientVerifier {
+    ca: CertificateDer<'static>,
+    webpki: Arc<dyn ClientCertVerifier>,
+    algorithms: WebPkiSupportedAlgorithms,
+    /// Whether a client without a certificate is refused.
+    is_required: bool,
+}
+
+impl ClientVerifier {
+    pub fn new(ca: &CertificateDer<'static>, is_required: bool, provider: Arc<CryptoProvider>) -> ClientVerifier {
+        let mut roots = RootCertStore::empty();
+        roots.add(ca.clone()).expect("the CA was checked when it was read");
+        let algorithms = provider.signature_verification_algorithms;
+        let webpki = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build().expect("a CA");
+        ClientVerifier { ca: ca.clone(), webpki, algorithms, is_required }
+    }
+}
+
+impl ClientCertVerifier for ClientVerifier {
+    fn client_auth_mandatory(&self) -> bool {
+        self.is_required
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        self.webpki.root_hint_subjects()
+    }
+
+    fn verify_client_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        match x509::version_1(end_entity) {
+            Some(certificate) => x509::verify_version_1(&certificate, slice::from_ref(&self.ca), now)?,
+            None => self.webpki.verify_client_cert(end_entity, intermediates, now).map(drop)?,
+        }
+        // Without a name the client would be `User:ANONYMOUS`, which may be a super user.
+        distinguished_name(end_entity).ok_or(CertificateError::BadEncoding)?;
+        Ok(ClientCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        x509::verify_tls12_signature(message, cert, dss, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        x509::verify_tls13_signature(message, cert, dss, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
