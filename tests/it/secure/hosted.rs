@@ -122,6 +122,15 @@ fn removed_rights_stay_removed_when_a_locked_user_comes_back() {
 }
 
 #[test]
+fn own_super_users_replace_admin() {
+    let secured = Secured::start(&["--set", "super.users=User:reader"]);
+    let create = |user: &str| secured.told(user, &["topics", "create", user], "");
+    assert_eq!(create("reader").0, Some(0));
+    let (code, said) = create("admin");
+    assert!(code != Some(0) && said.to_lowercase().contains("authoriz"), "{code:?} {said}");
+}
+
+#[test]
 fn kafkas_own_settings_make_a_listener_that_wants_a_certificate() {
     let (plain, tls) = (free_ports(3), free_ports(3));
     let listeners = format!("listeners=PLAINTEXT://:{plain},SSL://:{tls}");

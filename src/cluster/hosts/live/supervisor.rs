@@ -20,7 +20,7 @@ use crate::cluster::hosts::live::mailbox::{Control, End, Item, Mailbox};
 use crate::cluster::hosts::live::owners::Owners;
 use crate::cluster::hosts::live::port::Watching;
 use crate::cluster::hosts::live::roster::{self, Member, Roster, RosterError};
-use crate::cluster::hosts::live::secured::Security;
+use crate::cluster::hosts::live::secured::{SECURED, Security, add_plain_super_user};
 use crate::cluster::hosts::live::status::{Phase, Status};
 use crate::cluster::hosts::options::{ClusterOptions, DataPlace, Durability};
 use crate::cluster::hosts::racks::Racks;
@@ -32,7 +32,6 @@ use crate::common::language::values::Setting;
 use crate::common::picture::observation::{Observer, Setup};
 use crate::common::picture::view::Capabilities;
 use crate::engine::config::{BrokerConfig, ClusterConfig};
-use crate::engine::controller::config_table::AUTHORIZER;
 use crate::engine::controller::statics::{check_together, set_static};
 use crate::engine::io::{LogInfo, Sequences};
 use crate::engine::observe::{BrokerSnapshot, Scope};
@@ -60,10 +59,6 @@ const BUDGET_BYTES: usize = 64 * 1024 * 1024;
 const IDLE_MAX_MS: i64 = 600_000;
 /// A broker's thread that does not answer a snapshot in this time is busy with something long.
 const SNAPSHOT_PATIENCE: Duration = Duration::from_millis(200);
-
-/// The defaults of `--secure`. Clients of the plain listener, above all the console, are `User:ANONYMOUS`.
-const SECURED: [(&str, &str); 2] =
-    [("authorizer.class.name", AUTHORIZER), ("super.users", "User:admin;User:ANONYMOUS")];
 
 /// Why a cluster cannot be started, or a broker added.
 #[derive(Debug, thiserror::Error)]
@@ -730,6 +725,7 @@ fn cluster_config(options: &ClusterOptions, roster: &Roster) -> Result<ClusterCo
         set_static(&mut config, &setting.key, &setting.value)
             .map_err(|error| StartError::Setting { name: setting.key.clone(), reason: error.to_string() })?;
     }
+    add_plain_super_user(options, &mut config.access.super_users).map_err(StartError::Settings)?;
     check_together(&config).map_err(|error| StartError::Settings(error.to_string()))?;
     Ok(config)
 }
