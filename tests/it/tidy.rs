@@ -163,7 +163,12 @@ fn the_core_is_pure() {
 /// Otherwise the tests of crash points would miss the change.
 #[test]
 fn one_module_changes_the_files_of_a_data_folder() {
-    let users = ["src/cluster/store", "src/cluster/hosts/data_dir.rs", "src/cluster/hosts/live/roster.rs"];
+    let users = [
+        "src/cluster/store",
+        "src/cluster/security",
+        "src/cluster/hosts/data_dir.rs",
+        "src/cluster/hosts/live/roster.rs",
+    ];
     let calls = ["fs::write", "fs::rename", "fs::remove", "fs::create", "fs::copy", "File::create", "OpenOptions"];
     let mut found = Vec::new();
     for (path, text) in rust_files("src/cluster") {

@@ -127,16 +127,24 @@ pub fn create_folder(path: &Path) -> io::Result<()> {
 
 /// Makes the names in a folder survive a power loss.
 pub fn sync_folder(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
+    match File::open(path)?.sync_all() {
+        // Some file systems cannot sync a folder.
+        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => Ok(()),
+        synced => synced,
+    }
 }
 
-/// Removes the permissions of group and others from the files in a folder: earlier versions and copies leave them.
-pub fn restrict_to_owner(folder: &Path) {
-    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-        let mode = entry.metadata().ok().filter(fs::Metadata::is_file).map(|found| found.permissions().mode());
-        if let Some(mode) = mode.filter(|mode| mode & GROUP_AND_OTHERS != 0) {
-            // Some file systems have no permissions, and the files of a shared volume may have another owner.
-            let _ = fs::set_permissions(entry.path(), Permissions::from_mode(mode & !GROUP_AND_OTHERS));
-        }
+/// Removes the permissions of group and others from a folder and its content: earlier versions and copies leave them.
+/// Does not follow links in the folder.
+pub fn restrict_to_owner(path: &Path) {
+    let Ok(found) = fs::metadata(path) else { return };
+    let mode = found.permissions().mode();
+    if mode & GROUP_AND_OTHERS != 0 {
+        // Some file systems have no permissions, and the files of a shared volume may have another owner.
+        let _ = change(path, || fs::set_permissions(path, Permissions::from_mode(mode & !GROUP_AND_OTHERS)));
+    }
+    if found.is_dir() {
+        let paths = fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
+        paths.filter(|path| !path.is_symlink()).for_each(|path| restrict_to_owner(&path));
     }
 }

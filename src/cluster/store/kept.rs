@@ -20,12 +20,20 @@ const SUM_END: &str = "\",";
 /// # Errors
 /// The disk's error; the old file remains then.
 pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    replace_unsynced(path, bytes)?;
+    path.parent().map_or(Ok(()), files::sync_folder)
+}
+
+/// [`replace`] without a sync of the folder: a power loss may bring the old file back.
+///
+/// # Errors
+/// The disk's error; the old file remains then.
+pub fn replace_unsynced(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let next = with(path, ".next");
     let file = DataFile::create(&next)?;
     file.write_all_at(bytes, 0)?;
     file.as_file().sync_data()?;
-    files::rename(&next, path)?;
-    path.parent().map_or(Ok(()), files::sync_folder)
+    files::rename(&next, path)
 }
 
 /// The path of a file's copy.

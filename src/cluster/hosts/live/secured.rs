@@ -12,6 +12,7 @@ use crate::cluster::hosts::options::{ClusterOptions, ListenerOptions};
 use crate::cluster::security::authority::Authority;
 use crate::cluster::security::showcase::{ClientAuth, Showcase, Shown};
 use crate::cluster::security::{files, handout, users};
+use crate::cluster::store::files::{restrict_to_owner, sync_folder};
 use crate::common::admin::dial::access::Access;
 use crate::common::admin::dial::address::joined;
 use crate::common::admin::dial::direct::Direct;
@@ -58,7 +59,7 @@ impl Security {
     pub fn open(data: &Path, options: &ClusterOptions) -> io::Result<Option<Security>> {
         let folder = data.join(FOLDER);
         // Also if this start does not use the folder: the keys in it stay valid.
-        files::restrict(&folder)?;
+        restrict_to_owner(&folder);
         if !options.is_secure && !options.listeners.iter().any(|listener| listener.protocol.is_encrypted()) {
             return Ok(None);
         }
@@ -67,7 +68,7 @@ impl Security {
         let passwords =
             if options.is_secure { users::open(&folder.join("passwords.json"))? } else { SortedMap::default() };
         let token_key = if options.is_secure { users::token_key(&folder.join("delegation-token.key"))? } else { None };
-        files::sync_folder(&folder)?;
+        sync_folder(&folder).map_err(|error| files::about(&folder, &error))?;
         Ok(Some(Security { folder, authority, passwords, token_key }))
     }
 
@@ -308,11 +309,10 @@ impl Supervisor {
 mod tests {
     use super::*;
     use crate::cluster::hosts::listeners::settled;
+    use crate::cluster::store::files::observe;
     use crate::common::admin::settings::stores;
-    use std::cell::RefCell;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
-    use std::rc::Rc;
 
     /// Everything in a data folder by its relative path: the permissions, and the content of a file.
     type Snapshot = SortedMap<PathBuf, (u32, Option<Vec<u8>>)>;
@@ -353,12 +353,13 @@ mod tests {
 
     /// Kills a start at each crash point, and starts again. `kept` are the files that both starts must not change.
     fn start_after_each_crash(before: &Snapshot, kept: &[&str]) {
-        let (data, states) = (restore(before), Rc::new(RefCell::new(Vec::new())));
-        let (path, recorded) = (data.path().to_owned(), Rc::clone(&states));
-        files::AT_CRASH_POINT.set(Some(Box::new(move || recorded.borrow_mut().push(snapshot(&path)))));
+        let (data, (sender, receiver)) = (restore(before), std::sync::mpsc::channel());
+        let path = data.path().to_owned();
+        let guard = observe(data.path(), move || sender.send(snapshot(&path)).expect("a receiver"));
         start(data.path());
-        files::AT_CRASH_POINT.set(None);
-        let (states, complete) = (states.take(), snapshot(data.path()));
+        drop(guard);
+        let (mut states, complete): (Vec<Snapshot>, _) = (receiver.into_iter().collect(), snapshot(data.path()));
+        states.dedup();
         assert!(states.len() > 100 && states.last() == Some(&complete), "{} crash points", states.len());
         let file = |state: &Snapshot, name: &str| {
             state.get(&Path::new(FOLDER).join(name)).and_then(|(_, content)| content.clone())

@@ -23,6 +23,7 @@ use crate::common::admin::dial::tls::{Checks, Identity, Tls, TlsOptions};
 use crate::sorted::{SortedMap, Sorting};
 use rustls::pki_types::CertificateDer;
 use std::fs;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::str::FromStr;
@@ -128,7 +129,7 @@ impl Settings {
     /// Why it cannot be read.
     pub fn read(path: &Path) -> Result<Settings, String> {
         let name = path.display().to_string();
-        let bytes = fs::read(path).map_err(|error| format!("{name}: {error}"))?;
+        let bytes = read_limited(path).map_err(|error| format!("{name}: {error}"))?;
         let settings = text::read(&text::decoded(&bytes)).and_then(providers::resolve);
         let settings = settings.map_err(|reason| format!("{name}, {reason}"))?;
         let value = |setting: text::Setting| (setting.key, Value { text: setting.value, line: Some(setting.line) });
@@ -220,14 +221,14 @@ impl Settings {
         let Some(path) = self.path(key) else { return Ok(None) };
         let failed = |error| self.wrong(key, format!("{}: {error}", path.display()));
         if !path.is_dir() {
-            return fs::read(&path).map(Some).map_err(failed);
+            return read_limited(&path).map(Some).map_err(failed);
         }
         let entries = fs::read_dir(&path).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(failed)?;
         let mut files: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).filter(|path| path.is_file()).collect();
         files.order();
         let mut all = Vec::new();
         for file in files {
-            all.extend(fs::read(&file).map_err(failed)?);
+            all.extend(read_limited(&file).map_err(failed)?);
             all.push(b'\n');
         }
         Ok(Some(all))
@@ -424,6 +425,16 @@ fn printed(command: &str) -> Result<String, String> {
         return Err(format!("the command failed ({})", output.status));
     }
     String::from_utf8(output.stdout).map_err(|_| "the command printed no text".to_owned())
+}
+
+/// Reads a file with settings, keys or certificates, of at most 16 MiB.
+fn read_limited(path: &Path) -> io::Result<Vec<u8>> {
+    const BYTES_MAX: u64 = 16 << 20;
+    let mut bytes = Vec::new();
+    if fs::File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "it is larger than 16 MiB"));
+    }
+    Ok(bytes)
 }
 
 #[cfg(test)]
