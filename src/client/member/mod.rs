@@ -112,6 +112,20 @@ pub enum Event {
     Trouble(String),
 }
 
+impl std::fmt::Display for Event {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Event::Joined { generation, partitions } => {
+                write!(f, "joins generation {generation} with {partitions} partitions")
+            }
+            Event::Assigned(partitions) => write!(f, "is assigned {} partitions", partitions.len()),
+            Event::Revoked(partitions) => write!(f, "revokes {} partitions", partitions.len()),
+            Event::Lost(partitions) => write!(f, "loses {} partitions", partitions.len()),
+            Event::Trouble(reason) => f.write_str(reason),
+        }
+    }
+}
+
 /// The purpose of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Pending {

@@ -4,6 +4,7 @@
 pub mod attached;
 pub mod control_socket;
 pub mod data_dir;
+mod event_json;
 pub mod execute;
 pub mod listeners;
 pub mod live;

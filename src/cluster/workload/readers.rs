@@ -175,7 +175,7 @@ impl Steady {
         };
         self.last = now;
         for event in self.machine.take_events() {
-            note(format_args!("{}: {event:?}", self.name));
+            note(format_args!("{}: {event}", self.name));
         }
         for error in self.machine.take_errors() {
             note(format_args!("{} got {error}", self.name));

@@ -69,25 +69,13 @@ pub struct Told {
 /// milliseconds since 1970 UTC. `wall` converts cluster time to that.
 pub fn told(event: &TimelineEvent, wall: impl Fn(u64) -> i64) -> Value {
     json!({
-        "event": snake_case(&format!("{:?}", event.kind)),
+        "event": event.kind.name(),
         "after_ms": event.since_ms.map(&wall),
         "at_ms": wall(event.at_ms),
         "text": event.text,
         "broker": event.broker.map(|broker| broker.0),
         "partition": event.partition.as_ref().map(ToString::to_string),
     })
-}
-
-/// `LeaderElected` as `leader_elected`.
-pub(super) fn snake_case(name: &str) -> String {
-    let mut out = String::new();
-    for letter in name.chars() {
-        if letter.is_uppercase() && !out.is_empty() {
-            out.push('_');
-        }
-        out.extend(letter.to_lowercase());
-    }
-    out
 }
 
 /// Which items of a kind to include.
@@ -351,16 +339,5 @@ impl Census {
             bytes: partitions.iter().map(PartitionCensus::bytes).sum(),
         };
         of_topic.map(topic).collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_of_facts_are_those_that_serve_writes() {
-        assert_eq!(snake_case("LeaderElected"), "leader_elected");
-        assert_eq!(snake_case("Mark"), "mark");
     }
 }

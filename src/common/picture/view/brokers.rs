@@ -93,11 +93,19 @@ impl BrokerCard {
 impl BrokerState {
     /// Its name for programs, without the reason of a crash.
     pub fn name(&self) -> String {
-        match self {
-            BrokerState::Crashed { .. } => "Crashed".to_owned(),
-            BrokerState::Silent { .. } => "Silent".to_owned(),
-            other => format!("{other:?}"),
-        }
+        let name = match self {
+            BrokerState::Running => "Running",
+            BrokerState::Starting => "Starting",
+            BrokerState::Stopping => "Stopping",
+            BrokerState::Stopped => "Stopped",
+            BrokerState::Killed => "Killed",
+            BrokerState::PowerLost => "PowerLost",
+            BrokerState::Suspended => "Suspended",
+            BrokerState::Fenced => "Fenced",
+            BrokerState::Crashed { .. } => "Crashed",
+            BrokerState::Silent { .. } => "Silent",
+        };
+        name.to_owned()
     }
 
     /// In a few words, with the reason of a crash.
@@ -106,7 +114,7 @@ impl BrokerState {
             BrokerState::Crashed { message } => format!("crashed: {message}"),
             BrokerState::PowerLost => "without power".to_owned(),
             BrokerState::Silent { reason } => format!("does not answer: {reason}"),
-            other => format!("{other:?}").to_lowercase(),
+            other => other.name().to_lowercase(),
         }
     }
 

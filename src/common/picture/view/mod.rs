@@ -523,6 +523,46 @@ pub enum EventKind {
     Access,
 }
 
+impl EventKind {
+    /// Its name in JSON and in SQL, which does not change.
+    pub fn name(self) -> &'static str {
+        match self {
+            EventKind::BrokerDied => "broker_died",
+            EventKind::BrokerStopped => "broker_stopped",
+            EventKind::BrokerStarting => "broker_starting",
+            EventKind::BrokerUp => "broker_up",
+            EventKind::Suspended => "suspended",
+            EventKind::Resumed => "resumed",
+            EventKind::Fenced => "fenced",
+            EventKind::LinkCut => "link_cut",
+            EventKind::LinkSlow => "link_slow",
+            EventKind::LinkLossy => "link_lossy",
+            EventKind::DiskSlow => "disk_slow",
+            EventKind::DiskFault => "disk_fault",
+            EventKind::Healed => "healed",
+            EventKind::LeaderElected => "leader_elected",
+            EventKind::LeaderLost => "leader_lost",
+            EventKind::ControllerElected => "controller_elected",
+            EventKind::CandidateStands => "candidate_stands",
+            EventKind::ControllerLost => "controller_lost",
+            EventKind::IsrShrunk => "isr_shrunk",
+            EventKind::IsrExpanded => "isr_expanded",
+            EventKind::HighWatermarkStalled => "high_watermark_stalled",
+            EventKind::Truncated => "truncated",
+            EventKind::RecordsLost => "records_lost",
+            EventKind::RuleBroken => "rule_broken",
+            EventKind::TopicChanged => "topic_changed",
+            EventKind::ConfigChanged => "config_changed",
+            EventKind::GroupRebalances => "group_rebalances",
+            EventKind::GroupStable => "group_stable",
+            EventKind::Throttled => "throttled",
+            EventKind::Clock => "clock",
+            EventKind::Mark => "mark",
+            EventKind::Access => "access",
+        }
+    }
+}
+
 /// The facts behind the headline. Fields without a present problem are empty.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Situation {

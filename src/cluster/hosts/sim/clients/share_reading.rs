@@ -8,7 +8,7 @@
 
 use super::{Around, ClientId};
 use crate::client::Machine;
-use crate::client::share::{Delivered, Settled, ShareConsumer, ShareOptions, Word};
+use crate::client::share::{Delivered, Fate, Settled, ShareConsumer, ShareOptions, Word};
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 
@@ -191,7 +191,13 @@ impl ShareReading {
             self.violation.get_or_insert(format!("a member of a share group got {error}"));
         }
         for Settled { of, word, fate, .. } in &settled {
-            note(format_args!("said {word:?} of {} to {} of {}: {fate:?}", of.first, of.last, of.partition));
+            let outcome = match fate {
+                Fate::Kept => "stored",
+                Fate::Void => "rejected",
+                Fate::Unknown => "unknown",
+            };
+            let (first, last, partition, kind) = (of.first, of.last, &of.partition, *word as i8);
+            note(format_args!("acknowledges {first} to {last} of {partition} with type {kind}: {outcome}"));
         }
         self.settled.extend(settled);
         for of in &delivered {

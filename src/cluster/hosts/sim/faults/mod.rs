@@ -5,6 +5,7 @@
 //! ISR and every other broker runs and is connected, or while its disk has all its records, which makes the power failure equal to a kill. A plan
 //! written by hand can remove this limit (`may-lose-records`).
 
+pub mod commands;
 pub mod damages;
 pub mod disks;
 pub mod links;
@@ -206,12 +207,13 @@ fn inflict(world: &mut World, fault: &Fault) -> StepOutcome {
         Fault::DropNext { .. } | Fault::Skew(..) => true,
         Fault::Start(_) | Fault::Resume(_) | Fault::Slow(..) | Fault::HealOneWay(..) | Fault::HealLinks => true,
     };
+    let line = commands::line_of(*fault, world.nodes.keys().last().map_or(0, |last| last.0));
     if !is_allowed && !world.may_lose_records {
-        world.trace.line(world.now, format_args!("refused {fault:?}"));
+        world.trace.line(world.now, format_args!("refused {line}"));
         *world.counts.entry("faults refused").or_default() += 1;
         return StepOutcome::default();
     }
-    world.trace.line(world.now, format_args!("fault {fault:?}"));
+    world.trace.line(world.now, format_args!("fault {line}"));
     let before = Condition::of(world);
     let outcome = act(world, fault);
     // Faults without an effect do not count; a dropped message takes effect only later.

@@ -458,7 +458,7 @@ impl World {
                 Effect::Mute { connection, milliseconds } => self.mute(connection, milliseconds),
                 Effect::Emit(event) => {
                     *self.counts.entry(event_name(&event.kind)).or_default() += 1;
-                    self.trace.line(self.now, format_args!("{id}   {:?}", event.kind));
+                    self.trace.event(self.now, id, &event.kind);
                     has_failed |= matches!(event.kind, EventKind::StorageFailed { .. });
                     if let Some(told) = self.told.as_mut().filter(|_| event.kind.is_fact()) {
                         told.push(event.clone());

@@ -1,7 +1,12 @@
 //! One line for each event, hashed to compare two runs. The last lines are kept for reports.
+//!
+//! Invariant: no line has the debug output of one of our types, so a rename does not change a hash.
 
+use crate::cluster::hosts::event_json;
 use crate::common::escape;
+use crate::engine::observe::EventKind;
 use crate::engine::time::Instant;
+use crate::protocol::ids::BrokerId;
 use std::collections::VecDeque;
 use std::fmt::{self, Write as _};
 use std::io::Write as _;
@@ -47,6 +52,24 @@ impl Trace {
         }
         self.count += 1;
         self.last.push_back(line);
+    }
+
+    /// Adds the line of a broker's event, with the name and the fields that it has in JSON.
+    pub fn event(&mut self, now: Instant, broker: BrokerId, kind: &EventKind) {
+        // Most events are one of the first two, which are written without an allocation.
+        match kind {
+            EventKind::Appended { partition, leader_epoch, first, last, crc, .. } => self.line(
+                now,
+                format_args!("{broker}   appended {partition} {first} to {last} in epoch {leader_epoch}, CRC {crc}"),
+            ),
+            EventKind::HighWatermark { partition, leader_epoch, offset } => {
+                self.line(now, format_args!("{broker}   high_watermark {partition} {offset} in epoch {leader_epoch}"));
+            }
+            kind => {
+                let (name, fields) = event_json::describe(kind, &|_| None);
+                self.line(now, format_args!("{broker}   {name} {fields}"));
+            }
+        }
     }
 
     /// The hash of all lines so far.

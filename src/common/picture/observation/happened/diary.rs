@@ -6,7 +6,6 @@
 
 use super::super::Observer;
 use super::facts::NewFact;
-use crate::common::picture::census::snake_case;
 use crate::common::picture::view::{EventKind as Shown, PartitionName, wall_at};
 use crate::engine::observe::{EventKind, GroupEvent};
 use crate::protocol::ids::BrokerId;
@@ -76,7 +75,7 @@ impl Observer {
             let of_partition = entry.partition.as_ref().map(|name| &*name.topic);
             json!({
                 "timestamp": wall_at(now, entry.at_ms),
-                "kind": snake_case(&format!("{:?}", entry.kind)),
+                "kind": entry.kind.name(),
                 "topic": entry.topic.as_deref().or(of_partition),
                 "partition": entry.partition.as_ref().map(|name| name.partition),
                 "broker": entry.broker.map(|broker| broker.0),
