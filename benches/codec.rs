@@ -54,7 +54,7 @@ fn fetch_reply(partitions: usize) -> FetchReply {
     let partition = |index: usize| FetchReplyPartition {
         high_watermark: 9,
         records: vec![batch.clone(); 4],
-        ..FetchReplyPartition::failed(i32::try_from(index).expect("few"), ErrorCode::None)
+        ..FetchReplyPartition::from_error(i32::try_from(index).expect("few"), ErrorCode::None)
     };
     let partitions = (0..partitions).map(partition).collect();
     let topic = FetchReplyTopic { name: String::new(), id: TopicId(uuid::Uuid::from_u128(7)), partitions };
@@ -73,7 +73,9 @@ fn produce_walk(bencher: Bencher, partitions: usize) {
     let (_, at) = codec::read_request_header(&frame).expect("a header");
     let body = frame.slice(at..);
     let schema = schema::request(ApiKey::Produce);
-    bencher.counter(BytesCount::new(frame.len())).bench(|| walk::check(&body, schema, 11, walk::REQUEST_ELEMENTS));
+    bencher
+        .counter(BytesCount::new(frame.len()))
+        .bench(|| walk::validate(&body, schema, 11, walk::MAX_REQUEST_ELEMENTS));
 }
 
 #[divan::bench(args = PARTITIONS)]
@@ -89,7 +91,7 @@ fn produce_batches(bencher: Bencher, partitions: usize) {
         for _ in 0..partitions {
             let batch = Batch::parse(divan::black_box(&records), 0).expect("a batch");
             assert!(batch.crc_is_valid());
-            divan::black_box(batch.stamped(77, 3));
+            divan::black_box(batch.with_offset_and_epoch(77, 3));
         }
     });
 }

@@ -4,10 +4,10 @@
 //! `cargo bench --bench compaction [-- MEGABYTES]`; set `TMPDIR` to the disk that is to be measured.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-use kafkarium::cluster::store::{BrokerStore, StoreOptions, ignore_notes};
+use kafkarium::cluster::store::{BrokerStore, StoreOptions, ignore_events};
 use kafkarium::engine::config::TopicConfig;
-use kafkarium::engine::io::{Ctx, LogRead, Sequences};
-use kafkarium::engine::log::{PartitionLog, Progress};
+use kafkarium::engine::io::{Ctx, LogRead, SequenceCounters};
+use kafkarium::engine::log::{CleaningProgress, PartitionLog};
 use kafkarium::engine::prng::Prng;
 use kafkarium::engine::time::{self, WallTime};
 use kafkarium::protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
@@ -15,13 +15,13 @@ use kafkarium::protocol::records::{BatchBuilder, Compression};
 use std::time::{Duration, Instant};
 
 const KEYS: usize = 10_000;
-const RECORDS_A_BATCH: usize = 16;
+const RECORDS_PER_BATCH: usize = 16;
 const VALUE_BYTES: usize = 1_000;
 
 struct Bench {
     store: BrokerStore,
     rng: Prng,
-    sequences: Sequences,
+    sequences: SequenceCounters,
 }
 
 impl Bench {
@@ -35,7 +35,7 @@ impl Bench {
         if !out.is_empty() {
             self.store.persist(self.sequences.persist, false);
         }
-        while !self.store.has_room() {
+        while !self.store.has_capacity() {
             std::thread::yield_now();
         }
         result
@@ -51,15 +51,15 @@ fn main() {
 
 fn measure(codec: Compression, megabytes: usize) {
     let directory = tempfile::tempdir().expect("a directory");
-    let store = BrokerStore::open(directory.path(), StoreOptions::default(), ignore_notes()).expect("opens");
-    let mut bench = Bench { store, rng: Prng::new(1), sequences: Sequences::default() };
+    let store = BrokerStore::open(directory.path(), StoreOptions::default(), ignore_events()).expect("opens");
+    let mut bench = Bench { store, rng: Prng::new(1), sequences: SequenceCounters::default() };
     let config = TopicConfig { segment_bytes: 16 * 1024 * 1024, cleanup_compact: true, ..TopicConfig::default() };
     let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(9)), 0);
     let mut log = bench.step(|cx| PartitionLog::create(cx, LogId(1), partition, "bench"));
     let mut keys = Prng::new(7);
-    for _ in 0..megabytes * 1_000_000 / (RECORDS_A_BATCH * VALUE_BYTES) {
+    for _ in 0..megabytes * 1_000_000 / (RECORDS_PER_BATCH * VALUE_BYTES) {
         let mut builder = BatchBuilder::new().compression(codec);
-        for _ in 0..RECORDS_A_BATCH {
+        for _ in 0..RECORDS_PER_BATCH {
             let key = keys.range(0, KEYS as u64 - 1).to_be_bytes();
             // Every other byte is random, so that enough of it is left when it is compressed.
             let value: Vec<u8> =
@@ -74,13 +74,13 @@ fn measure(codec: Compression, megabytes: usize) {
     let mut slices: Vec<Duration> = Vec::new();
     let start = Instant::now();
     let done = loop {
-        let begun = Instant::now();
+        let started = Instant::now();
         let progress = bench.step(|cx| log.clean(cx, &mut cleaning, &config)).expect("readable");
-        slices.push(begun.elapsed());
+        slices.push(started.elapsed());
         match progress {
-            Progress::Goes => {}
-            Progress::Done(done) => break done,
-            Progress::GivenUp => panic!("there is something to do"),
+            CleaningProgress::InProgress => {}
+            CleaningProgress::Done(done) => break done,
+            CleaningProgress::Aborted => panic!("there is something to do"),
         }
     };
     let took = start.elapsed().as_secs_f64();

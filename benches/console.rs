@@ -5,17 +5,17 @@
 mod fake;
 
 use divan::Bencher;
-use fake::{FakeCluster, Scene};
-use kafkarium::cluster::hosts::sim::run::Run;
-use kafkarium::cluster::hosts::sim::stage::Stage;
-use kafkarium::common::language::TailRecord;
+use fake::{FakeCluster, Scenario};
+use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
+use kafkarium::cluster::hosts::sim::run::SimRun;
+use kafkarium::common::language::DisplayRecord;
 use kafkarium::common::language::parse_line;
-use kafkarium::common::picture::view::{ClusterPort, TailBatch};
+use kafkarium::common::picture::view::{ConsoleBackend, TailBatch};
 use kafkarium::tui::commands;
 use kafkarium::tui::draw::draw;
 use kafkarium::tui::model::{Model, Screen};
 use kafkarium::tui::msg::Msg;
-use kafkarium::tui::screens::messages::{KEPT, Messages};
+use kafkarium::tui::screens::records::{MAX_RECORDS, RecordsScreen};
 use kafkarium::tui::theme::{Theme, ThemeName};
 use kafkarium::tui::update::update;
 use ratatui::buffer::Buffer;
@@ -26,7 +26,7 @@ fn main() {
 }
 
 fn model(cluster: &mut FakeCluster, columns: u16, rows: u16) -> Model {
-    let commands = commands::palette(cluster.commands()).into();
+    let commands = commands::palette_commands(cluster.commands()).into();
     let mut model = Model::new(Theme::new(ThemeName::Dark), commands, Rect::new(0, 0, columns, rows));
     let view = cluster.view(&model.view_request());
     update(&mut model, Msg::View(view));
@@ -36,7 +36,7 @@ fn model(cluster: &mut FakeCluster, columns: u16, rows: u16) -> Model {
 /// A frame of 10,000 partitions and 9 brokers, drawn from a picture that is there.
 #[divan::bench(args = [(80, 24), (160, 45), (200, 60)])]
 fn frame_of_ten_thousand_partitions(bencher: Bencher<'_, '_>, size: (u16, u16)) {
-    let mut cluster = FakeCluster::new(Scene::Large);
+    let mut cluster = FakeCluster::new(Scenario::Large);
     let model = model(&mut cluster, size.0, size.1);
     let mut buffer = Buffer::empty(model.area);
     bencher.bench_local(|| draw(&model, &model.view, &model.theme, model.area, &mut buffer));
@@ -45,7 +45,7 @@ fn frame_of_ten_thousand_partitions(bencher: Bencher<'_, '_>, size: (u16, u16)) 
 /// The frame with the most on it.
 #[divan::bench]
 fn frame_of_a_failover(bencher: Bencher<'_, '_>) {
-    let mut cluster = FakeCluster::new(Scene::Failover);
+    let mut cluster = FakeCluster::new(Scenario::Failover);
     let model = model(&mut cluster, 160, 45);
     let mut buffer = Buffer::empty(model.area);
     bencher.bench_local(|| draw(&model, &model.view, &model.theme, model.area, &mut buffer));
@@ -54,7 +54,7 @@ fn frame_of_a_failover(bencher: Bencher<'_, '_>) {
 /// The Partition screen while a replica is truncated, with 10,000 partitions.
 #[divan::bench(args = [(80, 24), (160, 45), (200, 60)])]
 fn frame_of_a_partition(bencher: Bencher<'_, '_>, size: (u16, u16)) {
-    let mut cluster = FakeCluster::new(Scene::Large);
+    let mut cluster = FakeCluster::new(Scenario::Large);
     let mut model = model(&mut cluster, size.0, size.1);
     model.screen = Screen::Partition;
     for _ in 0..3 {
@@ -68,7 +68,7 @@ fn frame_of_a_partition(bencher: Bencher<'_, '_>, size: (u16, u16)) {
 /// Each screen of a cluster with 10,000 partitions, 500 groups and 500 topics; the Wire screen has a bench of its own.
 #[divan::bench(args = [Screen::Cluster, Screen::Partition, Screen::Groups, Screen::Topics, Screen::Quorum, Screen::Faults])]
 fn frame_of_each_screen(bencher: Bencher<'_, '_>, screen: Screen) {
-    let mut cluster = FakeCluster::new(Scene::Large);
+    let mut cluster = FakeCluster::new(Scenario::Large);
     let mut model = model(&mut cluster, 160, 45);
     model.screen = screen;
     for _ in 0..3 {
@@ -82,19 +82,19 @@ fn frame_of_each_screen(bencher: Bencher<'_, '_>, screen: Screen) {
 /// The messages screen with as many records as it keeps.
 #[divan::bench]
 fn frame_of_two_thousand_messages(bencher: Bencher<'_, '_>) {
-    let mut cluster = FakeCluster::new(Scene::Large);
+    let mut cluster = FakeCluster::new(Scenario::Large);
     let mut model = model(&mut cluster, 160, 45);
     model.screen = Screen::Topics;
-    let record = |offset: i64| TailRecord {
+    let record = |offset: i64| DisplayRecord {
         offset,
         timestamp_ms: offset,
         key: Some(format!("eu-{offset}")),
         value: Some(format!("{{\"id\":{offset},\"total\":{offset}.40,\"items\":[{{\"sku\":\"KB-{offset}\"}}]}}")),
-        ..TailRecord::default()
+        ..DisplayRecord::default()
     };
-    let mut messages = Messages::new("orders");
-    messages.add(TailBatch { records: (0..KEPT as i64).map(record).collect(), ..TailBatch::default() });
-    messages.select(KEPT / 2);
+    let mut messages = RecordsScreen::new("orders");
+    messages.add_batch(TailBatch { records: (0..MAX_RECORDS as i64).map(record).collect(), ..TailBatch::default() });
+    messages.select(MAX_RECORDS / 2);
     model.messages = Some(messages);
     let view = cluster.view(&model.view_request());
     update(&mut model, Msg::View(view));
@@ -103,15 +103,15 @@ fn frame_of_two_thousand_messages(bencher: Bencher<'_, '_>) {
 }
 
 /// A paused simulated cluster with a full ring of messages, and the Wire screen on it.
-fn wire() -> (Stage, Model) {
-    let mut stage = Stage::new(Run::open(7, 3), 7);
+fn wire_fixture() -> (InteractiveSim, Model) {
+    let mut stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
     for line in ["demo", "run 5s"] {
         assert!(stage.execute(parse_line(line).expect("a command")).is_done(), "{line}");
     }
-    let commands = commands::palette(stage.commands()).into();
+    let commands = commands::palette_commands(stage.commands()).into();
     let mut model = Model::new(Theme::new(ThemeName::Dark), commands, Rect::new(0, 0, 160, 45));
     model.screen = Screen::Wire;
-    model.wire.routine = true;
+    model.wire.shows_routine = true;
     let view = stage.view(&model.view_request());
     update(&mut model, Msg::View(view));
     (stage, model)
@@ -120,15 +120,15 @@ fn wire() -> (Stage, Model) {
 /// The Wire screen with a full ring.
 #[divan::bench]
 fn frame_of_a_full_ring(bencher: Bencher<'_, '_>) {
-    let (_, model) = wire();
+    let (_, model) = wire_fixture();
     let mut buffer = Buffer::empty(model.area);
     bencher.bench_local(|| draw(&model, &model.view, &model.theme, model.area, &mut buffer));
 }
 
 /// The picture behind it, built again from a full ring.
 #[divan::bench]
-fn picture_of_a_full_ring(bencher: Bencher<'_, '_>) {
-    let (mut stage, model) = wire();
-    let want = model.view_request();
-    bencher.bench_local(|| stage.view(&want));
+fn view_of_a_full_ring(bencher: Bencher<'_, '_>) {
+    let (mut stage, model) = wire_fixture();
+    let request = model.view_request();
+    bencher.bench_local(|| stage.view(&request));
 }

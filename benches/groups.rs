@@ -27,21 +27,24 @@ use std::time::{Duration, Instant};
 
 const MEMBERS: usize = 100;
 const PARTITIONS: usize = 600;
-const EACH: usize = PARTITIONS / MEMBERS;
+const PARTITIONS_PER_MEMBER: usize = PARTITIONS / MEMBERS;
 const RUNS: usize = 5;
 const FIRST_PORT: u16 = 31_840;
 const TOPIC: &str = "orders";
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const HEARTBEAT: Duration = Duration::from_millis(200);
 
-type Places = LargeSet<i32>;
+type Partitions = LargeSet<i32>;
 
 fn main() {
     let home = tempfile::tempdir().expect("a folder");
     let _server = Server(serve(home.path()));
     ctl(home.path(), &format!("topic create {TOPIC} --partitions {PARTITIONS}"));
-    for (name, run) in [("classic", classic as fn(BenchMember)), ("consumer", consumer as fn(BenchMember))] {
-        let mut took: Vec<Duration> = (0..RUNS).map(|number| settle(&format!("{name}-{number}"), run)).collect();
+    for (name, run) in
+        [("classic", run_classic_member as fn(BenchMember)), ("consumer", run_consumer_member as fn(BenchMember))]
+    {
+        let mut took: Vec<Duration> =
+            (0..RUNS).map(|number| time_to_stable(&format!("{name}-{number}"), run)).collect();
         took.sort_unstable();
         println!(
             "{name}: {MEMBERS} members over {PARTITIONS} partitions settle in {:?} (median of {RUNS}; {:?} to {:?})",
@@ -74,7 +77,7 @@ fn serve(home: &Path) -> Child {
     command.args(["serve", "--brokers=3", "--data=data", "--socket=control", "--ready-file=ready"]);
     command.args(["--durability=memory", &format!("--port={FIRST_PORT}")]).stdout(Stdio::null());
     let child = command.spawn().expect("it starts");
-    until("it is ready", || home.join("ready").exists());
+    wait_until("it is ready", || home.join("ready").exists());
     child
 }
 
@@ -84,10 +87,10 @@ fn ctl(home: &Path, line: &str) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
-fn until(what: &str, holds: impl Fn() -> bool) {
-    let begun = Instant::now();
+fn wait_until(what: &str, holds: impl Fn() -> bool) {
+    let started = Instant::now();
     while !holds() {
-        assert!(begun.elapsed() < PATIENCE, "not in time: {what}");
+        assert!(started.elapsed() < TIMEOUT, "not in time: {what}");
         thread::sleep(Duration::from_millis(1));
     }
 }
@@ -102,12 +105,12 @@ struct BenchMember {
     number: usize,
     connection: Connection,
     /// The partitions that each member owns.
-    owned: Arc<Mutex<Vec<Places>>>,
+    owned: Arc<Mutex<Vec<Partitions>>>,
     is_over: Arc<AtomicBool>,
 }
 
 impl BenchMember {
-    fn tell(&self, owned: Places) {
+    fn set_owned(&self, owned: Partitions) {
         self.owned.lock().expect("no member fails")[self.number] = owned;
     }
 
@@ -117,9 +120,9 @@ impl BenchMember {
 }
 
 /// Runs one group from its first join until it is stable.
-fn settle(group: &str, run: fn(BenchMember)) -> Duration {
+fn time_to_stable(group: &str, run: fn(BenchMember)) -> Duration {
     let port = coordinator(group);
-    let owned = Arc::new(Mutex::new(vec![Places::new(); MEMBERS]));
+    let owned = Arc::new(Mutex::new(vec![Partitions::new(); MEMBERS]));
     let is_over = Arc::new(AtomicBool::new(false));
     let places: Vec<BenchMember> = (0..MEMBERS)
         .map(|number| BenchMember {
@@ -130,14 +133,14 @@ fn settle(group: &str, run: fn(BenchMember)) -> Duration {
             is_over: Arc::clone(&is_over),
         })
         .collect();
-    let begun = Instant::now();
-    let members: Vec<_> = places.into_iter().map(|place| thread::spawn(move || run(place))).collect();
-    until("the group has settled", || {
+    let started = Instant::now();
+    let members: Vec<_> = places.into_iter().map(|bench_member| thread::spawn(move || run(bench_member))).collect();
+    wait_until("the group has settled", || {
         let owned = owned.lock().expect("no member fails");
-        owned.iter().all(|places| places.len() == EACH)
+        owned.iter().all(|places| places.len() == PARTITIONS_PER_MEMBER)
             && owned.iter().flatten().collect::<LargeSet<_>>().len() == PARTITIONS
     });
-    let took = begun.elapsed();
+    let took = started.elapsed();
     is_over.store(true, Ordering::Relaxed);
     members.into_iter().for_each(|member| member.join().expect("no member fails"));
     took
@@ -146,14 +149,14 @@ fn settle(group: &str, run: fn(BenchMember)) -> Duration {
 /// The port of the group's coordinator, once it is one.
 fn coordinator(group: &str) -> u16 {
     let mut any = Connection::new(FIRST_PORT);
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
         let find = m::FindCoordinatorRequest::default().with_key(text(group));
-        let Response::FindCoordinator(found) = any.ask(1, Request::FindCoordinator(find)) else { panic!("an answer") };
+        let Response::FindCoordinator(found) = any.send(1, Request::FindCoordinator(find)) else { panic!("an answer") };
         if found.error_code == 0 {
             return u16::try_from(found.port).expect("a port");
         }
-        assert!(begun.elapsed() < PATIENCE, "no coordinator for {group} in {OFFSETS_TOPIC}");
+        assert!(started.elapsed() < TIMEOUT, "no coordinator for {group} in {OFFSETS_TOPIC}");
         thread::sleep(Duration::from_millis(20));
     }
 }
@@ -164,54 +167,55 @@ impl Connection {
     fn new(port: u16) -> Connection {
         let stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
         stream.set_nodelay(true).expect("a socket");
-        stream.set_read_timeout(Some(PATIENCE)).expect("a socket");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("a socket");
         Connection(stream)
     }
 
-    fn ask(&mut self, version: i16, request: Request) -> Response {
+    fn send(&mut self, version: i16, request: Request) -> Response {
         let header =
             RequestHeader { api: request.api(), version, correlation_id: 1, client_id: None, client_host: None };
         let frame = codec::encode_request(&header, &request).expect("encodes").to_bytes();
         self.0.write_all(&frame).expect("sent");
         let mut length = [0; 4];
         self.0.read_exact(&mut length).expect("an answer");
-        let mut answer = vec![0; usize::try_from(u32::from_be_bytes(length)).expect("short")];
-        self.0.read_exact(&mut answer).expect("a whole answer");
-        codec::decode_response(header.api, version, Bytes::from(answer)).expect("readable").1
+        let mut response = vec![0; usize::try_from(u32::from_be_bytes(length)).expect("short")];
+        self.0.read_exact(&mut response).expect("a whole answer");
+        codec::decode_response(header.api, version, Bytes::from(response)).expect("readable").1
     }
 }
 
 /// A member of the consumer protocol: it gives back revoked partitions at once, and reports this.
-fn consumer(mut place: BenchMember) {
-    let id = format!("member-{:03}", place.number);
+fn run_consumer_member(mut bench_member: BenchMember) {
+    let id = format!("member-{:03}", bench_member.number);
     let (mut epoch, mut owned): (i32, Option<m::consumer_group_heartbeat_response::Assignment>) = (0, None);
-    while !place.is_over() {
+    while !bench_member.is_over() {
         let mut request = m::ConsumerGroupHeartbeatRequest::default()
-            .with_group_id(m::GroupId(text(&place.group)))
+            .with_group_id(m::GroupId(text(&bench_member.group)))
             .with_member_id(text(&id))
             .with_member_epoch(epoch)
-            .with_topic_partitions(Some(owned.as_ref().map(said).unwrap_or_default()));
+            .with_topic_partitions(Some(owned.as_ref().map(owned_partitions).unwrap_or_default()));
         if epoch == 0 {
             request = request
                 .with_rebalance_timeout_ms(30_000)
                 .with_subscribed_topic_names(Some(vec![m::TopicName(text(TOPIC))]));
         }
-        let answer = place.connection.ask(1, Request::ConsumerGroupHeartbeat(request));
-        let Response::ConsumerGroupHeartbeat(told) = answer else { panic!("an answer") };
-        assert_eq!(told.error_code, 0, "{:?}", told.error_message);
-        epoch = told.member_epoch;
-        let is_news = told.assignment.is_some();
-        if let Some(assignment) = told.assignment {
-            place.tell(assignment.topic_partitions.iter().flat_map(|topic| topic.partitions.clone()).collect());
+        let response = bench_member.connection.send(1, Request::ConsumerGroupHeartbeat(request));
+        let Response::ConsumerGroupHeartbeat(heartbeat) = response else { panic!("an answer") };
+        assert_eq!(heartbeat.error_code, 0, "{:?}", heartbeat.error_message);
+        epoch = heartbeat.member_epoch;
+        let has_assignment = heartbeat.assignment.is_some();
+        if let Some(assignment) = heartbeat.assignment {
+            bench_member
+                .set_owned(assignment.topic_partitions.iter().flat_map(|topic| topic.partitions.clone()).collect());
             owned = Some(assignment);
         }
-        if !is_news {
-            thread::sleep(Duration::from_millis(u64::try_from(told.heartbeat_interval_ms).expect("positive")));
+        if !has_assignment {
+            thread::sleep(Duration::from_millis(u64::try_from(heartbeat.heartbeat_interval_ms).expect("positive")));
         }
     }
 }
 
-fn said(assignment: &m::consumer_group_heartbeat_response::Assignment) -> Vec<TopicPartitions> {
+fn owned_partitions(assignment: &m::consumer_group_heartbeat_response::Assignment) -> Vec<TopicPartitions> {
     let topics = assignment.topic_partitions.iter();
     let topic = |topic: &m::consumer_group_heartbeat_response::TopicPartitions| {
         TopicPartitions::default().with_topic_id(topic.topic_id).with_partitions(topic.partitions.clone())
@@ -220,10 +224,10 @@ fn said(assignment: &m::consumer_group_heartbeat_response::Assignment) -> Vec<To
 }
 
 /// A member of the classic protocol: it joins again at each rebalance; the leader assigns round-robin.
-fn classic(mut place: BenchMember) {
+fn run_classic_member(mut bench_member: BenchMember) {
     let mut id = String::new();
-    while !place.is_over() {
-        let joined = join(&mut place, &id);
+    while !bench_member.is_over() {
+        let joined = join(&mut bench_member, &id);
         id = joined.member_id.to_string();
         if joined.error_code != 0 {
             assert_eq!(ErrorCode::from_code(joined.error_code), ErrorCode::MemberIdRequired);
@@ -237,47 +241,51 @@ fn classic(mut place: BenchMember) {
                 .with_assignment(encode_assignment(&places))
         });
         let sync = m::SyncGroupRequest::default()
-            .with_group_id(m::GroupId(text(&place.group)))
+            .with_group_id(m::GroupId(text(&bench_member.group)))
             .with_member_id(text(&id))
             .with_generation_id(joined.generation_id)
             .with_assignments(given.collect());
-        let Response::SyncGroup(synced) = place.connection.ask(3, Request::SyncGroup(sync)) else {
+        let Response::SyncGroup(synced) = bench_member.connection.send(3, Request::SyncGroup(sync)) else {
             panic!("an answer")
         };
         if synced.error_code != 0 {
             continue;
         }
         let owned = decode_assignment(synced.assignment).expect("an assignment");
-        place.tell(owned.into_iter().map(|(_, number)| number).collect());
-        beat_until_asked_to_join(&mut place, &id, joined.generation_id);
+        bench_member.set_owned(owned.into_iter().map(|(_, number)| number).collect());
+        heartbeat_until_rebalance(&mut bench_member, &id, joined.generation_id);
     }
 }
 
-fn join(place: &mut BenchMember, id: &str) -> m::JoinGroupResponse {
+fn join(bench_member: &mut BenchMember, id: &str) -> m::JoinGroupResponse {
     let subscription = Subscription { topics: vec![TOPIC.to_owned()], owned: Vec::new(), generation: -1 };
     let protocol =
         JoinGroupRequestProtocol::default().with_name(text("range")).with_metadata(encode_subscription(&subscription));
     let join = m::JoinGroupRequest::default()
-        .with_group_id(m::GroupId(text(&place.group)))
+        .with_group_id(m::GroupId(text(&bench_member.group)))
         .with_member_id(text(id))
         .with_session_timeout_ms(30_000)
         .with_rebalance_timeout_ms(30_000)
         .with_protocol_type(text("consumer"))
         .with_protocols(vec![protocol]);
-    let Response::JoinGroup(joined) = place.connection.ask(5, Request::JoinGroup(join)) else { panic!("an answer") };
+    let Response::JoinGroup(joined) = bench_member.connection.send(5, Request::JoinGroup(join)) else {
+        panic!("an answer")
+    };
     joined
 }
 
-fn beat_until_asked_to_join(place: &mut BenchMember, id: &str, generation: i32) {
-    while !place.is_over() {
+fn heartbeat_until_rebalance(bench_member: &mut BenchMember, id: &str, generation: i32) {
+    while !bench_member.is_over() {
         let beat = m::HeartbeatRequest::default()
-            .with_group_id(m::GroupId(text(&place.group)))
+            .with_group_id(m::GroupId(text(&bench_member.group)))
             .with_member_id(text(id))
             .with_generation_id(generation);
-        let Response::Heartbeat(told) = place.connection.ask(3, Request::Heartbeat(beat)) else { panic!("an answer") };
-        if told.error_code != 0 {
+        let Response::Heartbeat(heartbeat) = bench_member.connection.send(3, Request::Heartbeat(beat)) else {
+            panic!("an answer")
+        };
+        if heartbeat.error_code != 0 {
             // It has lost its partitions.
-            return place.tell(Places::new());
+            return bench_member.set_owned(Partitions::new());
         }
         thread::sleep(HEARTBEAT);
     }

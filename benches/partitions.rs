@@ -28,27 +28,27 @@ const SIZES: [usize; 4] = [10, 1_000, 10_000, 30_000];
 const TOPIC_PARTITIONS: usize = 1_000;
 const FIRST_PORT: u16 = 31_860;
 /// The topic for acknowledgements; three partitions, so that each broker leads one.
-const PROBE: &str = "probe";
+const PROBE_TOPIC: &str = "probe";
 const SAMPLES: usize = 2_000;
 /// How long processor time is measured at rest.
-const REST: Duration = Duration::from_secs(10);
+const IDLE_TIME: Duration = Duration::from_secs(10);
 /// Pause before a record without an acknowledgement is sent again.
-const RETRY: Duration = Duration::from_millis(5);
-const PATIENCE: Duration = Duration::from_secs(600);
+const RETRY_BACKOFF: Duration = Duration::from_millis(5);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 fn main() {
-    let asked: Vec<usize> = std::env::args().filter_map(|argument| argument.parse().ok()).collect();
+    let sizes: Vec<usize> = std::env::args().filter_map(|argument| argument.parse().ok()).collect();
     println!(
         "| partitions | acknowledged, median | processor at rest | memory | start | start after kill -9 | leader killed | controllers |"
     );
     println!("|---:|---:|---:|---:|---:|---:|---:|---:|");
-    for partitions in if asked.is_empty() { SIZES.to_vec() } else { asked } {
-        println!("{}", Row::measure(partitions));
+    for partitions in if sizes.is_empty() { SIZES.to_vec() } else { sizes } {
+        println!("{}", Measurement::measure(partitions));
     }
 }
 
 /// What was measured at one number of partitions.
-struct Row {
+struct Measurement {
     partitions: usize,
     acknowledged: Duration,
     /// In hundredths of one core.
@@ -61,35 +61,35 @@ struct Row {
     more_controllers: usize,
 }
 
-impl Row {
-    fn measure(partitions: usize) -> Row {
+impl Measurement {
+    fn measure(partitions: usize) -> Measurement {
         let home = tempfile::tempdir().expect("a folder");
         let mut cluster = Cluster::new(home.path());
         cluster.start(true);
-        cluster.ctl(&format!("topic create {PROBE} --partitions 3"));
+        cluster.ctl(&format!("topic create {PROBE_TOPIC} --partitions 3"));
         let topics: Vec<String> = (0..partitions.div_ceil(TOPIC_PARTITIONS)).map(|n| format!("load-{n}")).collect();
         for (number, topic) in topics.iter().enumerate() {
             let left = partitions - number * TOPIC_PARTITIONS;
             cluster.ctl(&format!("topic create {topic} --partitions {}", left.min(TOPIC_PARTITIONS)));
         }
-        let all: Vec<&str> = topics.iter().map(String::as_str).chain([PROBE]).collect();
-        until("every partition has a record", || fill(&all).is_ok());
-        until("every partition is in sync", || is_whole(&all));
+        let all: Vec<&str> = topics.iter().map(String::as_str).chain([PROBE_TOPIC]).collect();
+        wait_until("every partition has a record", || fill(&all).is_ok());
+        wait_until("every partition is in sync", || is_fully_replicated(&all));
         let acknowledged = median_acknowledgement();
-        let before = cluster.processor();
-        thread::sleep(REST);
-        let rest_percent = (cluster.processor() - before).as_secs_f64() / REST.as_secs_f64() * 100.0;
+        let before = cluster.cpu_time();
+        thread::sleep(IDLE_TIME);
+        let rest_percent = (cluster.cpu_time() - before).as_secs_f64() / IDLE_TIME.as_secs_f64() * 100.0;
         let memory_mib = cluster.memory_mib();
-        cluster.end(Signal::TERM);
+        cluster.stop(Signal::TERM);
         let clean_start = cluster.start(false);
-        until("every partition is in sync", || is_whole(&all));
-        cluster.end(Signal::KILL);
+        wait_until("every partition is in sync", || is_fully_replicated(&all));
+        cluster.stop(Signal::KILL);
         let start_after_kill = cluster.start(false);
-        until("every partition is in sync", || is_whole(&all));
-        let failover = cluster.lose_a_leader();
+        wait_until("every partition is in sync", || is_fully_replicated(&all));
+        let failover = cluster.measure_failover();
         let more_controllers = cluster.controllers.lock().expect("whole").len() - 3;
-        cluster.end(Signal::KILL);
-        Row {
+        cluster.stop(Signal::KILL);
+        Measurement {
             partitions,
             acknowledged,
             rest_percent,
@@ -102,7 +102,7 @@ impl Row {
     }
 }
 
-impl std::fmt::Display for Row {
+impl std::fmt::Display for Measurement {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let seconds = |time: Duration| format!("{:.2} s", time.as_secs_f64());
         write!(
@@ -159,30 +159,30 @@ impl<'a> Cluster<'a> {
         let ready = self.home.join("ready");
         // It may have been killed and left it.
         let _ = std::fs::remove_file(&ready);
-        let begun = Instant::now();
+        let started = Instant::now();
         let mut command = self.program();
         command.args(["serve", "--brokers=3", "--data=data", "--socket=control", "--ready-file=ready"]);
         let mut process =
             command.arg(format!("--port={FIRST_PORT}")).stdout(Stdio::piped()).spawn().expect("it starts");
-        let facts = BufReader::new(process.stdout.take().expect("a pipe"));
+        let events = BufReader::new(process.stdout.take().expect("a pipe"));
         let controllers = Arc::clone(&self.controllers);
         thread::spawn(move || {
-            for line in facts.lines().map_while(io::Result::ok).filter(|line| line.contains("\"quorum_role\"")) {
-                let fact: serde_json::Value = serde_json::from_str(&line).expect("a JSON object a line");
-                if fact["to"] == "leader" {
-                    controllers.lock().expect("whole").push(fact["broker"].as_i64().expect("a broker"));
+            for line in events.lines().map_while(io::Result::ok).filter(|line| line.contains("\"quorum_role\"")) {
+                let event: serde_json::Value = serde_json::from_str(&line).expect("a JSON object a line");
+                if event["to"] == "leader" {
+                    controllers.lock().expect("whole").push(event["broker"].as_i64().expect("a broker"));
                 }
             }
         });
         self.process = Some(process);
-        until("it is ready", || ready.exists());
+        wait_until("it is ready", || ready.exists());
         if !is_new {
-            until("a record is acknowledged", || acknowledge(0).is_ok());
+            wait_until("a record is acknowledged", || produce_probe(0).is_ok());
         }
-        begun.elapsed()
+        started.elapsed()
     }
 
-    fn end(&mut self, signal: Signal) {
+    fn stop(&mut self, signal: Signal) {
         let mut process = self.process.take().expect("it runs");
         let id = Pid::from_child(&process);
         kill_process(id, signal).expect("it runs");
@@ -195,14 +195,14 @@ impl<'a> Cluster<'a> {
         assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
     }
 
-    fn proc(&self, file: &str) -> String {
+    fn read_proc(&self, file: &str) -> String {
         let id = self.process.as_ref().expect("it runs").id();
         std::fs::read_to_string(format!("/proc/{id}/{file}")).expect("Linux")
     }
 
     /// The time that the process has spent on a core.
-    fn processor(&self) -> Duration {
-        let stat = self.proc("stat");
+    fn cpu_time(&self) -> Duration {
+        let stat = self.read_proc("stat");
         let fields: Vec<&str> = stat.rsplit(") ").next().expect("a name in brackets").split(' ').collect();
         let ticks: u64 = [11, 12].iter().map(|at| fields[*at].parse::<u64>().expect("a number")).sum();
         // Linux counts in hundredths of a second.
@@ -210,35 +210,35 @@ impl<'a> Cluster<'a> {
     }
 
     fn memory_mib(&self) -> u64 {
-        let status = self.proc("status");
+        let status = self.read_proc("status");
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).expect("its memory");
         line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") / 1_024
     }
 
     /// Kills a leader that is not the controller. Returns the time until its partition accepts a record again.
-    fn lose_a_leader(&self) -> Duration {
+    fn measure_failover(&self) -> Duration {
         let controller = *self.controllers.lock().expect("whole").last().expect("there is one");
         // After a start one broker leads everything for a moment.
         let led_by_another = || {
-            let found = metadata(&[PROBE]).ok()?;
+            let found = metadata(&[PROBE_TOPIC]).ok()?;
             let mut led = found.topics.iter().flat_map(|topic| &topic.partitions);
             let found = led.find(|one| one.leader_id.0 >= 0 && i64::from(one.leader_id.0) != controller)?;
             Some((found.partition_index, found.leader_id.0))
         };
-        until("not only the controller leads", || led_by_another().is_some());
+        wait_until("not only the controller leads", || led_by_another().is_some());
         let (partition, leader) = led_by_another().expect("just seen");
-        let begun = Instant::now();
+        let started = Instant::now();
         self.ctl(&format!("kill {leader}"));
-        until("a record is acknowledged", || acknowledge(partition).is_ok());
-        begun.elapsed()
+        wait_until("a record is acknowledged", || produce_probe(partition).is_ok());
+        started.elapsed()
     }
 }
 
-fn until(what: &str, holds: impl Fn() -> bool) {
-    let begun = Instant::now();
+fn wait_until(what: &str, holds: impl Fn() -> bool) {
+    let started = Instant::now();
     while !holds() {
-        assert!(begun.elapsed() < PATIENCE, "not in time: {what}");
-        thread::sleep(RETRY);
+        assert!(started.elapsed() < TIMEOUT, "not in time: {what}");
+        thread::sleep(RETRY_BACKOFF);
     }
 }
 
@@ -246,9 +246,9 @@ fn median_acknowledgement() -> Duration {
     let mut connection = Connection::to_leader(0).expect("it leads");
     let mut took: Vec<Duration> = (0..SAMPLES)
         .map(|_| {
-            let begun = Instant::now();
-            connection.produce(PROBE, &[0]).expect("acknowledged");
-            begun.elapsed()
+            let started = Instant::now();
+            connection.produce(PROBE_TOPIC, &[0]).expect("acknowledged");
+            started.elapsed()
         })
         .collect();
     took.sort_unstable();
@@ -256,8 +256,8 @@ fn median_acknowledgement() -> Duration {
 }
 
 /// One record into a partition of the probe, on all replicas.
-fn acknowledge(partition: i32) -> io::Result<()> {
-    Connection::to_leader(partition)?.produce(PROBE, &[partition])
+fn produce_probe(partition: i32) -> io::Result<()> {
+    Connection::to_leader(partition)?.produce(PROBE_TOPIC, &[partition])
 }
 
 /// One record into each partition.
@@ -284,7 +284,7 @@ fn metadata(topics: &[&str]) -> io::Result<m::MetadataResponse> {
     any.metadata(topics)
 }
 
-fn is_whole(topics: &[&str]) -> bool {
+fn is_fully_replicated(topics: &[&str]) -> bool {
     metadata(topics).is_ok_and(|found| {
         let partitions = || found.topics.iter().flat_map(|topic| &topic.partitions);
         partitions().count() > 0 && partitions().all(|one| one.leader_id.0 >= 0 && one.isr_nodes.len() == 3)
@@ -295,7 +295,7 @@ fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
-fn refused(code: i16) -> io::Error {
+fn kafka_error(code: i16) -> io::Error {
     io::Error::other(format!("error {code}"))
 }
 
@@ -305,39 +305,39 @@ impl Connection {
     fn new(port: u16) -> io::Result<Connection> {
         let stream = TcpStream::connect(("127.0.0.1", port))?;
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
         Ok(Connection(stream))
     }
 
     fn to_broker(id: i32) -> io::Result<Connection> {
-        let nth = u16::try_from(id - 1).map_err(|_| refused(-1))?;
+        let nth = u16::try_from(id - 1).map_err(|_| kafka_error(-1))?;
         Connection::new(FIRST_PORT + nth)
     }
 
     fn to_leader(partition: i32) -> io::Result<Connection> {
-        let found = metadata(&[PROBE])?;
+        let found = metadata(&[PROBE_TOPIC])?;
         let partitions = found.topics.iter().flat_map(|topic| &topic.partitions);
         let leader =
             partitions.filter(|found| found.partition_index == partition).map(|found| found.leader_id.0).next();
         Connection::to_broker(leader.ok_or(io::ErrorKind::NotFound)?)
     }
 
-    fn ask(&mut self, version: i16, request: Request) -> io::Result<Response> {
+    fn send(&mut self, version: i16, request: Request) -> io::Result<Response> {
         let header =
             RequestHeader { api: request.api(), version, correlation_id: 1, client_id: None, client_host: None };
         let frame = codec::encode_request(&header, &request).expect("encodes").to_bytes();
         self.0.write_all(&frame)?;
         let mut length = [0; 4];
         self.0.read_exact(&mut length)?;
-        let mut answer = vec![0; usize::try_from(u32::from_be_bytes(length)).expect("short")];
-        self.0.read_exact(&mut answer)?;
-        Ok(codec::decode_response(header.api, version, Bytes::from(answer)).expect("readable").1)
+        let mut payload = vec![0; usize::try_from(u32::from_be_bytes(length)).expect("short")];
+        self.0.read_exact(&mut payload)?;
+        Ok(codec::decode_response(header.api, version, Bytes::from(payload)).expect("readable").1)
     }
 
     fn metadata(&mut self, topics: &[&str]) -> io::Result<m::MetadataResponse> {
         let named = |topic: &&str| MetadataRequestTopic::default().with_name(Some(m::TopicName(text(topic))));
-        let asked = m::MetadataRequest::default().with_topics(Some(topics.iter().map(named).collect()));
-        match self.ask(9, Request::Metadata(asked))? {
+        let request = m::MetadataRequest::default().with_topics(Some(topics.iter().map(named).collect()));
+        match self.send(9, Request::Metadata(request))? {
             Response::Metadata(found) => Ok(found),
             other => panic!("metadata, and not {other:?}"),
         }
@@ -353,8 +353,8 @@ impl Connection {
             data.map(|index| PartitionProduceData::default().with_index(*index).with_records(Some(records.clone())));
         let data = TopicProduceData::default().with_name(m::TopicName(text(topic))).with_partition_data(data.collect());
         let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(30_000).with_topic_data(vec![data]);
-        let Response::Produce(told) = self.ask(9, Request::Produce(request))? else { panic!("another answer") };
-        let codes = told.responses.iter().flat_map(|topic| &topic.partition_responses).map(|one| one.error_code);
-        codes.filter(|code| *code != 0).map(refused).map(Err).next().unwrap_or(Ok(()))
+        let Response::Produce(response) = self.send(9, Request::Produce(request))? else { panic!("another answer") };
+        let codes = response.responses.iter().flat_map(|topic| &topic.partition_responses).map(|one| one.error_code);
+        codes.filter(|code| *code != 0).map(kafka_error).map(Err).next().unwrap_or(Ok(()))
     }
 }

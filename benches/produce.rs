@@ -11,9 +11,9 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium::cluster::store::{BrokerStore, Durability, StoreNote, StoreOptions};
+use kafkarium::cluster::store::{BrokerStore, Durability, StoreEvent, StoreOptions};
 use kafkarium::engine::config::TopicConfig;
-use kafkarium::engine::io::{Ctx, LogRead, Sequences};
+use kafkarium::engine::io::{Ctx, LogRead, SequenceCounters};
 use kafkarium::engine::log::PartitionLog;
 use kafkarium::engine::prng::Prng;
 use kafkarium::engine::time::{Instant, WallTime};
@@ -27,7 +27,7 @@ use std::sync::{Arc, Mutex};
 
 const MB: usize = 1_000_000;
 /// What a broker writes at once, in bytes.
-const GROUP: usize = 256 * 1024;
+const GROUP_COMMIT_BYTES: usize = 256 * 1024;
 /// Runs with and without validation alternate, so that other load affects both.
 const ROUNDS: usize = 5;
 const NOW_MS: i64 = 1_704_067_200_000;
@@ -87,16 +87,16 @@ fn frame(batch: &Batch) -> Bytes {
 }
 
 /// Runs this many requests. Returns their CPU time in seconds.
-fn run(frame: &Bytes, count: usize, with_look: bool) -> f64 {
+fn run(frame: &Bytes, count: usize, validate: bool) -> f64 {
     let directory = tempfile::tempdir().expect("a directory");
     let (sender, notes) = channel();
     let sender = Mutex::new(sender);
     let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
     let options = StoreOptions { durability: Durability::Process, ..StoreOptions::default() };
     let mut store = BrokerStore::open(directory.path(), options, notify).expect("opens");
-    let (mut random, mut sequences, config) = (Prng::new(1), Sequences::default(), TopicConfig::default());
+    let (mut random, mut sequences, config) = (Prng::new(1), SequenceCounters::default(), TopicConfig::default());
     let mut out = Vec::new();
-    let (mut safe, mut bytes) = (0, 0);
+    let (mut persisted, mut bytes) = (0, 0);
     let start = cpu_seconds();
     let mut log = None;
     for number in 0..count {
@@ -108,22 +108,22 @@ fn run(frame: &Bytes, count: usize, with_look: bool) -> f64 {
         let (_, request) = codec::decode_request(Bytes::copy_from_slice(frame)).expect("a request");
         let Request::Produce(request) = request else { panic!("another request") };
         let records = request.topic_data[0].partition_data[0].records.as_ref().expect("records");
-        let batch = Batch::parse_alone(records).expect("a batch");
+        let batch = Batch::parse_single(records).expect("a batch");
         bytes += batch.size();
-        let appended = log.append_as_leader(&mut cx, vec![batch], 0, &config, with_look).expect("taken");
-        let answer = PartitionProduceResponse::default().with_base_offset(appended.first_offset);
-        let answer = TopicProduceResponse::default().with_partition_responses(vec![answer]);
-        let answer = Response::Produce(ProduceResponse::default().with_responses(vec![answer]));
-        std::hint::black_box(codec::encode_response(&header(), &answer).expect("encodes"));
+        let appended = log.append_as_leader(&mut cx, vec![batch], 0, &config, validate).expect("taken");
+        let response = PartitionProduceResponse::default().with_base_offset(appended.first_offset);
+        let response = TopicProduceResponse::default().with_partition_responses(vec![response]);
+        let response = Response::Produce(ProduceResponse::default().with_responses(vec![response]));
+        std::hint::black_box(codec::encode_response(&header(), &response).expect("encodes"));
         cx.finish();
         out.clear();
-        if bytes >= GROUP || number + 1 == count {
+        if bytes >= GROUP_COMMIT_BYTES || number + 1 == count {
             bytes = 0;
             if store.persist(sequences.persist, false) {
-                safe = sequences.persist;
+                persisted = sequences.persist;
             }
-            while safe < sequences.persist || !store.has_room() {
-                wait(&notes, &mut safe);
+            while persisted < sequences.persist || !store.has_capacity() {
+                wait_for_note(&notes, &mut persisted);
             }
         }
     }
@@ -131,11 +131,11 @@ fn run(frame: &Bytes, count: usize, with_look: bool) -> f64 {
     cpu_seconds() - start
 }
 
-fn wait(notes: &Receiver<StoreNote>, safe: &mut u64) {
+fn wait_for_note(notes: &Receiver<StoreEvent>, persisted: &mut u64) {
     match notes.recv().expect("the store lives") {
-        StoreNote::Persisted { seq } => *safe = (*safe).max(seq),
-        StoreNote::HasRoom => {}
-        StoreNote::Failed { reason } => panic!("{reason}"),
+        StoreEvent::Persisted { seq } => *persisted = (*persisted).max(seq),
+        StoreEvent::HasCapacity => {}
+        StoreEvent::Failed { reason } => panic!("{reason}"),
     }
 }
 

@@ -5,14 +5,14 @@
 #[path = "../tests/it/recording/feed.rs"]
 mod feed;
 
-use feed::Feed;
-use kafkarium::common::picture::observation::recorder::{EVERY_MS, Recorder};
+use feed::SnapshotFeed;
+use kafkarium::common::picture::observation::recorder::{FRAME_INTERVAL_MS, Recorder};
 use kafkarium::common::picture::view::ViewRequest;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::time::{Duration, Instant};
 
-struct Counting;
+struct CountingAllocator;
 
 static HELD: AtomicIsize = AtomicIsize::new(0);
 
@@ -21,7 +21,7 @@ fn count(size: usize, sign: isize) {
 }
 
 // SAFETY: every call is handed on to the system's allocator unchanged.
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size(), 1);
         // SAFETY: the caller's promises are the system's.
@@ -43,12 +43,12 @@ unsafe impl GlobalAlloc for Counting {
 }
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 /// Ten minutes.
-const PICTURES: u64 = 600_000 / EVERY_MS;
+const FRAMES: u64 = 600_000 / FRAME_INTERVAL_MS;
 
-fn mean_and_most(times: &[Duration]) -> String {
+fn mean_and_max(times: &[Duration]) -> String {
     let mean = times.iter().sum::<Duration>() / u32::try_from(times.len()).unwrap_or(u32::MAX).max(1);
     format!("{:>8.1} µs mean, {:>9.1} µs most", micros(mean), micros(times.iter().max().copied().unwrap_or_default()))
 }
@@ -60,23 +60,23 @@ fn micros(time: Duration) -> f64 {
 fn main() {
     for (brokers, partitions, busy) in [(5, 28, 28), (3, 64, 14), (5, 100, 100), (5, 600, 600), (9, 10_000, 500)] {
         let before = HELD.load(Ordering::Relaxed);
-        let (mut feed, mut recorder) = (Feed::new(brokers, partitions, busy), Recorder::default());
+        let (mut feed, mut recorder) = (SnapshotFeed::new(brokers, partitions, busy), Recorder::default());
         let mut taken = Vec::new();
-        for _ in 0..PICTURES {
-            feed.go_on(EVERY_MS);
-            let begun = Instant::now();
+        for _ in 0..FRAMES {
+            feed.advance(FRAME_INTERVAL_MS);
+            let started = Instant::now();
             recorder.record(&feed.observer);
-            taken.push(begun.elapsed());
+            taken.push(started.elapsed());
         }
         let held = HELD.load(Ordering::Relaxed) - before;
         let (from_ms, now_ms) = (feed.now_ms.saturating_sub(600_000), feed.now_ms);
         let mut sought = Vec::new();
         for step in 0..500 {
             let at_ms = from_ms + (now_ms - from_ms) * (step * 7 % 500) / 500;
-            let want = ViewRequest { at_ms: Some(at_ms), end_ms: Some(now_ms), ..ViewRequest::default() };
-            let begun = Instant::now();
-            let view = recorder.recall(&mut feed.observer, &want, at_ms).expect("it is recorded");
-            sought.push(begun.elapsed());
+            let request = ViewRequest { at_ms: Some(at_ms), end_ms: Some(now_ms), ..ViewRequest::default() };
+            let started = Instant::now();
+            let view = recorder.view_at(&mut feed.observer, &request, at_ms).expect("it is recorded");
+            sought.push(started.elapsed());
             assert!(view.rows.total == partitions);
         }
         println!(
@@ -85,7 +85,7 @@ fn main() {
             held >> 20,
             recorder.bytes() >> 20,
         );
-        println!("    taking one {}", mean_and_most(&taken));
-        println!("    seeking    {}", mean_and_most(&sought));
+        println!("    taking one {}", mean_and_max(&taken));
+        println!("    seeking    {}", mean_and_max(&sought));
     }
 }

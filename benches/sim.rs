@@ -2,7 +2,7 @@
 //! with 3 brokers and 100 records a second. `cargo bench --bench sim`.
 
 use divan::Bencher;
-use kafkarium::cluster::hosts::sim::run::Run;
+use kafkarium::cluster::hosts::sim::run::SimRun;
 use kafkarium::cluster::hosts::sim::run::timeline::Timeline;
 use kafkarium::common::language::parse_line;
 use kafkarium::engine::time::Instant;
@@ -16,11 +16,11 @@ fn main() {
 
 /// A run of 60 virtual seconds at its end, the load still on.
 fn full_run() -> Timeline {
-    let mut timeline = Timeline::new(Run::open(SEED, 3));
+    let mut timeline = Timeline::new(SimRun::interactive(SEED, 3));
     let lines = ["topic create orders --partitions 6 --replicas 3", "produce orders --rate 100/s"];
-    lines.iter().for_each(|line| assert!(timeline.command(parse_line(line).expect("a command")).is_done()));
+    lines.iter().for_each(|line| assert!(timeline.execute(parse_line(line).expect("a command")).is_done()));
     timeline.run_to(Instant::from_millis(LENGTH_MS));
-    assert!(timeline.broken().is_none(), "a run without faults breaks no rule");
+    assert!(timeline.violation().is_none(), "a run without faults breaks no rule");
     timeline
 }
 

@@ -6,7 +6,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 use bytes::Bytes;
-use kafkarium::cluster::store::{BrokerStore, Durability, MemoryStore, StoreNote, StoreOptions};
+use kafkarium::cluster::store::{BrokerStore, Durability, MemoryStore, StoreEvent, StoreOptions};
 use kafkarium::engine::io::{LogRead, LogStore, StorageOp};
 use kafkarium::protocol::batch::{Batch, BatchHeader};
 use kafkarium::protocol::ids::{LogId, PartitionId, TopicId};
@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 const PARTITIONS: u64 = 6;
-const GROUP: usize = 256 * 1024;
+const GROUP_COMMIT_BYTES: usize = 256 * 1024;
 const MB: usize = 1_000_000;
 
 fn main() {
@@ -62,31 +62,31 @@ fn write(durability: Durability, directory: &std::path::Path, body: &Bytes, coun
         let partition = PartitionId::new(TopicId::METADATA, 0);
         store.write(StorageOp::CreateLog { log: LogId(log), partition, topic: "bench".to_owned() });
     }
-    let (mut seq, mut safe, mut bytes) = (0, 0, 0);
+    let (mut seq, mut persisted, mut bytes) = (0, 0, 0);
     for n in 0..count {
         let offset = i64::try_from(n).expect("an offset");
-        let batch = Batch::seal(header(), body.clone()).stamped(offset, 1);
+        let batch = Batch::from_parts(header(), body.clone()).with_offset_and_epoch(offset, 1);
         bytes += batch.size();
         store.write(StorageOp::Append { log: LogId(n as u64 % PARTITIONS), batch });
-        if bytes >= GROUP || n + 1 == count {
+        if bytes >= GROUP_COMMIT_BYTES || n + 1 == count {
             bytes = 0;
             seq += 1;
             if store.persist(seq, false) {
-                safe = seq;
+                persisted = seq;
             }
-            while seq - safe > 4 || !store.has_room() {
-                wait(&notes, &mut safe);
+            while seq - persisted > 4 || !store.has_capacity() {
+                wait_for_note(&notes, &mut persisted);
             }
         }
     }
     drop(store.close().expect("closes"));
 }
 
-fn wait(notes: &Receiver<StoreNote>, safe: &mut u64) {
+fn wait_for_note(notes: &Receiver<StoreEvent>, persisted: &mut u64) {
     match notes.recv().expect("the store lives") {
-        StoreNote::Persisted { seq } => *safe = (*safe).max(seq),
-        StoreNote::HasRoom => {}
-        StoreNote::Failed { reason } => panic!("{reason}"),
+        StoreEvent::Persisted { seq } => *persisted = (*persisted).max(seq),
+        StoreEvent::HasCapacity => {}
+        StoreEvent::Failed { reason } => panic!("{reason}"),
     }
 }
 

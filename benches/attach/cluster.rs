@@ -40,12 +40,12 @@ const VOTERS: i32 = 3;
 const PARTITIONS: i32 = 50;
 const GROUPS_TOPIC: &str = "__consumer_offsets";
 /// The partitions that a group reads, ...
-const READ: i32 = 10;
+const PARTITIONS_PER_GROUP: i32 = 10;
 /// ... and its lag in each.
-const BEHIND: i64 = 7;
+const GROUP_LAG: i64 = 7;
 const RECORD_BYTES: i64 = 1_000;
 const DISK_BYTES: i64 = 4 << 40;
-const LONGEST_REQUEST: usize = 1 << 20;
+const MAX_REQUEST_BYTES: usize = 1 << 20;
 /// The APIs that it serves.
 const SERVED: [ApiKey; 17] = [
     ApiKey::ApiVersions,
@@ -69,21 +69,21 @@ const SERVED: [ApiKey; 17] = [
 
 /// How large it is.
 #[derive(Debug, Clone, Copy)]
-pub struct Size {
+pub struct ClusterSize {
     pub brokers: i32,
     /// Of the users' topics in total; a multiple of 50.
     pub partitions: i32,
     pub groups: i32,
 }
 
-/// See the module.
-pub struct Cluster {
-    size: Size,
+/// A fake large cluster that serves generated metadata, offsets and groups.
+pub struct SyntheticCluster {
+    size: ClusterSize,
     ports: Vec<u16>,
-    began: Instant,
+    started: Instant,
     topics: Vec<MetadataResponseTopic>,
     /// Requests that were answered, all brokers together.
-    pub answered: AtomicU64,
+    pub requests_served: AtomicU64,
 }
 
 fn text(text: impl Into<String>) -> StrBytes {
@@ -95,7 +95,7 @@ fn ids(ids: &[i32]) -> Vec<BrokerId> {
 }
 
 /// Returns scattered numbers, the same in each run.
-fn scattered(number: i32) -> i32 {
+fn hash(number: i32) -> i32 {
     let mixed = (i64::from(number) + 1).wrapping_mul(0x9E37_79B9_7F4A_7C15_u64 as i64);
     ((mixed >> 33) & 0x3FFF_FFFF) as i32
 }
@@ -106,20 +106,20 @@ fn wall_ms() -> i64 {
 }
 
 /// Opens a port for each broker and answers until the process ends.
-pub async fn open(size: Size) -> io::Result<Arc<Cluster>> {
+pub async fn open(size: ClusterSize) -> io::Result<Arc<SyntheticCluster>> {
     let mut listeners = Vec::new();
     for _ in 0..size.brokers {
         listeners.push(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?);
     }
     let ports = listeners.iter().map(|listener| Ok(listener.local_addr()?.port())).collect::<io::Result<_>>()?;
-    let cluster = Arc::new(Cluster::new(size, ports));
+    let cluster = Arc::new(SyntheticCluster::new(size, ports));
     for (listener, broker) in listeners.into_iter().zip(1..) {
         tokio::spawn(accept(Arc::clone(&cluster), broker, listener));
     }
     Ok(cluster)
 }
 
-async fn accept(cluster: Arc<Cluster>, broker: i32, listener: TcpListener) {
+async fn accept(cluster: Arc<SyntheticCluster>, broker: i32, listener: TcpListener) {
     while let Ok((stream, _)) = listener.accept().await {
         let cluster = Arc::clone(&cluster);
         tokio::spawn(async move {
@@ -130,10 +130,15 @@ async fn accept(cluster: Arc<Cluster>, broker: i32, listener: TcpListener) {
     }
 }
 
-impl Cluster {
-    fn new(size: Size, ports: Vec<u16>) -> Cluster {
-        let mut cluster =
-            Cluster { size, ports, began: Instant::now(), topics: Vec::new(), answered: AtomicU64::new(0) };
+impl SyntheticCluster {
+    fn new(size: ClusterSize, ports: Vec<u16>) -> SyntheticCluster {
+        let mut cluster = SyntheticCluster {
+            size,
+            ports,
+            started: Instant::now(),
+            topics: Vec::new(),
+            requests_served: AtomicU64::new(0),
+        };
         let topics = (0..size.partitions / PARTITIONS).map(|topic| format!("topic-{topic:04}"));
         cluster.topics = topics
             .chain([GROUPS_TOPIC.to_owned()])
@@ -150,7 +155,7 @@ impl Cluster {
 
     /// The brokers with a copy of a partition, its leader first.
     fn replicas(&self, topic: i32, partition: i32) -> Vec<i32> {
-        let first = scattered(topic * PARTITIONS + partition);
+        let first = hash(topic * PARTITIONS + partition);
         let step = 1 + first / self.size.brokers % (self.size.brokers / REPLICAS).max(1);
         (0..REPLICAS.min(self.size.brokers)).map(|copy| (first + copy * step) % self.size.brokers + 1).collect()
     }
@@ -173,37 +178,37 @@ impl Cluster {
     }
 
     /// The present log end offset: some partitions get a few records per second.
-    fn end(&self, partition: i32) -> i64 {
-        let written = self.began.elapsed().as_millis() as i64 * i64::from(partition % 5) / 1_000;
+    fn log_end(&self, partition: i32) -> i64 {
+        let written = self.started.elapsed().as_millis() as i64 * i64::from(partition % 5) / 1_000;
         1_000 + 10 * i64::from(partition) + written
     }
 
     fn coordinator(&self, group: i32) -> i32 {
-        self.replicas(self.size.partitions / PARTITIONS, scattered(group) % PARTITIONS)[0]
+        self.replicas(self.size.partitions / PARTITIONS, hash(group) % PARTITIONS)[0]
     }
 
     /// The number in a group's name.
-    fn number_of(group: &GroupId) -> i32 {
+    fn group_number(group: &GroupId) -> i32 {
         group.rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(0)
     }
 
     /// The topic that a group reads.
-    fn read_by(&self, group: i32) -> &MetadataResponseTopic {
-        &self.topics[scattered(group) as usize % (self.topics.len() - 1)]
+    fn topic_of_group(&self, group: i32) -> &MetadataResponseTopic {
+        &self.topics[hash(group) as usize % (self.topics.len() - 1)]
     }
 
     async fn serve(&self, broker: i32, mut stream: TcpStream) -> io::Result<()> {
-        let frames = FrameSplitter::new(LONGEST_REQUEST);
+        let frames = FrameSplitter::new(MAX_REQUEST_BYTES);
         let mut buffer = BytesMut::new();
         loop {
-            while let Some(frame) = frames.next(&mut buffer).map_err(io::Error::other)? {
+            while let Some(frame) = frames.next_frame(&mut buffer).map_err(io::Error::other)? {
                 let (header, request) = decode_request(frame).map_err(io::Error::other)?;
-                let response = self.answer(broker, header.version, &request);
+                let response = self.handle(broker, header.version, &request);
                 let response =
                     response.ok_or_else(|| io::Error::other(format!("{} is not served", header.api.name())))?;
                 let frame = encode_response(&header, &response).map_err(io::Error::other)?;
-                self.answered.fetch_add(1, Ordering::Relaxed);
-                for piece in frame.pieces {
+                self.requests_served.fetch_add(1, Ordering::Relaxed);
+                for piece in frame.chunks {
                     stream.write_all(&piece).await?;
                 }
             }
@@ -213,7 +218,7 @@ impl Cluster {
         }
     }
 
-    fn answer(&self, broker: i32, version: i16, request: &Request) -> Option<Response> {
+    fn handle(&self, broker: i32, version: i16, request: &Request) -> Option<Response> {
         Some(match request {
             Request::ApiVersions(_) => {
                 let finalized = FinalizedFeatures { epoch: -1, levels: Vec::new() };
@@ -260,8 +265,8 @@ impl Cluster {
         let topics = match &request.topics {
             None => self.topics.clone(),
             Some(topics) => {
-                let is_asked = |name: &Option<m::TopicName>| topics.iter().any(|topic| topic.name == *name);
-                self.topics.iter().filter(|topic| is_asked(&topic.name)).cloned().collect()
+                let is_requested = |name: &Option<m::TopicName>| topics.iter().any(|topic| topic.name == *name);
+                self.topics.iter().filter(|topic| is_requested(&topic.name)).cloned().collect()
             }
         };
         m::MetadataResponse::default()
@@ -273,10 +278,10 @@ impl Cluster {
 
     fn offsets(&self, request: &m::ListOffsetsRequest) -> m::ListOffsetsResponse {
         let topic = |topic: &m::list_offsets_request::ListOffsetsTopic| {
-            let partition = |asked: &m::list_offsets_request::ListOffsetsPartition| {
-                let offset = if asked.timestamp == -2 { 0 } else { self.end(asked.partition_index) };
+            let partition = |requested: &m::list_offsets_request::ListOffsetsPartition| {
+                let offset = if requested.timestamp == -2 { 0 } else { self.log_end(requested.partition_index) };
                 ListOffsetsPartitionResponse::default()
-                    .with_partition_index(asked.partition_index)
+                    .with_partition_index(requested.partition_index)
                     .with_offset(offset)
                     .with_leader_epoch(1)
             };
@@ -288,7 +293,7 @@ impl Cluster {
 
     fn coordinators(&self, request: &m::FindCoordinatorRequest) -> m::FindCoordinatorResponse {
         let found = |key: &StrBytes| {
-            let broker = self.coordinator(Cluster::number_of(&GroupId(key.clone())));
+            let broker = self.coordinator(SyntheticCluster::group_number(&GroupId(key.clone())));
             let port = i32::from(self.ports[broker as usize - 1]);
             Coordinator::default()
                 .with_key(key.clone())
@@ -313,9 +318,9 @@ impl Cluster {
     }
 
     fn classic_group(&self, name: &GroupId) -> DescribedGroup {
-        let topic = self.read_by(Cluster::number_of(name)).name.clone().unwrap_or_default();
+        let topic = self.topic_of_group(SyntheticCluster::group_number(name)).name.clone().unwrap_or_default();
         let member = |number: i32| {
-            let half = READ / 2;
+            let half = PARTITIONS_PER_GROUP / 2;
             let assigned =
                 (number * half..(number + 1) * half).map(|partition| (topic.to_string(), partition)).collect();
             DescribedGroupMember::default()
@@ -333,12 +338,12 @@ impl Cluster {
     }
 
     fn consumer_group(&self, name: &GroupId) -> consumer::DescribedGroup {
-        let topic = self.read_by(Cluster::number_of(name));
+        let topic = self.topic_of_group(SyntheticCluster::group_number(name));
         let name_of_topic = topic.name.clone().unwrap_or_default();
         let partitions = consumer::TopicPartitions::default()
             .with_topic_id(topic.topic_id)
             .with_topic_name(name_of_topic.clone())
-            .with_partitions((0..READ).collect());
+            .with_partitions((0..PARTITIONS_PER_GROUP).collect());
         let assignment = Assignment::default().with_topic_partitions(vec![partitions]);
         let member = Member::default()
             .with_member_id(text("app-0"))
@@ -358,31 +363,32 @@ impl Cluster {
     }
 
     fn committed(&self, name: &GroupId) -> OffsetFetchResponseGroup {
-        let topic = self.read_by(Cluster::number_of(name));
+        let topic = self.topic_of_group(SyntheticCluster::group_number(name));
         let partition = |partition: i32| {
             let committed = OffsetFetchResponsePartitions::default().with_partition_index(partition);
-            committed.with_committed_offset(self.end(partition) - BEHIND).with_committed_leader_epoch(1)
+            committed.with_committed_offset(self.log_end(partition) - GROUP_LAG).with_committed_leader_epoch(1)
         };
         let read = OffsetFetchResponseTopics::default()
             .with_name(topic.name.clone().unwrap_or_default())
             .with_topic_id(topic.topic_id)
-            .with_partitions((0..READ).map(partition).collect());
+            .with_partitions((0..PARTITIONS_PER_GROUP).map(partition).collect());
         OffsetFetchResponseGroup::default().with_group_id(name.clone()).with_topics(vec![read])
     }
 
     fn log_dirs(&self, broker: i32, request: &m::DescribeLogDirsRequest) -> m::DescribeLogDirsResponse {
-        let is_asked = |topic: &MetadataResponseTopic, partition: i32| match &request.topics {
+        let is_requested = |topic: &MetadataResponseTopic, partition: i32| match &request.topics {
             None => true,
-            Some(asked) => asked
-                .iter()
-                .any(|asked| Some(&asked.topic) == topic.name.as_ref() && asked.partitions.contains(&partition)),
+            Some(requested) => requested.iter().any(|requested| {
+                Some(&requested.topic) == topic.name.as_ref() && requested.partitions.contains(&partition)
+            }),
         };
         let topic = |topic: &MetadataResponseTopic| {
             let here = topic.partitions.iter().filter(|partition| partition.replica_nodes.contains(&BrokerId(broker)));
-            let here = here.map(|partition| partition.partition_index).filter(|partition| is_asked(topic, *partition));
+            let here =
+                here.map(|partition| partition.partition_index).filter(|partition| is_requested(topic, *partition));
             let size = |partition| {
                 let log = DescribeLogDirsPartition::default().with_partition_index(partition);
-                log.with_partition_size(self.end(partition) * RECORD_BYTES)
+                log.with_partition_size(self.log_end(partition) * RECORD_BYTES)
             };
             let partitions: Vec<_> = here.map(size).collect();
             let name = topic.name.clone().unwrap_or_default();
@@ -399,7 +405,7 @@ impl Cluster {
 
     fn quorum(&self) -> m::DescribeQuorumResponse {
         let now_ms = wall_ms();
-        let end = self.began.elapsed().as_millis() as i64 / 500;
+        let end = self.started.elapsed().as_millis() as i64 / 500;
         let replica = |id: i32| {
             ReplicaState::default()
                 .with_replica_id(BrokerId(id))

@@ -8,10 +8,10 @@
 
 mod cluster;
 
-use cluster::Size;
-use kafkarium::cluster::hosts::attached::{AttachOptions, AttachedCluster, AttachedPort};
-use kafkarium::common::admin::dial::access::Access;
-use kafkarium::common::picture::view::{BrokerState, ClusterPort, ClusterView};
+use cluster::ClusterSize;
+use kafkarium::cluster::hosts::attached::{AttachOptions, AttachedBackend, AttachedCluster};
+use kafkarium::common::admin::net::config::ConnectionConfig;
+use kafkarium::common::picture::view::{BrokerState, ClusterView, ConsoleBackend};
 use kafkarium::tui::commands;
 use kafkarium::tui::draw::draw;
 use kafkarium::tui::model::{Model, Screen};
@@ -29,65 +29,65 @@ use std::time::{Duration, Instant};
 const BUDGET: u32 = 20;
 const TERMINAL: Rect = Rect { x: 0, y: 0, width: 160, height: 45 };
 /// How often the console checks for changes.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long requests are counted while only the cluster changes.
-const REST: Duration = Duration::from_secs(30);
-const PATIENCE: Duration = Duration::from_secs(60);
+const IDLE_TIME: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const FRAMES: usize = 200;
 
 fn main() {
-    let words: Vec<String> = std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
-    let numbers: Vec<i32> = words.iter().filter_map(|word| word.parse().ok()).collect();
+    let args: Vec<String> = std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
+    let numbers: Vec<i32> = args.iter().filter_map(|word| word.parse().ok()).collect();
     let size = match numbers[..] {
-        [brokers, partitions, groups] => Size { brokers, partitions, groups },
-        _ => Size { brokers: 100, partitions: 50_000, groups: 5_000 },
+        [brokers, partitions, groups] => ClusterSize { brokers, partitions, groups },
+        _ => ClusterSize { brokers: 100, partitions: 50_000, groups: 5_000 },
     };
-    if words.iter().any(|word| word == "serve") { serve(size) } else { measure(size) }
+    if args.iter().any(|word| word == "serve") { serve(size) } else { measure(size) }
 }
 
 /// Runs the cluster until its standard input is closed. Replies to each line with the number of requests so far.
-fn serve(size: Size) {
+fn serve(size: ClusterSize) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("threads");
     let cluster = runtime.block_on(cluster::open(size)).expect("ports");
     println!("{}", cluster.servers());
     eprintln!("kafkarium attach -b {}", cluster.servers());
     for _ in io::stdin().lock().lines().map_while(io::Result::ok) {
-        println!("{}", cluster.answered.load(Ordering::Relaxed));
+        println!("{}", cluster.requests_served.load(Ordering::Relaxed));
     }
 }
 
 /// The process that simulates the cluster.
-struct Played {
+struct ClusterProcess {
     process: Child,
-    asks: ChildStdin,
-    answers: BufReader<ChildStdout>,
+    stdin: ChildStdin,
+    stdout: BufReader<ChildStdout>,
     servers: String,
 }
 
-impl Played {
-    fn start(size: Size) -> Played {
+impl ClusterProcess {
+    fn start(size: ClusterSize) -> ClusterProcess {
         let program = std::env::current_exe().expect("its own path");
         let numbers = [size.brokers, size.partitions, size.groups].map(|number| number.to_string());
         let mut command = Command::new(program);
         command.arg("serve").args(numbers).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut process = command.spawn().expect("it starts");
-        let asks = process.stdin.take().expect("a pipe");
-        let mut answers = BufReader::new(process.stdout.take().expect("a pipe"));
+        let stdin = process.stdin.take().expect("a pipe");
+        let mut stdout = BufReader::new(process.stdout.take().expect("a pipe"));
         let mut servers = String::new();
-        answers.read_line(&mut servers).expect("its addresses");
-        Played { process, asks, answers, servers: servers.trim().to_owned() }
+        stdout.read_line(&mut servers).expect("its addresses");
+        ClusterProcess { process, stdin, stdout, servers: servers.trim().to_owned() }
     }
 
     /// The number of requests that it has answered.
-    fn answered(&mut self) -> u64 {
-        writeln!(self.asks).expect("it runs");
+    fn request_count(&mut self) -> u64 {
+        writeln!(self.stdin).expect("it runs");
         let mut line = String::new();
-        self.answers.read_line(&mut line).expect("it runs");
+        self.stdout.read_line(&mut line).expect("it runs");
         line.trim().parse().expect("a number")
     }
 }
 
-impl Drop for Played {
+impl Drop for ClusterProcess {
     fn drop(&mut self) {
         // It may have ended already.
         let _ = self.process.kill();
@@ -96,41 +96,41 @@ impl Drop for Played {
 }
 
 /// A user who looks at it, with the console's own model.
-struct Looker {
-    port: AttachedPort,
+struct BenchConsole {
+    backend: AttachedBackend,
     model: Model,
 }
 
-impl Looker {
-    fn look(&mut self) {
-        let view = self.port.view(&self.model.view_request());
+impl BenchConsole {
+    fn refresh(&mut self) {
+        let view = self.backend.view(&self.model.view_request());
         update(&mut self.model, Msg::View(view));
     }
 
     /// Opens a screen. Returns the time until all its data is known.
-    fn open(&mut self, screen: Screen, is_whole: impl Fn(&ClusterView) -> bool) -> Duration {
+    fn open(&mut self, screen: Screen, is_complete: impl Fn(&ClusterView) -> bool) -> Duration {
         self.model.screen = screen;
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
-            self.look();
-            let took = begun.elapsed();
-            if is_whole(&self.model.view) {
+            self.refresh();
+            let took = started.elapsed();
+            if is_complete(&self.model.view) {
                 return took;
             }
-            assert!(took < PATIENCE, "{screen:?} is not whole after {PATIENCE:?}");
-            std::thread::sleep(LOOK_EVERY);
+            assert!(took < TIMEOUT, "{screen:?} is not whole after {TIMEOUT:?}");
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
     /// The median time that a picture and its frame take.
-    fn frame(&mut self) -> Duration {
+    fn frame_time(&mut self) -> Duration {
         let mut buffer = Buffer::empty(TERMINAL);
         let mut times: Vec<Duration> = (0..FRAMES)
             .map(|_| {
-                let begun = Instant::now();
-                self.look();
+                let started = Instant::now();
+                self.refresh();
                 draw(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
-                begun.elapsed()
+                started.elapsed()
             })
             .collect();
         times.sort_unstable();
@@ -139,7 +139,7 @@ impl Looker {
 }
 
 /// Every broker is known to be up, and every partition in view has its offsets.
-fn knows_partitions(view: &ClusterView) -> bool {
+fn has_partitions(view: &ClusterView) -> bool {
     let rows = &view.rows.rows;
     !rows.is_empty()
         && view.brokers.iter().all(|card| card.state == BrokerState::Running)
@@ -147,7 +147,7 @@ fn knows_partitions(view: &ClusterView) -> bool {
 }
 
 /// Whether the members of every group in view are known, and the lag of the selected one.
-fn knows_groups(view: &ClusterView) -> bool {
+fn has_groups(view: &ClusterView) -> bool {
     let Some(groups) = &view.groups else { return false };
     let detail = groups.detail.iter().flat_map(|group| &group.partitions);
     !groups.rows.is_empty()
@@ -156,41 +156,41 @@ fn knows_groups(view: &ClusterView) -> bool {
         && detail.clone().all(|partition| partition.lag().is_some())
 }
 
-fn knows_topics(view: &ClusterView) -> bool {
+fn has_topics(view: &ClusterView) -> bool {
     let rows = view.topics.iter().flat_map(|topics| &topics.rows);
     rows.clone().next().is_some() && rows.clone().all(|row| row.bytes.is_some())
 }
 
-fn measure(size: Size) {
-    let mut played = Played::start(size);
-    let access = Access::plain(&played.servers, "bench").expect("addresses");
+fn measure(size: ClusterSize) {
+    let mut cluster_process = ClusterProcess::start(size);
+    let access = ConnectionConfig::plaintext(&cluster_process.servers, "bench").expect("addresses");
     let options = AttachOptions { access, name: "synthetic".to_owned(), budget: BUDGET, may_change: false };
-    let begun = Instant::now();
+    let started = Instant::now();
     let watched = AttachedCluster::open(options).expect("threads");
-    let port = AttachedPort::open(&watched);
-    let commands = commands::palette(port.commands()).into();
-    let mut looker = Looker { port, model: Model::new(Theme::new(ThemeName::Dark), commands, TERMINAL) };
-    let named = looker.open(Screen::Cluster, |view| !view.rows.rows.is_empty());
-    looker.open(Screen::Cluster, knows_partitions);
-    let opened = begun.elapsed();
-    let frame = looker.frame();
+    let backend = AttachedBackend::open(&watched);
+    let commands = commands::palette_commands(backend.commands()).into();
+    let mut console = BenchConsole { backend, model: Model::new(Theme::new(ThemeName::Dark), commands, TERMINAL) };
+    let named = console.open(Screen::Cluster, |view| !view.rows.rows.is_empty());
+    console.open(Screen::Cluster, has_partitions);
+    let opened = started.elapsed();
+    let frame = console.frame_time();
     // The higher limit at the start no longer applies.
     std::thread::sleep(Duration::from_secs(5));
     let (mut total, mut most, rest_begun) = (0, 0, Instant::now());
-    let mut before = played.answered();
-    while rest_begun.elapsed() < REST {
+    let mut before = cluster_process.request_count();
+    while rest_begun.elapsed() < IDLE_TIME {
         let second = Instant::now();
         while second.elapsed() < Duration::from_secs(1) {
-            looker.look();
-            std::thread::sleep(LOOK_EVERY);
+            console.refresh();
+            std::thread::sleep(POLL_INTERVAL);
         }
-        let now = played.answered();
+        let now = cluster_process.request_count();
         (total, most, before) = (total + now - before, most.max(now - before), now);
     }
     let a_second = total as f64 / rest_begun.elapsed().as_secs_f64();
-    let groups = looker.open(Screen::Groups, knows_groups);
-    let topics = looker.open(Screen::Topics, knows_topics);
-    let Size { brokers, partitions, groups: group_count } = size;
+    let groups = console.open(Screen::Groups, has_groups);
+    let topics = console.open(Screen::Topics, has_topics);
+    let ClusterSize { brokers, partitions, groups: group_count } = size;
     println!("{brokers} brokers, {partitions} partitions, {group_count} groups");
     println!("| | figure |\n|---|---:|");
     println!("| brokers and partitions are named | {:.2} s |", named.as_secs_f64());

@@ -5,8 +5,8 @@
 //!
 //! Not here: the requests (`common::admin::acls`).
 
-use super::exit::{Exit, Failure, Outcome};
-use super::spoken::Spoken;
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::remote_args::RemoteArgs;
 use crate::common::admin::acls;
 use crate::common::escape;
 use crate::common::language::access::AclChange;
@@ -15,26 +15,26 @@ use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
 use std::io::{self, BufRead, IsTerminal, Write};
 
 /// Arguments of `acls`.
-pub type Acls = Spoken<Verb>;
+pub type AclsArgs = RemoteArgs<AclSubcommand>;
 
 /// A command of the language, and whether it asks for confirmation.
 #[derive(Debug)]
-pub struct Verb {
-    spoken: AclCommand,
-    is_sure: bool,
+pub struct AclSubcommand {
+    command: AclCommand,
+    is_confirmed: bool,
 }
 
 /// The argument that only a command line has.
 const YES: &str = "yes";
 
-impl Subcommand for Verb {
+impl Subcommand for AclSubcommand {
     fn augment_subcommands(command: Command) -> Command {
         let yes = Arg::new(YES).long("yes").action(ArgAction::SetTrue).help("Do not ask for confirmation");
         AclCommand::augment_subcommands(command).mut_subcommand("remove", |remove| remove.arg(yes))
     }
 
     fn augment_subcommands_for_update(command: Command) -> Command {
-        Verb::augment_subcommands(command)
+        AclSubcommand::augment_subcommands(command)
     }
 
     fn has_subcommand(name: &str) -> bool {
@@ -42,42 +42,42 @@ impl Subcommand for Verb {
     }
 }
 
-impl FromArgMatches for Verb {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Verb, clap::Error> {
-        let is_sure = matches.subcommand().is_some_and(|(verb, words)| verb == "remove" && words.get_flag(YES));
-        Ok(Verb { spoken: AclCommand::from_arg_matches(matches)?, is_sure })
+impl FromArgMatches for AclSubcommand {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<AclSubcommand, clap::Error> {
+        let is_confirmed = matches.subcommand().is_some_and(|(verb, args)| verb == "remove" && args.get_flag(YES));
+        Ok(AclSubcommand { command: AclCommand::from_arg_matches(matches)?, is_confirmed })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Verb::from_arg_matches(matches)?;
+        *self = AclSubcommand::from_arg_matches(matches)?;
         Ok(())
     }
 }
 
-impl Acls {
-    /// Does it.
-    pub fn run(&self) -> Outcome {
-        let Verb { spoken, is_sure } = &self.verb;
-        if let AclCommand::Remove(change) = spoken
-            && !is_sure
+impl AclsArgs {
+    /// Runs the subcommand.
+    pub fn run(&self) -> CliResult {
+        let AclSubcommand { command, is_confirmed } = &self.verb;
+        if let AclCommand::Remove(change) = command
+            && !is_confirmed
             && io::stdin().is_terminal()
         {
-            self.ask_first(change)?;
+            self.confirm_removal(change)?;
         }
-        self.cluster.carry_out(&language::Command::Acl(spoken.clone()), self.output)
+        self.cluster.execute(&language::Command::Acl(command.clone()), self.output)
     }
 
     /// Shows what is removed, and asks.
-    fn ask_first(&self, change: &AclChange) -> Outcome {
-        self.cluster.may_change()?;
-        let failed = |reason: String| Failure::new(Exit::Failed, reason);
-        let doomed = acls::doomed(change, &mut self.cluster.reach()?).map_err(failed)?;
-        if doomed.is_empty() {
+    fn confirm_removal(&self, change: &AclChange) -> CliResult {
+        self.cluster.check_writable()?;
+        let failed = |reason: String| CliError::new(ExitStatus::Failed, reason);
+        let matching = acls::preview_removal(change, &mut self.cluster.connect()?).map_err(failed)?;
+        if matching.is_empty() {
             // The command itself reports it.
             return Ok(());
         }
         let mut out = escape::stderr();
-        writeln!(out, "Clients that need these ACLs are refused without them:\n{doomed}")?;
+        writeln!(out, "Clients that need these ACLs are refused without them:\n{matching}")?;
         write!(out, "Type yes to remove them: ")?;
         out.flush()?;
         let mut answer = String::new();

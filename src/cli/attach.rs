@@ -2,23 +2,23 @@
 //!
 //! Not here: the requests to the cluster (`hosts::attached`) and the connection (`remote`).
 
+use super::buffered_output::BufferedOutput;
 use super::choose;
+use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
-use super::exit::{Exit, Failure, Outcome};
+use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::HttpArgs;
-use super::outlet::Outlet;
-use super::output::{self, Format};
-use super::remote::Bootstrap;
+use super::output::{self, OutputFormat};
 use super::schemas::SchemaArgs;
-use super::signals::ending_signal;
-use crate::cluster::hosts::attached::{AttachOptions, AttachedCluster, AttachedPort};
-use crate::cluster::player::LessonPort;
-use crate::common::admin::dial::access::Access;
-use crate::common::admin::settings::clusters::Clusters;
+use super::signals::shutdown_flag;
+use crate::cluster::hosts::attached::{AttachOptions, AttachedBackend, AttachedCluster};
+use crate::cluster::player::LessonBackend;
+use crate::common::admin::client_config::clusters::ClustersFile;
+use crate::common::admin::net::config::ConnectionConfig;
 use crate::common::escape;
 use crate::common::language::Reply;
-use crate::common::picture::census::Door;
-use crate::http::Server;
+use crate::common::picture::cluster_api::ClusterApi;
+use crate::http::HttpServer;
 use crate::tui::run;
 use clap::Args;
 use serde_json::{Value, json};
@@ -27,19 +27,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// How long the first picture may wait for the brokers.
-const SEEN_TIME: Duration = Duration::from_secs(3);
+/// How long the first view may wait for the brokers.
+const FIRST_VIEW_TIMEOUT: Duration = Duration::from_secs(3);
 /// The longest wait for an event before it checks whether the process is ending.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Open the console on an existing cluster
 #[derive(Debug, Clone, Args)]
-pub struct Attach {
+pub struct AttachArgs {
     /// The cluster: a name from `kafkarium clusters`, or bootstrap servers [default: choose one of the names]
     #[arg(value_name = "CLUSTER")]
     which: Option<String>,
     #[command(flatten)]
-    cluster: Bootstrap,
+    cluster: ConnectionArgs,
     /// The title in the console [default: the name of the cluster, or its first address]
     #[arg(long, value_name = "NAME", help_heading = "Connection")]
     name: Option<String>,
@@ -47,10 +47,10 @@ pub struct Attach {
     #[arg(long, help_heading = "Connection")]
     operate: bool,
     #[command(flatten)]
-    looks: LookArgs,
+    looks: PollArgs,
     /// json prints each event as a line of JSON instead of opening the console
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = Format::Text, help_heading = "Output")]
-    output: Format,
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
+    output: OutputFormat,
     #[command(flatten)]
     schemas: SchemaArgs,
     #[command(flatten)]
@@ -61,7 +61,7 @@ pub struct Attach {
 
 /// How much may be asked of a cluster.
 #[derive(Debug, Clone, Args)]
-pub struct LookArgs {
+pub struct PollArgs {
     /// The highest number of requests per second, on average, to observe the cluster
     #[arg(long, value_name = "N", default_value_t = 20, help_heading = "Connection")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
@@ -69,108 +69,110 @@ pub struct LookArgs {
 }
 
 /// Starts to observe a cluster.
-pub fn open(
-    cluster: &Bootstrap,
+pub fn open_attached(
+    cluster: &ConnectionArgs,
     name: Option<&str>,
     budget: u32,
     may_change: bool,
-) -> Result<AttachedCluster, Failure> {
+) -> Result<AttachedCluster, CliError> {
     if may_change {
-        cluster.may_change()?;
+        cluster.check_writable()?;
     }
-    reach(cluster, cluster.access()?, name, budget, may_change)
+    attach_with(cluster, cluster.connection_config()?, name, budget, may_change)
 }
 
-/// The same for a cluster that is reached so.
-fn reach(
-    cluster: &Bootstrap,
-    access: Access,
+/// Starts to observe a cluster with this connection config.
+fn attach_with(
+    cluster: &ConnectionArgs,
+    access: ConnectionConfig,
     name: Option<&str>,
     budget: u32,
     may_change: bool,
-) -> Result<AttachedCluster, Failure> {
+) -> Result<AttachedCluster, CliError> {
     let name = name.or(cluster.name()).unwrap_or_default().to_owned();
     let options = AttachOptions { access, name, budget, may_change };
-    AttachedCluster::open(options).map_err(|error| Failure::new(Exit::Internal, error.to_string()))
+    AttachedCluster::open(options).map_err(|error| CliError::new(ExitStatus::Internal, error.to_string()))
 }
 
-impl Attach {
+impl AttachArgs {
     /// The cluster that the options name. Without any, a person at a terminal chooses one of the names.
-    fn unnamed(&self, is_lines: bool) -> Result<Bootstrap, Failure> {
-        let Some(usual) = self.cluster.usual_servers().filter(|_| !is_lines) else { return Ok(self.cluster.clone()) };
-        let clusters = Clusters::open().map_err(|reason| Failure::new(Exit::Config, reason))?;
-        let chosen = choose::which(&clusters, usual, &mut stdin().lock(), &mut escape::stderr())?;
-        Ok(chosen.map_or_else(|| self.cluster.clone(), |name| self.cluster.named(&name)))
+    fn choose_cluster(&self, is_line_output: bool) -> Result<ConnectionArgs, CliError> {
+        let Some(usual) = self.cluster.default_servers().filter(|_| !is_line_output) else {
+            return Ok(self.cluster.clone());
+        };
+        let clusters = ClustersFile::open().map_err(|reason| CliError::new(ExitStatus::Config, reason))?;
+        let chosen = choose::choose_cluster(&clusters, usual, &mut stdin().lock(), &mut escape::stderr())?;
+        Ok(chosen.map_or_else(|| self.cluster.clone(), |name| self.cluster.with_name(&name)))
     }
 
     /// The cluster, from at most one of the options.
-    fn cluster(&self, is_lines: bool) -> Result<Bootstrap, Failure> {
-        let Some(which) = &self.which else { return self.unnamed(is_lines) };
-        if let Some(other) = self.cluster.typed_servers().or(self.cluster.name()) {
-            return Err(Failure::new(Exit::Usage, format!("{which} or {other}: which cluster is it?")));
+    fn cluster(&self, is_line_output: bool) -> Result<ConnectionArgs, CliError> {
+        let Some(which) = &self.which else { return self.choose_cluster(is_line_output) };
+        if let Some(other) = self.cluster.explicit_servers().or(self.cluster.name()) {
+            return Err(CliError::new(ExitStatus::Usage, format!("{which} or {other}: which cluster is it?")));
         }
-        Bootstrap::of(which, self.cluster.command_config(), self.cluster.is_insecure())
+        ConnectionArgs::from_name_or_address(which, self.cluster.command_config(), self.cluster.is_insecure())
     }
 
     /// Shows the cluster until the user quits.
-    pub fn run(&self) -> Outcome {
-        let is_lines = self.console.is_plain() || self.output == Format::Json;
-        let is_ending = if is_lines { ending_signal()? } else { Arc::default() };
-        let taken = self.http.take()?;
-        let which = self.cluster(is_lines)?;
+    pub fn run(&self) -> CliResult {
+        let is_line_output = self.console.is_plain() || self.output == OutputFormat::Json;
+        let is_ending = if is_line_output { shutdown_flag()? } else { Arc::default() };
+        let taken = self.http.bind()?;
+        let which = self.cluster(is_line_output)?;
         if self.operate {
-            which.may_change()?;
+            which.check_writable()?;
         }
-        let may_change = self.operate || which.is_open()?;
-        let access = self.schemas.access(&which)?;
-        let cluster = reach(&which, access, self.name.as_deref(), self.looks.budget, may_change)?;
-        let http = taken.map(|taken| taken.serve(cluster.door())).transpose()?;
-        let url = http.as_ref().map(Server::url);
+        let may_change = self.operate || which.allows_changes()?;
+        let access = self.schemas.connection_config(&which)?;
+        let cluster = attach_with(&which, access, self.name.as_deref(), self.looks.budget, may_change)?;
+        let http = taken.map(|taken| taken.serve(cluster.api())).transpose()?;
+        let url = http.as_ref().map(HttpServer::url);
         // The console itself shows that no broker answers. Plain output starts with a complete view.
-        let has_answered = !is_lines || cluster.wait_seen(SEEN_TIME);
-        if self.output == Format::Json {
-            return tell_facts(&cluster, url, &is_ending);
+        let has_responded = !is_line_output || cluster.wait_for_brokers(FIRST_VIEW_TIMEOUT);
+        if self.output == OutputFormat::Json {
+            return print_events(&cluster, url, &is_ending);
         }
-        let mut port = AttachedPort::open(&cluster);
-        if !is_lines {
-            return run::run(LessonPort::beside(port), self.console.options()).map(|_| ()).map_err(Failure::from);
+        let mut backend = AttachedBackend::open(&cluster);
+        if !is_line_output {
+            return run::run(LessonBackend::new(backend), self.console.options()).map(|_| ()).map_err(CliError::from);
         }
-        if !has_answered {
-            let (_, told) = cluster.status();
-            return Err(Failure::new(Exit::NobodyThere, words(&told)));
+        if !has_responded {
+            let (_, status) = cluster.status();
+            return Err(CliError::new(ExitStatus::Unreachable, reply_text(&status)));
         }
         if let Some(url) = url {
-            output::narrate(&format!("kafkarium: HTTP at {url}"));
+            output::print_notice(&format!("kafkarium: HTTP at {url}"));
         }
-        self.console.lines(&mut port, &is_ending, false)
+        self.console.run_plain(&mut backend, &is_ending, false)
     }
 }
 
 /// The text of a reply.
-pub fn words(reply: &Reply) -> String {
+pub fn reply_text(reply: &Reply) -> String {
     match reply {
         Reply::Done { text, .. } => text.clone(),
         Reply::Failed { reason, .. } => reason.clone(),
     }
 }
 
-/// Writes how the cluster is, then each fact as it is seen, until the process is asked to end.
-fn tell_facts(cluster: &AttachedCluster, http: Option<String>, is_ending: &Arc<AtomicBool>) -> Outcome {
-    let mut outlet = Outlet::open(escape::stdout(), Arc::clone(is_ending))?;
+/// Prints the cluster's status, then each event, until the process is asked to end.
+fn print_events(cluster: &AttachedCluster, http: Option<String>, is_ending: &Arc<AtomicBool>) -> CliResult {
+    let mut outlet = BufferedOutput::open(escape::stdout(), Arc::clone(is_ending))?;
     let (_, reply) = cluster.status();
     let status = if let Reply::Done { data, .. } = reply { data } else { Value::Null };
     let mut first = json!({ "event": "attached", "status": status });
     if let Some(url) = http {
         first["http"] = json!(url);
     }
-    outlet.put(format!("{first}\n").as_bytes());
+    outlet.push(format!("{first}\n").as_bytes());
     let mut last = 0;
     while !is_ending.load(Ordering::Acquire) {
-        let news = cluster.news(last, LOOK_EVERY);
-        last = news.last;
-        for fact in news.facts {
+        let page = cluster.events_after(last, POLL_INTERVAL);
+        last = page.last_id;
+        for event in page.events {
             // Waits for a slow reader. Without a reader, the HTTP API continues.
-            let _ = outlet.write_all(format!("{}\n", fact.line).as_bytes());
+            let _ = outlet.write_all(format!("{}\n", event.json).as_bytes());
         }
     }
     Ok(())

@@ -2,28 +2,28 @@
 //!
 //! Not here: when to ask (`attach`).
 
-use super::clusters::rows;
-use super::exit::{Exit, Failure};
-use crate::common::admin::settings::clusters::Clusters;
+use super::clusters::cluster_rows;
+use super::exit::{CliError, ExitStatus};
+use crate::common::admin::client_config::clusters::ClustersFile;
 use std::io::{self, BufRead, Write};
 
 /// The name of the cluster that is chosen; `None`: the one at the usual address, which is offered last. Where no cluster has a name nobody is asked.
 ///
 /// # Errors
 /// If the input ends before.
-pub fn which(
-    clusters: &Clusters,
+pub fn choose_cluster(
+    clusters: &ClustersFile,
     usual: &str,
     input: &mut impl BufRead,
     output: &mut impl Write,
-) -> Result<Option<String>, Failure> {
+) -> Result<Option<String>, CliError> {
     let names: Vec<String> = clusters.entries().into_iter().map(|entry| entry.name).collect();
     if names.is_empty() {
         return Ok(None);
     }
-    let failed = |error: io::Error| Failure::new(Exit::Io, error.to_string());
+    let failed = |error: io::Error| CliError::new(ExitStatus::Io, error.to_string());
     writeln!(output, "Which cluster?").map_err(failed)?;
-    let rows = rows(clusters);
+    let rows = cluster_rows(clusters);
     for (row, number) in rows.iter().map(String::as_str).chain([usual]).zip(1..) {
         writeln!(output, "{number:3}  {row}").map_err(failed)?;
     }
@@ -31,16 +31,16 @@ pub fn which(
         write!(output, "Number or name: ").and_then(|()| output.flush()).map_err(failed)?;
         let mut line = String::new();
         if input.read_line(&mut line).map_err(failed)? == 0 {
-            return Err(Failure::new(Exit::Usage, "no cluster was chosen"));
+            return Err(CliError::new(ExitStatus::Usage, "no cluster was chosen"));
         }
-        let word = line.trim();
-        if let Some(name) = names.iter().find(|name| *name == word) {
+        let input_line = line.trim();
+        if let Some(name) = names.iter().find(|name| *name == input_line) {
             return Ok(Some(name.clone()));
         }
-        match word.parse::<usize>().ok().and_then(|number| number.checked_sub(1)) {
-            Some(place) if place < names.len() => return Ok(Some(names[place].clone())),
-            Some(place) if place == names.len() => return Ok(None),
-            _ if word == usual => return Ok(None),
+        match input_line.parse::<usize>().ok().and_then(|number| number.checked_sub(1)) {
+            Some(index) if index < names.len() => return Ok(Some(names[index].clone())),
+            Some(index) if index == names.len() => return Ok(None),
+            _ if input_line == usual => return Ok(None),
             _ => {}
         }
     }
@@ -53,14 +53,14 @@ mod tests {
     const USUAL: &str = "localhost:9092";
 
     /// What is chosen by these lines, and what is asked.
-    fn chosen(file: &str, lines: &str) -> (Result<Option<String>, Exit>, String) {
+    fn chosen(file: &str, lines: &str) -> (Result<Option<String>, ExitStatus>, String) {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("clusters.toml");
         std::fs::write(&path, file).expect("written");
-        let clusters = Clusters::read(&path).expect("read");
-        let mut asked = Vec::new();
-        let chosen = which(&clusters, USUAL, &mut lines.as_bytes(), &mut asked);
-        (chosen.map_err(|failure| failure.exit), String::from_utf8(asked).expect("UTF-8"))
+        let clusters = ClustersFile::read(&path).expect("read");
+        let mut prompt = Vec::new();
+        let chosen = choose_cluster(&clusters, USUAL, &mut lines.as_bytes(), &mut prompt);
+        (chosen.map_err(|failure| failure.exit), String::from_utf8(prompt).expect("UTF-8"))
     }
 
     #[test]
@@ -72,14 +72,14 @@ mod tests {
         for lines in ["3\n", "localhost:9092\n", "0\n\n4\nno\n3\n"] {
             assert_eq!(chosen(file, lines).0, Ok(None), "{lines:?}");
         }
-        let (ended, asked) = chosen(file, "prod\n");
-        assert_eq!(ended, Err(Exit::Usage));
+        let (ended, prompt) = chosen(file, "prod\n");
+        assert_eq!(ended, Err(ExitStatus::Usage));
         let list = "Which cluster?\n  1  lab  a:1\n  2  7    b:1  read-only\n  3  localhost:9092\n";
-        assert_eq!(asked, format!("{list}Number or name: Number or name: "));
+        assert_eq!(prompt, format!("{list}Number or name: Number or name: "));
     }
 
     #[test]
-    fn nobody_is_asked_where_no_cluster_has_a_name() {
+    fn there_is_no_prompt_without_named_clusters() {
         assert_eq!(chosen("", ""), (Ok(None), String::new()));
     }
 }

@@ -1,14 +1,14 @@
 //! The options of every command that opens the console: theme, characters, animations, mouse.
 
-use super::exit::{Exit, Failure, Outcome};
-use super::input::Decoded;
-use super::outlet::Outlet;
-use crate::cluster::player::with_answers;
+use super::buffered_output::BufferedOutput;
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::input::DecodingReader;
+use crate::cluster::player::with_outputs;
 use crate::common::escape;
-use crate::common::picture::view::ClusterPort;
+use crate::common::picture::view::ConsoleBackend;
 use crate::tui::plain::session;
 use crate::tui::run::ConsoleOptions;
-use crate::tui::screens::learn::marks;
+use crate::tui::screens::learn::scores;
 use crate::tui::theme::ThemeName;
 use clap::Args;
 use std::io::{BufReader, BufWriter, IsTerminal, Read};
@@ -16,12 +16,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-/// See the module.
+/// The options of the console.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Console")]
 pub struct ConsoleArgs {
     /// The colours: dark, light, high-contrast or mono
-    #[arg(long, value_name = "NAME", value_parser = theme)]
+    #[arg(long, value_name = "NAME", value_parser = parse_theme)]
     theme: Option<ThemeName>,
     /// Use ASCII characters only
     #[arg(long)]
@@ -41,7 +41,7 @@ pub struct ConsoleArgs {
 }
 
 impl ConsoleArgs {
-    /// The same for the console.
+    /// The console's options from these arguments.
     pub fn options(&self) -> ConsoleOptions {
         ConsoleOptions {
             theme: self.theme,
@@ -49,8 +49,8 @@ impl ConsoleArgs {
             mouse: !self.no_mouse,
             reduced_motion: self.reduced_motion,
             record: self.record.clone(),
-            lessons_file: marks::place(),
-            replay: with_answers,
+            lessons_file: scores::file_path(),
+            replay: with_outputs,
             ..ConsoleOptions::default()
         }
     }
@@ -61,25 +61,30 @@ impl ConsoleArgs {
     }
 
     /// The console as lines, until there is nothing more to read or the process is asked to end. Without any input it watches on, unless the
-    /// world `stands_still`.
+    /// world `is_paused`.
     ///
     /// # Errors
     /// Also if a command failed that nobody typed: a script has to know.
-    pub fn lines(&self, port: &mut impl ClusterPort, is_ending: &Arc<AtomicBool>, stands_still: bool) -> Outcome {
+    pub fn run_plain(
+        &self,
+        backend: &mut impl ConsoleBackend,
+        is_ending: &Arc<AtomicBool>,
+        is_paused: bool,
+    ) -> CliResult {
         let (out, record) =
-            (BufWriter::new(Outlet::open(escape::stdout(), Arc::clone(is_ending))?), self.record.as_deref());
+            (BufWriter::new(BufferedOutput::open(escape::stdout(), Arc::clone(is_ending))?), self.record.as_deref());
         // After any input, its end also ends the session.
-        let first: &'static [u8] = if stands_still { b"\n" } else { b"" };
-        let is_typed = std::io::stdin().is_terminal();
+        let first: &'static [u8] = if is_paused { b"\n" } else { b"" };
+        let is_interactive = std::io::stdin().is_terminal();
         let ended = if is_in_background() {
-            session::run(port, first, out, record, with_answers, is_ending, is_typed)
+            session::run(backend, first, out, record, with_outputs, is_ending, is_interactive)
         } else {
-            let lines = first.chain(BufReader::new(Decoded::new(std::io::stdin())));
-            session::run(port, lines, out, record, with_answers, is_ending, is_typed)
+            let lines = first.chain(BufReader::new(DecodingReader::new(std::io::stdin())));
+            session::run(backend, lines, out, record, with_outputs, is_ending, is_interactive)
         };
-        let has_failed = ended.map_err(Failure::from)?;
+        let has_failed = ended.map_err(CliError::from)?;
         // The failure was reported already.
-        if has_failed && !is_typed { Err(Failure::new(Exit::Failed, "")) } else { Ok(()) }
+        if has_failed && !is_interactive { Err(CliError::new(ExitStatus::Failed, "")) } else { Ok(()) }
     }
 }
 
@@ -90,7 +95,7 @@ fn is_in_background() -> bool {
     foreground.is_some_and(|group| group != rustix::process::getpgrp())
 }
 
-fn theme(name: &str) -> Result<ThemeName, String> {
+fn parse_theme(name: &str) -> Result<ThemeName, String> {
     ThemeName::parse(name).ok_or_else(|| {
         let names: Vec<&str> = ThemeName::ALL.iter().map(|theme| theme.name()).collect();
         format!("there are {}", names.join(", "))

@@ -6,75 +6,75 @@
 //!
 //! Not here: the consumer and the group member (`client`), and the output format (`records`).
 
-use super::exit::{Exit, Failure, Outcome};
-use super::output::{self, Format};
-use super::records::{Part, to_json, to_text};
-use super::remote::Bootstrap;
+use super::connection::ConnectionArgs;
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::output::{self, OutputFormat};
+use super::records::{RecordField, to_json, to_text};
 use super::schemas::SchemaArgs;
-use crate::cli::version::rate;
-use crate::client::consumer::{ConsumerOptions, ConsumerRecord, Start};
-use crate::client::member::Event;
-use crate::client::metadata::WATCHED_MAX_AGE_MS;
-use crate::cluster::workload::reading::{Reader, new_member_id};
-use crate::common::admin::dial::Driver;
-use crate::common::admin::rights::Right;
+use crate::cli::version::format_rate;
+use crate::client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
+use crate::client::member::MemberEvent;
+use crate::client::metadata::INTERACTIVE_MAX_AGE_MS;
+use crate::cluster::workload::any_consumer::{AnyConsumer, new_member_id};
+use crate::common::admin::net::ClientDriver;
+use crate::common::admin::rights::AccessRight;
 use crate::common::escape;
-use crate::common::language::values::{From, unescaped};
-use crate::common::language::{Consume as Wanted, GroupProtocol, Membership, ResetTo};
-use crate::common::schemas::lexicon::Lexicon;
+use crate::common::language::values::{StartPosition, unescape};
+use crate::common::language::{AutoOffsetReset, ConsumeOptions as Wanted, GroupOptions, GroupProtocol};
+use crate::common::schemas::cache::SchemaCache;
 use crate::protocol::codec::Request;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// How long one turn may wait.
-const STEP: Duration = Duration::from_millis(250);
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 /// After this time without a record a message explains what the command waits for.
-const QUIET_FOR: Duration = Duration::from_secs(2);
+const PROGRESS_DELAY: Duration = Duration::from_secs(2);
 /// After this time without a byte a message names the missing response.
-const SILENT_FOR: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// A member without partitions waits this long for some, unless it follows.
-const NOTHING_FOR: Duration = Duration::from_secs(5);
+const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Arguments of `consume`.
 #[derive(Debug, Args)]
 #[group(skip)]
-pub struct Consume {
+pub struct ConsumeArgs {
     #[command(flatten)]
     wanted: Wanted,
     #[command(flatten)]
-    cluster: Bootstrap,
+    cluster: ConnectionArgs,
     #[command(flatten)]
     schemas: SchemaArgs,
     /// The parts to print before the value, separated by commas
     #[arg(long, value_enum, value_name = "PARTS", value_delimiter = ',', help_heading = "Output")]
-    with: Vec<Part>,
+    with: Vec<RecordField>,
     /// The separator between the parts [default: a tab]
     #[arg(long, value_name = "TEXT", default_value = "\t", hide_default_value = true, help_heading = "Output")]
     separator: String,
     /// The format of the records; `produce --format json` reads json
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = Format::Text, help_heading = "Output")]
-    output: Format,
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
+    output: OutputFormat,
 }
 
 /// The start position of a consumer.
-pub fn start(from: From) -> Start {
+pub fn start_position(from: StartPosition) -> StartOffset {
     match from {
-        From::Earliest => Start::Earliest,
-        From::Latest => Start::Latest,
-        From::Offset(offset) => Start::Offset(offset),
-        From::Last(records) => Start::BeforeEnd(i64::from(records)),
-        From::Moment(at_ms) => Start::Timestamp(at_ms),
-        From::Ago(ago) => {
+        StartPosition::Earliest => StartOffset::Earliest,
+        StartPosition::Latest => StartOffset::Latest,
+        StartPosition::Offset(offset) => StartOffset::Offset(offset),
+        StartPosition::Last(records) => StartOffset::BeforeEnd(i64::from(records)),
+        StartPosition::Timestamp(at_ms) => StartOffset::Timestamp(at_ms),
+        StartPosition::Ago(ago) => {
             let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-            Start::Timestamp(i64::try_from(since.saturating_sub(ago).as_millis()).unwrap_or(i64::MAX))
+            StartOffset::Timestamp(i64::try_from(since.saturating_sub(ago).as_millis()).unwrap_or(i64::MAX))
         }
     }
 }
 
-/// What people see while they wait: a line on standard error that goes away again.
-struct Progress {
+/// The progress line on standard error.
+struct ProgressLine {
     began: Instant,
     shown_at: Instant,
     is_shown: bool,
@@ -84,195 +84,218 @@ struct Progress {
     is_silent: bool,
 }
 
-impl Progress {
-    fn new() -> Progress {
+impl ProgressLine {
+    fn new() -> ProgressLine {
         let now = Instant::now();
-        Progress { began: now, shown_at: now, is_shown: false, last_record: now, received: (0, now), is_silent: false }
+        ProgressLine {
+            began: now,
+            shown_at: now,
+            is_shown: false,
+            last_record: now,
+            received: (0, now),
+            is_silent: false,
+        }
     }
 
     /// Clears the progress line before other output.
-    fn make_way(&mut self) {
+    fn clear_for_output(&mut self) {
         if std::mem::take(&mut self.is_shown) {
             escape::progress("");
         }
     }
 
-    fn tell(&mut self, read: usize, driver: &Driver<Reader>, wanted: &Wanted) {
-        let received = driver.received();
+    fn update(&mut self, read: usize, driver: &ClientDriver<AnyConsumer>, command: &Wanted) {
+        let received = driver.received_bytes();
         if received != self.received.0 {
             self.received = (received, Instant::now());
             self.is_silent = false;
-        } else if self.received.1.elapsed() > SILENT_FOR && !self.is_silent {
+        } else if self.received.1.elapsed() > STALL_TIMEOUT && !self.is_silent {
             self.is_silent = true;
-            self.make_way();
-            let last = driver.machine.silence(wanted).or(driver.last_failure().map(str::to_owned));
+            self.clear_for_output();
+            let last = driver.client.stall_reason(command).or(driver.last_failure().map(str::to_owned));
             let last = last.map(|reason| format!(" ({reason})")).unwrap_or_default();
-            output::narrate(&format!("No broker has answered for {} s{last}; still asking.", SILENT_FOR.as_secs()));
+            output::print_notice(&format!(
+                "No broker has answered for {} s{last}; still asking.",
+                STALL_TIMEOUT.as_secs()
+            ));
         }
         // Over records on the same screen only while some are to come, and do not.
-        let is_waiting = self.last_record.elapsed() > QUIET_FOR && !driver.machine.is_at_end();
+        let is_waiting = self.last_record.elapsed() > PROGRESS_DELAY && !driver.client.is_at_end();
         let may_show = !io::stdout().is_terminal() || is_waiting;
         if io::stderr().is_terminal() && may_show && self.shown_at.elapsed() > Duration::from_secs(1) {
             (self.shown_at, self.is_shown) = (Instant::now(), true);
             let seconds = self.began.elapsed().as_secs_f64();
             let (records_per_s, received) = (read as f64 / seconds, bytesize::ByteSize(received));
-            escape::progress(&format!("{read} records, {}; {received} received", rate(records_per_s)));
+            escape::progress(&format!("{read} records, {}; {received} received", format_rate(records_per_s)));
         }
     }
 }
 
-impl Consume {
+impl ConsumeArgs {
     /// Reads until the end, as many as were wanted, or until it is interrupted.
-    pub fn run(&self) -> Outcome {
+    pub fn run(&self) -> CliResult {
         let Wanted { topic, membership, .. } = &self.wanted;
-        let explained = |failure| self.cluster.explained(failure, Right::to_read(topic), membership.group.as_deref());
+        let explained = |failure| {
+            self.cluster.explain_missing_acl(failure, AccessRight::to_read(topic), membership.group.as_deref())
+        };
         self.read_all().map_err(explained)
     }
 
-    fn read_all(&self) -> Outcome {
-        self.wanted.check().map_err(|reason| Failure::new(Exit::Usage, reason))?;
+    fn read_all(&self) -> CliResult {
+        self.wanted.validate().map_err(|reason| CliError::new(ExitStatus::Usage, reason))?;
         if self.wanted.membership.group.is_some() {
             // A member changes what the others of its group get.
-            self.cluster.may_change()?;
+            self.cluster.check_writable()?;
         }
-        self.cluster.find_topic(&self.wanted.topic, false)?;
-        let Membership { group, protocol, .. } = &self.wanted.membership;
+        self.cluster.ensure_topic(&self.wanted.topic, false)?;
+        let GroupOptions { group, protocol, .. } = &self.wanted.membership;
         match protocol {
             GroupProtocol::Consumer if group.is_some() => {
-                self.cluster.serves(Request::ConsumerGroupDescribe(ConsumerGroupDescribeRequest::default()))?;
+                self.cluster
+                    .check_supported(Request::ConsumerGroupDescribe(ConsumerGroupDescribeRequest::default()))?;
             }
             GroupProtocol::Share if group.is_some() => {
-                self.cluster.serves(Request::ShareGroupDescribe(ShareGroupDescribeRequest::default()))?;
+                self.cluster.check_supported(Request::ShareGroupDescribe(ShareGroupDescribeRequest::default()))?;
             }
             _ => {}
         }
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
-            .map_err(|error| Failure::new(Exit::Internal, error.to_string()))?;
+            .map_err(|error| CliError::new(ExitStatus::Internal, error.to_string()))?;
         runtime.block_on(self.read())
     }
 
-    async fn read(&self) -> Outcome {
+    async fn read(&self) -> CliResult {
         let options = ConsumerOptions {
-            start: start(self.wanted.from),
+            start: start_position(self.wanted.from),
             partitions: self.wanted.partition.clone(),
             read_committed: self.wanted.read_committed,
             rack: self.wanted.rack.clone(),
-            metadata_max_age_ms: WATCHED_MAX_AGE_MS,
+            metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
             ..ConsumerOptions::default()
         };
-        let mut driver = Driver::open(Reader::new(&self.wanted, options, new_member_id), self.cluster.access()?);
-        let lexicon = self.schemas.lexicon(&self.cluster)?;
+        let mut driver = ClientDriver::open(
+            AnyConsumer::new(&self.wanted, options, new_member_id),
+            self.cluster.connection_config()?,
+        );
+        let schemas = self.schemas.schema_cache(&self.cluster)?;
         let mut out = BufWriter::with_capacity(1 << 16, escape::stdout());
         let mut read = 0;
-        let ended = self.read_on(&mut driver, lexicon.as_deref(), &mut out, &mut read).await;
+        let ended = self.read_loop(&mut driver, schemas.as_deref(), &mut out, &mut read).await;
         self.leave(&mut driver).await;
         if io::stderr().is_terminal() {
-            output::narrate(&format!("{read} records of {}", self.wanted.topic));
+            output::print_notice(&format!("{read} records of {}", self.wanted.topic));
         }
         ended
     }
 
     /// Commits and leaves the group, unless an interrupt cancels this.
-    async fn leave(&self, driver: &mut Driver<Reader>) {
+    async fn leave(&self, driver: &mut ClientDriver<AnyConsumer>) {
         let now_ms = driver.now_ms();
-        driver.machine.leave(now_ms);
+        driver.client.leave(now_ms);
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);
-        while !driver.machine.is_gone() {
+        while !driver.client.has_left() {
             tokio::select! {
                 biased;
                 _ = &mut interrupted => break,
-                () = driver.step(STEP) => {}
+                () = driver.step(POLL_TIMEOUT) => {}
             }
         }
-        if !driver.machine.is_committed() {
+        if !driver.client.is_committed() {
             let group = self.wanted.membership.group.as_deref().unwrap_or_default();
-            output::narrate(&format!(
+            output::print_notice(&format!(
                 "{group}: the last offsets are not committed, so their records may be read again"
             ));
         }
     }
 
-    async fn read_on(
+    async fn read_loop(
         &self,
-        driver: &mut Driver<Reader>,
-        lexicon: Option<&Lexicon>,
+        driver: &mut ClientDriver<AnyConsumer>,
+        schemas: Option<&SchemaCache>,
         out: &mut impl Write,
         read: &mut usize,
-    ) -> Outcome {
+    ) -> CliResult {
         let Wanted { from, follow, max, membership, .. } = &self.wanted;
         // Records after the end do not exist yet.
-        let follows = *follow || *from == From::Latest || membership.reset == ResetTo::Latest;
-        let wanted = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
-        let (mut progress, mut had_something) = (Progress::new(), Instant::now());
+        let follows = *follow || *from == StartPosition::Latest || membership.reset == AutoOffsetReset::Latest;
+        let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
+        let (mut progress, mut last_assigned) = (ProgressLine::new(), Instant::now());
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);
-        while *read < wanted {
+        while *read < max_records {
             tokio::select! {
                 biased;
                 _ = &mut interrupted => break,
-                () = driver.step(STEP) => {}
+                () = driver.step(POLL_TIMEOUT) => {}
             }
-            let records = driver.machine.take_records(wanted - *read);
+            let records = driver.client.take_records(max_records - *read);
             if !records.is_empty() {
                 progress.last_record = Instant::now();
-                progress.make_way();
+                progress.clear_for_output();
             }
             for record in records {
-                self.show(record, lexicon, out)?;
+                self.print_record(record, schemas, out)?;
                 *read += 1;
             }
             out.flush()?;
-            driver.machine.processed();
-            self.narrate(driver.machine.take_events());
-            if let Some(reason) = driver.machine.take_errors().into_iter().next() {
-                return Err(Failure::new(Exit::Failed, reason));
+            driver.client.mark_processed();
+            self.print_group_events(driver.client.take_events());
+            if let Some(reason) = driver.client.take_errors().into_iter().next() {
+                return Err(CliError::new(ExitStatus::Failed, reason));
             }
-            if !driver.machine.has_nothing() {
-                had_something = Instant::now();
+            if !driver.client.has_empty_assignment() {
+                last_assigned = Instant::now();
             }
-            if !follows && (driver.machine.is_at_end() || had_something.elapsed() > NOTHING_FOR) {
+            if !follows && (driver.client.is_at_end() || last_assigned.elapsed() > NO_ASSIGNMENT_TIMEOUT) {
                 break;
             }
-            progress.tell(*read, driver, &self.wanted);
+            progress.update(*read, driver, &self.wanted);
         }
-        progress.make_way();
+        progress.clear_for_output();
         Ok(())
     }
 
     /// Prints the events of the group to standard error.
-    fn narrate(&self, events: Vec<Event>) {
+    fn print_group_events(&self, events: Vec<MemberEvent>) {
         let group = self.wanted.membership.group.as_deref().unwrap_or_default();
         for event in events {
             let sentence = match event {
-                Event::Joined { generation, partitions } => {
+                MemberEvent::Joined { generation, partitions } => {
                     format!(
                         "{group}: generation {generation}, {partitions} partitions of {} are assigned",
                         self.wanted.topic
                     )
                 }
-                Event::Lost(partitions) => {
+                MemberEvent::Lost(partitions) => {
                     format!("{group}: the group removed this member; it has lost {} partitions", partitions.len())
                 }
-                Event::Trouble(reason) => format!("{group}: {reason}"),
-                Event::Assigned(_) | Event::Revoked(_) => continue,
+                MemberEvent::Warning(reason) => format!("{group}: {reason}"),
+                MemberEvent::Assigned(_) | MemberEvent::Revoked(_) => continue,
             };
             if io::stderr().is_terminal() {
-                output::narrate(&sentence);
+                output::print_notice(&sentence);
             }
         }
     }
 
-    fn show(&self, mut record: ConsumerRecord, lexicon: Option<&Lexicon>, out: &mut impl Write) -> Outcome {
+    fn print_record(
+        &self,
+        mut record: ConsumerRecord,
+        schemas: Option<&SchemaCache>,
+        out: &mut impl Write,
+    ) -> CliResult {
         match self.output {
-            Format::Text => {
-                lexicon.map(|lexicon| lexicon.translate(&mut record));
-                out.write_all(&to_text(&record, &self.with, &unescaped(&self.separator)))?;
+            OutputFormat::Text => {
+                schemas.map(|schemas| schemas.decode_record(&mut record));
+                out.write_all(&to_text(&record, &self.with, &unescape(&self.separator)))?;
             }
-            Format::Json => serde_json::to_writer(&mut *out, &to_json(&record, lexicon)).map_err(io::Error::from)?,
+            OutputFormat::Json => {
+                serde_json::to_writer(&mut *out, &to_json(&record, schemas)).map_err(io::Error::from)?
+            }
         }
-        out.write_all(b"\n").map_err(Failure::from)
+        out.write_all(b"\n").map_err(CliError::from)
     }
 }

@@ -5,8 +5,8 @@
 //!
 //! Not here: the protocol of the control socket (`hosts::control_socket`).
 
-use super::exit::{Exit, Failure, Outcome};
-use super::output::{self, Format};
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::output::{self, OutputFormat};
 use crate::cluster::hosts::control_socket::{ControlAnswer, ControlClient};
 use crate::cluster::hosts::data_dir;
 use crate::common::language::{Command, ConsoleCommand, Reply};
@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 /// Arguments of `ctl`.
 #[derive(Debug, Args)]
-pub struct Ctl {
+pub struct CtlArgs {
     /// The control socket of the cluster
     #[arg(long, value_name = "PATH", env = "KAFKARIUM_SOCKET", global = true, help_heading = "Connection")]
     socket: Option<PathBuf>,
@@ -26,80 +26,81 @@ pub struct Ctl {
     #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", global = true, help_heading = "Connection")]
     data: Option<PathBuf>,
     /// The format of the result
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = Format::Text, global = true)]
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, global = true)]
     #[arg(help_heading = "Output")]
-    output: Format,
+    output: OutputFormat,
     /// What to do.
     #[command(subcommand)]
     command: Command,
 }
 
-impl Ctl {
+impl CtlArgs {
     /// Sends the command and prints the reply.
-    pub fn run(&self) -> Outcome {
+    pub fn run(&self) -> CliResult {
         if let Command::Console(ConsoleCommand::Keep { file }) = &self.command {
-            return self.keep(file);
+            return self.save_recording(file);
         }
         if self.command.is_console_local() {
-            return Err(Failure::new(Exit::Unavailable, self.command.only_in_console()));
+            return Err(CliError::new(ExitStatus::Unavailable, self.command.console_only_error()));
         }
-        let answer = self.connect()?.run(&self.command.to_string());
-        self.tell(&answer.map_err(|error| Failure::new(Exit::NobodyThere, error.to_string()))?)
+        let response = self.connect()?.run(&self.command.to_string());
+        self.print_response(&response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))?)
     }
 
-    fn connect(&self) -> Result<ControlClient, Failure> {
-        let path = self.socket()?;
+    fn connect(&self) -> Result<ControlClient, CliError> {
+        let path = self.socket_path()?;
         ControlClient::connect(&path).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
-                Failure::new(Exit::NobodyThere, format!("no kafkarium answers at {}", path.display()))
+                CliError::new(ExitStatus::Unreachable, format!("no kafkarium answers at {}", path.display()))
             }
-            _ => Failure::new(Exit::NobodyThere, format!("{}: {error}", path.display())),
+            _ => CliError::new(ExitStatus::Unreachable, format!("{}: {error}", path.display())),
         })
     }
 
     /// Asks for what the cluster saw, and writes it here.
-    fn keep(&self, path: &Path) -> Outcome {
-        let answer = self.connect()?.recording(&self.command.to_string());
-        let recording = match answer.map_err(|error| Failure::new(Exit::NobodyThere, error.to_string()))? {
+    fn save_recording(&self, path: &Path) -> CliResult {
+        let response = self.connect()?.recording(&self.command.to_string());
+        let recording = match response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))? {
             Ok(recording) => recording,
-            Err(refused) => return self.tell(&refused),
+            Err(refused) => return self.print_response(&refused),
         };
-        let kept = file::keep(path, &recording);
+        let saved = file::write_new_file(path, &recording);
         let data = json!({ "file": path.to_string_lossy(), "bytes": recording.len() });
-        self.tell(&ControlAnswer::from(kept.map_or_else(Reply::failed, |text| Reply::told(text, data))))
+        self.print_response(&ControlAnswer::from(saved.map_or_else(Reply::failed, |text| Reply::with_data(text, data))))
     }
 
-    fn tell(&self, answer: &ControlAnswer) -> Outcome {
+    fn print_response(&self, response: &ControlAnswer) -> CliResult {
         match self.output {
-            Format::Json => output::json(answer)?,
-            Format::Text if answer.ok => output::text(&answer.text)?,
-            Format::Text => {}
+            OutputFormat::Json => output::print_json(response)?,
+            OutputFormat::Text if response.ok => output::print_text(&response.text)?,
+            OutputFormat::Text => {}
         }
-        if answer.ok {
+        if response.ok {
             return Ok(());
         }
-        let reason = if self.output == Format::Json { "" } else { &answer.text };
-        Err(Failure::new(Exit::from_code(answer.exit_code), reason))
+        let reason = if self.output == OutputFormat::Json { "" } else { &response.text };
+        Err(CliError::new(ExitStatus::from_code(response.exit_code), reason))
     }
 
-    fn socket(&self) -> Result<PathBuf, Failure> {
+    fn socket_path(&self) -> Result<PathBuf, CliError> {
         if let Some(path) = &self.socket {
             return Ok(path.clone());
         }
         if let Some(folder) = &self.data {
-            return data_dir::running_socket(folder)
-                .ok_or_else(|| Failure::new(Exit::NobodyThere, format!("no kafkarium runs on {}", folder.display())));
+            return data_dir::running_socket(folder).ok_or_else(|| {
+                CliError::new(ExitStatus::Unreachable, format!("no kafkarium runs on {}", folder.display()))
+            });
         }
         let mut running = data_dir::running_sockets();
         match running.len() {
             1 => Ok(running.remove(0)),
-            0 => Err(Failure::new(
-                Exit::NobodyThere,
+            0 => Err(CliError::new(
+                ExitStatus::Unreachable,
                 "no kafkarium runs: start one with `kafkarium` or `kafkarium serve`, or use --socket",
             )),
             _ => {
                 let list = running.iter().map(|path| format!("\n  --socket {}", path.display())).collect::<String>();
-                Err(Failure::new(Exit::Usage, format!("several kafkariums run, choose one:{list}")))
+                Err(CliError::new(ExitStatus::Usage, format!("several kafkariums run, choose one:{list}")))
             }
         }
     }

@@ -5,12 +5,12 @@
 //!
 //! Not here: the format of the files.
 
-use super::exit::{Exit, Failure, Outcome};
+use super::exit::{CliError, CliResult, ExitStatus};
 use super::output;
 use crate::cluster::hosts::data_dir::{self, DataDir, DataDirError};
-use crate::cluster::hosts::options::DataPlace;
+use crate::cluster::hosts::options::DataLocation;
 use crate::common::escape;
-use crate::common::language::values::Size;
+use crate::common::language::values::ByteSize;
 use crate::sorted::Sorting;
 use clap::{Args, Subcommand};
 use std::fs;
@@ -19,17 +19,17 @@ use std::path::{Path, PathBuf};
 
 /// Arguments of `data`.
 #[derive(Debug, Args)]
-pub struct Data {
+pub struct DataArgs {
     /// The data folder [default: kafkarium in the user's data folder]
     #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", global = true)]
     data: Option<PathBuf>,
     /// What to do.
     #[command(subcommand)]
-    verb: DataVerb,
+    verb: DataSubcommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum DataVerb {
+enum DataSubcommand {
     /// Print the path of the data folder
     Path,
     /// Return the space of deleted records to the file system
@@ -42,73 +42,87 @@ enum DataVerb {
     },
 }
 
-impl From<DataDirError> for Failure {
-    fn from(error: DataDirError) -> Failure {
+impl From<DataDirError> for CliError {
+    fn from(error: DataDirError) -> CliError {
         let exit = match error {
-            DataDirError::InUse { .. } => Exit::DataInUse,
-            DataDirError::NotOurs { .. } | DataDirError::Newer { .. } | DataDirError::NoHome => Exit::Config,
-            DataDirError::Io { .. } => Exit::Io,
+            DataDirError::InUse { .. } => ExitStatus::DataInUse,
+            DataDirError::NotOurs { .. } | DataDirError::Newer { .. } | DataDirError::NoHome => ExitStatus::Config,
+            DataDirError::Io { .. } => ExitStatus::Io,
         };
-        Failure::new(exit, error.to_string())
+        CliError::new(exit, error.to_string())
     }
 }
 
-impl Data {
-    /// Does it.
-    pub fn run(&self) -> Outcome {
+impl DataArgs {
+    /// Runs the subcommand.
+    pub fn run(&self) -> CliResult {
         let folder = match &self.data {
             Some(folder) => folder.clone(),
             None => data_dir::default_folder()?,
         };
         match self.verb {
-            DataVerb::Path => output::text(&folder.to_string_lossy()),
-            DataVerb::Compact => compact(&existing(&folder)?),
-            DataVerb::Reset { yes } => reset(&existing(&folder)?, yes),
+            DataSubcommand::Path => output::print_text(&folder.to_string_lossy()),
+            DataSubcommand::Compact => compact(&open_existing(&folder)?),
+            DataSubcommand::Reset { yes } => reset(&open_existing(&folder)?, yes),
         }
     }
 }
 
 /// Takes a folder, but does not make one.
-fn existing(folder: &Path) -> Result<DataDir, Failure> {
+fn open_existing(folder: &Path) -> Result<DataDir, CliError> {
     if !folder.is_dir() {
-        return Err(Failure::new(Exit::NoInput, format!("{} does not exist: there are no data", folder.display())));
+        return Err(CliError::new(
+            ExitStatus::NoInput,
+            format!("{} does not exist: there are no data", folder.display()),
+        ));
     }
-    Ok(DataDir::open(&DataPlace::Folder(folder.to_owned()))?)
+    Ok(DataDir::open(&DataLocation::Folder(folder.to_owned()))?)
 }
 
-fn reset(held: &DataDir, yes: bool) -> Outcome {
-    let size = Size(files_below(held.folder()).iter().map(|(_, bytes)| bytes).sum());
-    let what = format!("everything in {} ({})", held.folder().display(), bytesize::ByteSize(size.0));
+fn reset(data_dir: &DataDir, yes: bool) -> CliResult {
+    let size = ByteSize(files_below(data_dir.folder()).iter().map(|(_, bytes)| bytes).sum());
+    let what = format!("everything in {} ({})", data_dir.folder().display(), bytesize::ByteSize(size.0));
     if !yes {
         if !io::stdin().is_terminal() {
-            return Err(Failure::new(Exit::Usage, format!("this deletes {what}: confirm with --yes")));
+            return Err(CliError::new(ExitStatus::Usage, format!("this deletes {what}: confirm with --yes")));
         }
         write!(escape::stderr(), "Delete {what}? Type yes: ")?;
         let mut answer = String::new();
         io::stdin().lock().read_line(&mut answer)?;
         if answer.trim() != "yes" {
-            return Err(Failure::new(Exit::Failed, "nothing was deleted"));
+            return Err(CliError::new(ExitStatus::Failed, "nothing was deleted"));
         }
     }
-    held.reset()?;
-    output::narrate(&format!("Deleted {what}."));
+    data_dir.reset()?;
+    output::print_notice(&format!("Deleted {what}."));
     Ok(())
 }
 
-fn compact(held: &DataDir) -> Outcome {
-    let databases =
-        files_below(held.folder()).into_iter().filter(|(path, _)| path.extension().is_some_and(|end| end == "redb"));
+fn compact(data_dir: &DataDir) -> CliResult {
+    let databases = files_below(data_dir.folder())
+        .into_iter()
+        .filter(|(path, _)| path.extension().is_some_and(|end| end == "redb"));
     let (mut before, mut after, mut count) = (0, 0, 0_u32);
     for (path, bytes) in databases {
-        let failed = |error: &dyn std::fmt::Display| Failure::new(Exit::Io, format!("{}: {error}", path.display()));
+        let failed =
+            |error: &dyn std::fmt::Display| CliError::new(ExitStatus::Io, format!("{}: {error}", path.display()));
         let mut database = redb::Database::open(&path).map_err(|error| failed(&error))?;
         database.compact().map_err(|error| failed(&error))?;
         drop(database);
         let now = fs::metadata(&path).map_err(|error| failed(&error))?.len();
         (before, after, count) = (before + bytes, after + now, count + 1);
-        output::narrate(&format!("{}: {} to {}", path.display(), bytesize::ByteSize(bytes), bytesize::ByteSize(now)));
+        output::print_notice(&format!(
+            "{}: {} to {}",
+            path.display(),
+            bytesize::ByteSize(bytes),
+            bytesize::ByteSize(now)
+        ));
     }
-    output::text(&format!("{count} files: {} before, {} after", bytesize::ByteSize(before), bytesize::ByteSize(after)))
+    output::print_text(&format!(
+        "{count} files: {} before, {} after",
+        bytesize::ByteSize(before),
+        bytesize::ByteSize(after)
+    ))
 }
 
 /// Every file below a folder with its size; links are not followed.
@@ -118,8 +132,8 @@ fn files_below(folder: &Path) -> Vec<(PathBuf, u64)> {
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             match entry.metadata() {
-                Ok(facts) if facts.is_dir() => folders.push(entry.path()),
-                Ok(facts) if facts.is_file() => files.push((entry.path(), facts.len())),
+                Ok(metadata) if metadata.is_dir() => folders.push(entry.path()),
+                Ok(metadata) if metadata.is_file() => files.push((entry.path(), metadata.len())),
                 _ => {}
             }
         }

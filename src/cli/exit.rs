@@ -1,6 +1,6 @@
 //! The exit codes. Scripts and tests rely on the numbers.
 //!
-//! Invariants: each kind has one number, and `--help` and the manual get them from [`Exit::ALL`]. The codes 1 to 4 are
+//! Invariants: each kind has one number, and `--help` and the manual get them from [`ExitStatus::ALL`]. The codes 1 to 4 are
 //! the result of a command and equal those of [`Reply`]; codes from 64 on follow BSD's `sysexits.h`.
 //!
 //! Not here: which error has which code.
@@ -11,7 +11,7 @@ use std::process::ExitCode;
 
 /// How the process ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Exit {
+pub enum ExitStatus {
     /// 0: done.
     Done,
     /// 1: it failed, an expectation does not hold, an invariant was violated.
@@ -25,7 +25,7 @@ pub enum Exit {
     /// 66: a file to read is not there.
     NoInput,
     /// 68: unreachable: no kafkarium runs, or no broker answers.
-    NobodyThere,
+    Unreachable,
     /// 69: a port is in use.
     PortInUse,
     /// 70: an error in kafkarium itself.
@@ -38,68 +38,68 @@ pub enum Exit {
     Config,
 }
 
-impl Exit {
+impl ExitStatus {
     /// Every way to end, its number and its meaning.
-    pub const ALL: [(Exit, u8, &'static str); 12] = [
-        (Exit::Done, 0, "done"),
-        (Exit::Failed, Reply::FAILED, "the command failed, or a condition is false"),
-        (Exit::Usage, Reply::USAGE, "the command line is wrong"),
-        (Exit::Unavailable, Reply::UNAVAILABLE, "this cluster does not support the command"),
-        (Exit::TimedOut, Reply::TIMED_OUT, "timeout"),
-        (Exit::NoInput, 66, "an input file is missing"),
-        (Exit::NobodyThere, 68, "unreachable: no kafkarium cluster runs, or no broker answers"),
-        (Exit::PortInUse, 69, "a port is in use"),
-        (Exit::Internal, 70, "an internal error of kafkarium"),
-        (Exit::Io, 74, "an input or output error"),
-        (Exit::DataInUse, 75, "another kafkarium uses the data folder"),
-        (Exit::Config, 78, "the data folder or a setting is not usable"),
+    pub const ALL: [(ExitStatus, u8, &'static str); 12] = [
+        (ExitStatus::Done, 0, "done"),
+        (ExitStatus::Failed, Reply::FAILED, "the command failed, or a condition is false"),
+        (ExitStatus::Usage, Reply::USAGE, "the command line is wrong"),
+        (ExitStatus::Unavailable, Reply::UNAVAILABLE, "this cluster does not support the command"),
+        (ExitStatus::TimedOut, Reply::TIMED_OUT, "timeout"),
+        (ExitStatus::NoInput, 66, "an input file is missing"),
+        (ExitStatus::Unreachable, 68, "unreachable: no kafkarium cluster runs, or no broker answers"),
+        (ExitStatus::PortInUse, 69, "a port is in use"),
+        (ExitStatus::Internal, 70, "an internal error of kafkarium"),
+        (ExitStatus::Io, 74, "an input or output error"),
+        (ExitStatus::DataInUse, 75, "another kafkarium uses the data folder"),
+        (ExitStatus::Config, 78, "the data folder or a setting is not usable"),
     ];
 
     /// Its number.
     pub fn code(self) -> u8 {
-        Exit::ALL.iter().find(|(exit, ..)| *exit == self).expect("every way to end is listed").1
+        ExitStatus::ALL.iter().find(|(exit, ..)| *exit == self).expect("every way to end is listed").1
     }
 
     /// The way to end with that number, as a command's reply has it.
-    pub fn from_code(code: u8) -> Exit {
-        Exit::ALL.iter().find(|(_, number, _)| *number == code).map_or(Exit::Failed, |(exit, ..)| *exit)
+    pub fn from_code(code: u8) -> ExitStatus {
+        ExitStatus::ALL.iter().find(|(_, number, _)| *number == code).map_or(ExitStatus::Failed, |(exit, ..)| *exit)
     }
 }
 
-impl From<Exit> for ExitCode {
-    fn from(exit: Exit) -> ExitCode {
+impl From<ExitStatus> for ExitCode {
+    fn from(exit: ExitStatus) -> ExitCode {
         ExitCode::from(exit.code())
     }
 }
 
-/// Why a verb of the command line failed.
+/// The error of a command, with its exit status.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Failure {
+pub struct CliError {
     /// How the process ends.
-    pub exit: Exit,
+    pub exit: ExitStatus,
     /// The message on standard error; empty if it was printed already.
     pub reason: String,
 }
 
-impl Failure {
+impl CliError {
     /// A failure with its reason.
-    pub fn new(exit: Exit, reason: impl Into<String>) -> Failure {
-        Failure { exit, reason: reason.into() }
+    pub fn new(exit: ExitStatus, reason: impl Into<String>) -> CliError {
+        CliError { exit, reason: reason.into() }
     }
 }
 
-impl From<io::Error> for Failure {
+impl From<io::Error> for CliError {
     /// Of reading and writing the standard streams. A reader that has seen enough (`| head`) is no failure.
-    fn from(error: io::Error) -> Failure {
+    fn from(error: io::Error) -> CliError {
         match error.kind() {
-            io::ErrorKind::BrokenPipe => Failure::new(Exit::Done, ""),
-            _ => Failure::new(Exit::Io, error.to_string()),
+            io::ErrorKind::BrokenPipe => CliError::new(ExitStatus::Done, ""),
+            _ => CliError::new(ExitStatus::Io, error.to_string()),
         }
     }
 }
 
 /// The result of a command.
-pub type Outcome = Result<(), Failure>;
+pub type CliResult = Result<(), CliError>;
 
 #[cfg(test)]
 mod tests {
@@ -107,11 +107,11 @@ mod tests {
 
     #[test]
     fn numbers_are_unique_and_stable() {
-        let codes: Vec<u8> = Exit::ALL.iter().map(|(exit, ..)| exit.code()).collect();
+        let codes: Vec<u8> = ExitStatus::ALL.iter().map(|(exit, ..)| exit.code()).collect();
         assert_eq!(codes, [0, 1, 2, 3, 4, 66, 68, 69, 70, 74, 75, 78]);
-        for (exit, code, _) in Exit::ALL {
-            assert_eq!(Exit::from_code(code), exit);
+        for (exit, code, _) in ExitStatus::ALL {
+            assert_eq!(ExitStatus::from_code(code), exit);
         }
-        assert_eq!(Exit::from_code(200), Exit::Failed);
+        assert_eq!(ExitStatus::from_code(200), ExitStatus::Failed);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::output;
 use crate::common::escape::is_formula;
-use crate::common::language::values::count;
+use crate::common::language::values::pluralize;
 use std::borrow::Cow;
 
 /// The help of `--exact-cells`.
@@ -34,9 +34,9 @@ impl Formulas {
     /// Prints the number of changed cells to standard error, if there are any.
     pub fn report(&self) {
         if self.escaped > 0 {
-            output::narrate(&format!(
+            output::print_notice(&format!(
                 "{} got a leading ', so that a spreadsheet runs no formula; --exact-cells prints cells unchanged.",
-                count(self.escaped, "cell")
+                pluralize(self.escaped, "cell")
             ));
         }
     }

@@ -5,13 +5,13 @@
 //!
 //! Not here: the requests (`common::admin::groups`) and the file (`offsets_file`).
 
-use super::exit::{Exit, Failure, Outcome};
+use super::connection::ConnectionArgs;
+use super::exit::{CliError, CliResult, ExitStatus};
 use super::formulas::{EXACT_CELLS_HELP, Formulas};
 use super::offsets_file;
-use super::output::{self, Format};
-use super::remote::Bootstrap;
+use super::output::{self, OutputFormat};
 use crate::common::admin::groups::offsets;
-use crate::common::language::values::From;
+use crate::common::language::values::StartPosition;
 use crate::common::language::{self, GroupCommand};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, value_parser};
 use serde_json::json;
@@ -19,26 +19,26 @@ use std::path::PathBuf;
 
 /// Arguments of `group`.
 #[derive(Debug, Args)]
-pub struct Group {
+pub struct GroupArgs {
     #[command(flatten)]
-    cluster: Bootstrap,
+    cluster: ConnectionArgs,
     /// The format of the result
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = Format::Text, global = true)]
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, global = true)]
     #[arg(help_heading = "Output")]
-    output: Format,
+    output: OutputFormat,
     /// What to do.
     #[command(subcommand)]
-    verb: Verb,
+    verb: GroupSubcommand,
 }
 
 #[derive(Debug)]
-enum Verb {
+enum GroupSubcommand {
     /// One of the command language.
-    Spoken(GroupCommand),
+    Language(GroupCommand),
     /// `reset GROUP --from-file FILE`.
-    Restore { name: String, file: PathBuf, execute: bool },
+    ResetFromFile { name: String, file: PathBuf, execute: bool },
     /// `reset GROUP --all-topics --to PLACE`.
-    ResetAll { name: String, to: From, execute: bool },
+    ResetAll { name: String, to: StartPosition, execute: bool },
     /// `export GROUP`.
     Export { name: String, exact_cells: bool },
 }
@@ -48,7 +48,7 @@ const FILE: &str = "from_file";
 const ALL_TOPICS: &str = "all_topics";
 const EXACT_CELLS: &str = "exact_cells";
 
-impl Subcommand for Verb {
+impl Subcommand for GroupSubcommand {
     fn augment_subcommands(command: Command) -> Command {
         let file = Arg::new(FILE)
             .long("from-file")
@@ -76,7 +76,7 @@ impl Subcommand for Verb {
     }
 
     fn augment_subcommands_for_update(command: Command) -> Command {
-        Verb::augment_subcommands(command)
+        GroupSubcommand::augment_subcommands(command)
     }
 
     fn has_subcommand(name: &str) -> bool {
@@ -84,68 +84,72 @@ impl Subcommand for Verb {
     }
 }
 
-impl FromArgMatches for Verb {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Verb, clap::Error> {
+impl FromArgMatches for GroupSubcommand {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<GroupSubcommand, clap::Error> {
         let name = |matches: &ArgMatches| matches.get_one::<String>("name").cloned().unwrap_or_default();
         match matches.subcommand() {
             Some(("export", export)) => {
-                Ok(Verb::Export { name: name(export), exact_cells: export.get_flag(EXACT_CELLS) })
+                Ok(GroupSubcommand::Export { name: name(export), exact_cells: export.get_flag(EXACT_CELLS) })
             }
-            Some(("reset", reset)) if reset.contains_id(FILE) => Ok(Verb::Restore {
+            Some(("reset", reset)) if reset.contains_id(FILE) => Ok(GroupSubcommand::ResetFromFile {
                 name: name(reset),
                 file: reset.get_one::<PathBuf>(FILE).cloned().unwrap_or_default(),
                 execute: reset.get_flag("execute"),
             }),
-            Some(("reset", reset)) if reset.get_flag(ALL_TOPICS) => Ok(Verb::ResetAll {
+            Some(("reset", reset)) if reset.get_flag(ALL_TOPICS) => Ok(GroupSubcommand::ResetAll {
                 name: name(reset),
-                to: reset.get_one::<From>("to").copied().unwrap_or(From::Earliest),
+                to: reset.get_one::<StartPosition>("to").copied().unwrap_or(StartPosition::Earliest),
                 execute: reset.get_flag("execute"),
             }),
-            _ => GroupCommand::from_arg_matches(matches).map(Verb::Spoken),
+            _ => GroupCommand::from_arg_matches(matches).map(GroupSubcommand::Language),
         }
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Verb::from_arg_matches(matches)?;
+        *self = GroupSubcommand::from_arg_matches(matches)?;
         Ok(())
     }
 }
 
-impl Group {
-    /// Does it.
-    pub fn run(&self) -> Outcome {
+impl GroupArgs {
+    /// Runs the subcommand.
+    pub fn run(&self) -> CliResult {
         let changes = match &self.verb {
-            Verb::Restore { execute, .. } | Verb::ResetAll { execute, .. } => *execute,
-            Verb::Spoken(_) | Verb::Export { .. } => false,
+            GroupSubcommand::ResetFromFile { execute, .. } | GroupSubcommand::ResetAll { execute, .. } => *execute,
+            GroupSubcommand::Language(_) | GroupSubcommand::Export { .. } => false,
         };
         if changes {
-            self.cluster.may_change()?;
+            self.cluster.check_writable()?;
         }
         let reply = match &self.verb {
-            Verb::Spoken(verb) => {
+            GroupSubcommand::Language(verb) => {
                 let command = language::Command::Group(verb.clone());
-                return self.cluster.carry_out(&command, self.output);
+                return self.cluster.execute(&command, self.output);
             }
-            Verb::Restore { name, file, execute } => {
-                let wanted = offsets_file::read(file, name)?;
-                offsets::put(name, &wanted, *execute, &mut self.cluster.reach()?)
+            GroupSubcommand::ResetFromFile { name, file, execute } => {
+                let requested = offsets_file::read(file, name)?;
+                offsets::reset_to(name, &requested, *execute, &mut self.cluster.connect()?)
             }
-            Verb::ResetAll { name, to, execute } => offsets::put_all(name, *to, *execute, &mut self.cluster.reach()?),
-            Verb::Export { name, exact_cells } => return self.export(name, Formulas::new(*exact_cells)),
+            GroupSubcommand::ResetAll { name, to, execute } => {
+                offsets::reset_all(name, *to, *execute, &mut self.cluster.connect()?)
+            }
+            GroupSubcommand::Export { name, exact_cells } => return self.export(name, Formulas::new(*exact_cells)),
         };
-        output::reply(reply, self.output)
+        output::print_reply(reply, self.output)
     }
 
-    fn export(&self, name: &str, mut formulas: Formulas) -> Outcome {
-        let failed = |reason: String| Failure::new(Exit::Failed, reason);
-        let found = offsets::of(name, &mut self.cluster.reach()?).map_err(failed)?;
+    fn export(&self, name: &str, mut formulas: Formulas) -> CliResult {
+        let failed = |reason: String| CliError::new(ExitStatus::Failed, reason);
+        let found = offsets::committed_offsets(name, &mut self.cluster.connect()?).map_err(failed)?;
         if found.is_empty() {
             return Err(failed(format!("{name} has committed no offsets")));
         }
         match self.output {
-            Format::Text => output::text(&offsets_file::write(&found, &mut formulas)).map(|()| formulas.report()),
-            Format::Json => found.iter().try_for_each(|(at, offset)| {
-                output::json(&json!({"topic": at.topic, "partition": at.partition, "offset": offset}))
+            OutputFormat::Text => {
+                output::print_text(&offsets_file::to_csv(&found, &mut formulas)).map(|()| formulas.report())
+            }
+            OutputFormat::Json => found.iter().try_for_each(|(at, offset)| {
+                output::print_json(&json!({"topic": at.topic, "partition": at.partition, "offset": offset}))
             }),
         }
     }

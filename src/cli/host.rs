@@ -5,12 +5,12 @@
 //!
 //! Not here: starting the cluster.
 
-use super::exit::{Exit, Failure};
+use super::exit::{CliError, ExitStatus};
 use super::http::{HttpArgs, RegistryArgs};
 use crate::cluster::hosts::listeners;
-use crate::cluster::hosts::options::{ClusterOptions, DataPlace, Durability, ListenerOptions, SecondName};
+use crate::cluster::hosts::options::{AdvertisedListener, ClusterOptions, DataLocation, Durability, ListenerOptions};
 use crate::cluster::hosts::racks::Racks;
-use crate::common::language::values::{Setting, Size, Speed};
+use crate::common::language::values::{ByteSize, Setting, Speed};
 use crate::engine::config::Timing;
 use clap::{Args, ValueEnum};
 use std::net::{IpAddr, Ipv4Addr};
@@ -18,7 +18,7 @@ use std::path::PathBuf;
 
 /// `--timing`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum TimingName {
+pub enum TimingArg {
     /// Short timeouts: a failover takes less than a second
     Lab,
     /// Kafka's defaults
@@ -27,7 +27,7 @@ pub enum TimingName {
 
 /// `--durability`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum DurabilityName {
+pub enum DurabilityArg {
     /// A record is acknowledged when the operating system has it: it survives kill -9 of kafkarium
     Process,
     /// A record is acknowledged when it is synced to the disk: it survives a power failure too
@@ -56,8 +56,8 @@ pub struct HostArgs {
     #[arg(value_parser = clap::value_parser!(u8).range(1..=8))]
     pub log_dirs: Option<u8>,
     /// The defaults of timeouts and intervals
-    #[arg(long, value_enum, default_value_t = TimingName::Lab, help_heading = "Cluster")]
-    pub timing: TimingName,
+    #[arg(long, value_enum, default_value_t = TimingArg::Lab, help_heading = "Cluster")]
+    pub timing: TimingArg,
     /// Speed of the cluster's clock: 0.1 to 1, for a simulated cluster 0.01 to 1000
     #[arg(long, value_name = "SPEED", default_value = "1", help_heading = "Cluster")]
     pub speed: Speed,
@@ -68,14 +68,14 @@ pub struct HostArgs {
     #[arg(long, value_name = "PORT", default_value_t = 9092, help_heading = "Network")]
     pub port: u16,
     /// The address that brokers listen on
-    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1", value_parser = listen, help_heading = "Network")]
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1", value_parser = parse_listen, help_heading = "Network")]
     pub listen: IpAddr,
     /// The host name in advertised.listeners, for clients in containers
-    #[arg(long, value_name = "HOST", value_parser = advertise, help_heading = "Network")]
+    #[arg(long, value_name = "HOST", value_parser = parse_advertise, help_heading = "Network")]
     pub advertise: Option<String>,
     /// A second listener for each broker, from PORT on, that advertises HOST: for clients on the host and in containers
-    #[arg(long, value_name = "HOST:PORT", value_parser = second_name, help_heading = "Network")]
-    pub also_advertise: Option<SecondName>,
+    #[arg(long, value_name = "HOST:PORT", value_parser = parse_second_listener, help_heading = "Network")]
+    pub also_advertise: Option<AdvertisedListener>,
     /// A second listener for each broker, from PORT on, with TLS, logins and ACLs [default: 1000 above --port]
     #[arg(long, value_name = "PORT", num_args = 0..=1, require_equals = true, help_heading = "Network")]
     pub secure: Option<Option<u16>>,
@@ -90,10 +90,10 @@ pub struct HostArgs {
     pub ephemeral: bool,
     /// When a record is acknowledged [default: process]
     #[arg(long, value_enum, value_name = "MODE", help_heading = "Storage")]
-    pub durability: Option<DurabilityName>,
+    pub durability: Option<DurabilityArg>,
     /// The most data to keep with --durability memory, over all brokers
     #[arg(long, value_name = "SIZE", help_heading = "Storage")]
-    pub memory_limit: Option<Size>,
+    pub memory_limit: Option<ByteSize>,
     /// The control socket for `kafkarium ctl` [default: control.sock in the data folder]
     #[arg(long, value_name = "PATH", env = "KAFKARIUM_SOCKET", help_heading = "Control")]
     pub socket: Option<PathBuf>,
@@ -108,12 +108,12 @@ pub struct HostArgs {
 }
 
 /// An IPv6 address without the brackets that it has before a port.
-fn bare(text: &str) -> &str {
+fn strip_brackets(text: &str) -> &str {
     text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text)
 }
 
-fn listen(text: &str) -> Result<IpAddr, String> {
-    match bare(text) {
+fn parse_listen(text: &str) -> Result<IpAddr, String> {
+    match strip_brackets(text) {
         "localhost" => Ok(IpAddr::V4(Ipv4Addr::LOCALHOST)),
         "*" => Ok(IpAddr::V4(Ipv4Addr::UNSPECIFIED)),
         text => text
@@ -122,8 +122,8 @@ fn listen(text: &str) -> Result<IpAddr, String> {
     }
 }
 
-fn advertise(text: &str) -> Result<String, String> {
-    let host = bare(text);
+fn parse_advertise(text: &str) -> Result<String, String> {
+    let host = strip_brackets(text);
     let is_one = host.parse::<IpAddr>().is_ok() || !(host.is_empty() || host.contains([':', '/', ',', ' ']));
     if is_one {
         Ok(host.to_owned())
@@ -132,32 +132,32 @@ fn advertise(text: &str) -> Result<String, String> {
     }
 }
 
-fn second_name(text: &str) -> Result<SecondName, String> {
+fn parse_second_listener(text: &str) -> Result<AdvertisedListener, String> {
     let wrong = || "write a host name and the first broker's second port, as kafka:19092".to_owned();
     let (host, port) = text.rsplit_once(':').ok_or_else(wrong)?;
     let first_port = port.parse().map_err(|_| wrong())?;
-    Ok(SecondName { host: advertise(host).map_err(|_| wrong())?, first_port })
+    Ok(AdvertisedListener { host: parse_advertise(host).map_err(|_| wrong())?, first_port })
 }
 
 impl HostArgs {
     /// What the hosts take; refused if no cluster can be started with it.
-    pub fn options(&self, demo_load: bool) -> Result<ClusterOptions, Failure> {
+    pub fn options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
         // `--ephemeral` wins over a folder, which may come from the environment: it keeps nothing wherever it is.
-        let place = match &self.data {
-            _ if self.ephemeral => DataPlace::Ephemeral,
-            Some(folder) => DataPlace::Folder(folder.clone()),
-            None => DataPlace::Default,
+        let data_location = match &self.data {
+            _ if self.ephemeral => DataLocation::Ephemeral,
+            Some(folder) => DataLocation::Folder(folder.clone()),
+            None => DataLocation::Default,
         };
         let durability = match self.durability {
-            Some(DurabilityName::Process) => Durability::Process,
-            Some(DurabilityName::Sync) => Durability::Sync,
-            Some(DurabilityName::Memory) => Durability::Memory,
+            Some(DurabilityArg::Process) => Durability::Process,
+            Some(DurabilityArg::Sync) => Durability::Sync,
+            Some(DurabilityArg::Memory) => Durability::Memory,
             None if self.ephemeral => Durability::Memory,
             None => Durability::Process,
         };
         let timing = match self.timing {
-            TimingName::Lab => Timing::Lab,
-            TimingName::Kafka => Timing::Kafka,
+            TimingArg::Lab => Timing::Lab,
+            TimingArg::Kafka => Timing::Kafka,
         };
         let options = ClusterOptions {
             brokers: self.brokers,
@@ -168,23 +168,23 @@ impl HostArgs {
             listen: self.listen,
             secured_listen: None,
             advertise: self.advertise.clone(),
-            second_name: self.also_advertise.clone(),
+            advertised_listener: self.also_advertise.clone(),
             listeners: self.secure.map(|port| ListenerOptions::secure(port, self.port)).into_iter().collect(),
             is_secure: self.secure.is_some(),
             durability,
             timing,
             settings: self.settings.clone(),
-            place,
+            data_location,
             memory_limit: self.memory_limit,
             speed: self.speed,
             demo_load,
         };
-        let usage = |reason| Failure::new(Exit::Usage, reason);
-        let mut options = listeners::settled(options).map_err(usage)?;
+        let usage = |reason| CliError::new(ExitStatus::Usage, reason);
+        let mut options = listeners::apply_listener_configs(options).map_err(usage)?;
         if self.plaintext_loopback {
             options.keep_plaintext_on_loopback().map_err(usage)?;
         }
-        options.check().map_err(usage)?;
+        options.validate().map_err(usage)?;
         Ok(options)
     }
 }
@@ -195,14 +195,14 @@ mod tests {
     use clap::Parser;
 
     #[derive(Parser)]
-    struct Line {
+    struct TestCli {
         #[command(flatten)]
         host: HostArgs,
     }
 
-    fn options(line: &[&str]) -> Result<ClusterOptions, Failure> {
-        let words = std::iter::once("test").chain(line.iter().copied());
-        Line::try_parse_from(words).unwrap_or_else(|error| panic!("{error}")).host.options(false)
+    fn options(line: &[&str]) -> Result<ClusterOptions, CliError> {
+        let args = std::iter::once("test").chain(line.iter().copied());
+        TestCli::try_parse_from(args).unwrap_or_else(|error| panic!("{error}")).host.options(false)
     }
 
     #[test]
@@ -211,15 +211,15 @@ mod tests {
     }
 
     #[test]
-    fn ephemeral_means_memory_unless_said_otherwise() {
+    fn ephemeral_defaults_to_memory() {
         let ephemeral = options(&["--ephemeral"]).expect("fine");
-        assert_eq!((ephemeral.place, ephemeral.durability), (DataPlace::Ephemeral, Durability::Memory));
+        assert_eq!((ephemeral.data_location, ephemeral.durability), (DataLocation::Ephemeral, Durability::Memory));
         let files = options(&["--ephemeral", "--durability", "sync"]).expect("fine");
-        assert_eq!((files.place, files.durability), (DataPlace::Ephemeral, Durability::Sync));
+        assert_eq!((files.data_location, files.durability), (DataLocation::Ephemeral, Durability::Sync));
     }
 
     #[test]
-    fn everything_arrives() {
+    fn every_argument_reaches_the_options() {
         let options = options(&[
             "--brokers=5",
             "--controllers=1",
@@ -240,17 +240,20 @@ mod tests {
             "--data=/x",
         ])
         .expect("fine");
-        assert_eq!((options.brokers, options.voters(), options.first_port), (5, 1, 20_000));
+        assert_eq!((options.brokers, options.voter_count(), options.first_port), (5, 1, 20_000));
         assert_eq!(
             options.settings.iter().map(ToString::to_string).collect::<Vec<_>>(),
             ["num.partitions=6", "log.retention.ms=1000"]
         );
-        assert_eq!((options.timing, options.memory_limit), (Timing::Kafka, Some(Size(64 << 20))));
+        assert_eq!((options.timing, options.memory_limit), (Timing::Kafka, Some(ByteSize(64 << 20))));
         assert_eq!((options.speed.permille, options.advertised_host().as_str()), (500, "lab.example"));
-        assert_eq!(options.place, DataPlace::Folder(PathBuf::from("/x")));
+        assert_eq!(options.data_location, DataLocation::Folder(PathBuf::from("/x")));
         assert_eq!(options.racks.map(|racks| racks.to_string()).as_deref(), Some("a,b"));
         assert_eq!(options.log_dirs, Some(2));
-        assert_eq!(options.second_name, Some(SecondName { host: "fd00::2".to_owned(), first_port: 19_092 }));
+        assert_eq!(
+            options.advertised_listener,
+            Some(AdvertisedListener { host: "fd00::2".to_owned(), first_port: 19_092 })
+        );
     }
 
     #[test]
@@ -270,14 +273,14 @@ mod tests {
             "--also-advertise=lab",
             "--also-advertise=:1",
         ] {
-            assert!(Line::try_parse_from(["test", wrong]).is_err(), "{wrong}");
+            assert!(TestCli::try_parse_from(["test", wrong]).is_err(), "{wrong}");
         }
     }
 
     #[test]
     fn what_contradicts_itself_is_a_wrong_command_line() {
         for wrong in [&["--controllers=4"][..], &["--speed=2"], &["--memory-limit=1GiB"], &["--port=65535"]] {
-            assert_eq!(options(wrong).map_err(|failure| failure.exit), Err(Exit::Usage), "{wrong:?}");
+            assert_eq!(options(wrong).map_err(|failure| failure.exit), Err(ExitStatus::Usage), "{wrong:?}");
         }
     }
 }

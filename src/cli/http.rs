@@ -5,33 +5,33 @@
 //!
 //! Not here: the responses (`http`).
 
-use super::exit::{Exit, Failure};
+use super::exit::{CliError, ExitStatus};
 use super::{output, ports};
 use crate::client::secret::Secret;
-use crate::cluster::hosts::live::{Https, LiveCluster};
-use crate::common::admin::dial::access::RegistryAccess;
-use crate::common::language::values::count;
-use crate::common::picture::census::Door;
-use crate::http::Server;
+use crate::cluster::hosts::live::{HttpsConfig, LiveCluster};
+use crate::common::admin::net::config::RegistryConfig;
+use crate::common::language::values::pluralize;
+use crate::common::picture::cluster_api::ClusterApi;
+use crate::http::HttpServer;
 use clap::Args;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
 /// The port of kafka_exporter, whose metrics are included.
-const PORT: u16 = 9308;
+const DEFAULT_PORT: u16 = 9308;
 /// A token that other machines may try has so many characters at least, or there is a warning.
-const TOKEN_LEAST: usize = 16;
+const TOKEN_LENGTH_MIN: usize = 16;
 /// The port of Confluent's schema registry.
 const REGISTRY_PORT: u16 = 8081;
 
-/// See the module.
+/// The options that start the HTTP servers.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "HTTP")]
 pub struct HttpArgs {
     /// Serve the HTTP API: commands, state, events and metrics for Prometheus [default address: 127.0.0.1:9308; port 0 takes a free port; https://ADDRESS with --secure]
-    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = address)]
-    http: Option<Address>,
+    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_http_address)]
+    http: Option<ListenAddress>,
     /// The bearer token that HTTP clients have to send; required if the address is not a loopback address
     #[arg(long, value_name = "TOKEN", env = "KAFKARIUM_HTTP_TOKEN", hide_env_values = true)]
     http_token: Option<Secret>,
@@ -42,39 +42,39 @@ pub struct HttpArgs {
 #[command(next_help_heading = "HTTP")]
 pub struct RegistryArgs {
     /// Serve a schema registry for Confluent's serializers; --http-token applies to it too [default address: 127.0.0.1:8081; port 0 takes a free port; https://ADDRESS with --secure]
-    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = registry_address)]
-    schema_registry: Option<Address>,
+    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_registry_address)]
+    schema_registry: Option<ListenAddress>,
 }
 
 /// Where to listen, and how.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Address {
+struct ListenAddress {
     at: SocketAddr,
     /// `https://` stood before it.
     is_https: bool,
 }
 
-impl Address {
-    fn read(text: &str, default_port: u16) -> Result<Address, String> {
+impl ListenAddress {
+    fn parse(text: &str, default_port: u16) -> Result<ListenAddress, String> {
         let (is_https, rest) = match text.split_once("://") {
             Some(("https", rest)) => (true, rest),
             Some(("http", rest)) => (false, rest),
             _ => (false, text),
         };
-        Ok(Address { at: address_or(rest.trim_end_matches('/'), default_port)?, is_https })
+        Ok(ListenAddress { at: parse_socket_address(rest.trim_end_matches('/'), default_port)?, is_https })
     }
 }
 
-fn address(text: &str) -> Result<Address, String> {
-    Address::read(text, PORT)
+fn parse_http_address(text: &str) -> Result<ListenAddress, String> {
+    ListenAddress::parse(text, DEFAULT_PORT)
 }
 
-fn registry_address(text: &str) -> Result<Address, String> {
-    Address::read(text, REGISTRY_PORT)
+fn parse_registry_address(text: &str) -> Result<ListenAddress, String> {
+    ListenAddress::parse(text, REGISTRY_PORT)
 }
 
 /// `HOST:PORT`, or one of the two; a host alone has this port.
-fn address_or(text: &str, default_port: u16) -> Result<SocketAddr, String> {
+fn parse_socket_address(text: &str, default_port: u16) -> Result<SocketAddr, String> {
     let here = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let port = |text: &str| text.parse::<u16>().ok();
     let host = |text: &str| match text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text) {
@@ -91,28 +91,28 @@ fn address_or(text: &str, default_port: u16) -> Result<SocketAddr, String> {
 }
 
 /// Whether an address may be listened on with this token, or without one.
-fn may_listen(address: SocketAddr, token: Option<&Secret>) -> Result<(), Failure> {
+fn check_token_required(address: SocketAddr, token: Option<&Secret>) -> Result<(), CliError> {
     if token.is_some() || address.ip().is_loopback() {
         return Ok(());
     }
     let reason = format!("other machines reach {address}: give a --http-token, or listen on 127.0.0.1");
-    Err(Failure::new(Exit::Usage, reason))
+    Err(CliError::new(ExitStatus::Usage, reason))
 }
 
 /// A warning if a token is short enough to be guessed.
-fn short(token: &Secret) -> Option<String> {
+fn short_token_warning(token: &Secret) -> Option<String> {
     let length = token.reveal().chars().count();
-    let says = || {
+    let message = || {
         format!(
-            "The HTTP token has {}, and a client that guesses it controls the cluster: use {TOKEN_LEAST} or more, as `openssl rand -hex 16` prints",
-            count(length, "character")
+            "The HTTP token has {}, and a client that guesses it controls the cluster: use {TOKEN_LENGTH_MIN} or more, as `openssl rand -hex 16` prints",
+            pluralize(length, "character")
         )
     };
-    (length < TOKEN_LEAST).then(says)
+    (length < TOKEN_LENGTH_MIN).then(message)
 }
 
 /// An address that is taken, and serves nothing yet.
-pub struct Taken {
+pub struct BoundListener {
     listener: TcpListener,
     token: Option<Secret>,
     is_https: bool,
@@ -120,7 +120,7 @@ pub struct Taken {
 
 impl HttpArgs {
     /// Whether the option is used.
-    pub fn is_wanted(&self) -> bool {
+    pub fn is_enabled(&self) -> bool {
         self.http.is_some()
     }
 
@@ -128,36 +128,37 @@ impl HttpArgs {
     ///
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
-    pub fn take(&self) -> Result<Option<Taken>, Failure> {
-        self.http.map(|address| self.listen(address, "--http")).transpose()
+    pub fn bind(&self) -> Result<Option<BoundListener>, CliError> {
+        self.http.map(|address| self.bind_address(address, "--http")).transpose()
     }
 
     /// Takes an address for an option, with the token that holds for all.
-    fn listen(&self, address: Address, option: &str) -> Result<Taken, Failure> {
-        let Address { at: address, is_https } = address;
+    fn bind_address(&self, address: ListenAddress, option: &str) -> Result<BoundListener, CliError> {
+        let ListenAddress { at: address, is_https } = address;
         let token = self.http_token.clone().filter(|token| !token.reveal().is_empty());
-        may_listen(address, token.as_ref())?;
+        check_token_required(address, token.as_ref())?;
         if !address.ip().is_loopback()
-            && let Some(short) = token.as_ref().and_then(short)
+            && let Some(warning) = token.as_ref().and_then(short_token_warning)
         {
-            output::narrate(&short);
+            output::print_notice(&warning);
         }
         match TcpListener::bind(address) {
-            Ok(listener) => Ok(Taken { listener, token, is_https }),
+            Ok(listener) => Ok(BoundListener { listener, token, is_https }),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-                let holder = ports::holder(address.port()).map(|who| format!(" by {who}")).unwrap_or_default();
+                let holder =
+                    ports::port_owner(address.port()).map(|process| format!(" by {process}")).unwrap_or_default();
                 let free = SocketAddr::new(address.ip(), 0);
                 let reason = format!("port {} is in use{holder}; `{option} {free}` takes a free one", address.port());
-                Err(Failure::new(Exit::PortInUse, reason))
+                Err(CliError::new(ExitStatus::PortInUse, reason))
             }
-            Err(error) => Err(Failure::new(Exit::Io, format!("{option} {address}: {error}"))),
+            Err(error) => Err(CliError::new(ExitStatus::Io, format!("{option} {address}: {error}"))),
         }
     }
 }
 
 impl RegistryArgs {
     /// Whether the option is used.
-    pub fn is_wanted(&self) -> bool {
+    pub fn is_enabled(&self) -> bool {
         self.schema_registry.is_some()
     }
 
@@ -165,52 +166,52 @@ impl RegistryArgs {
     ///
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
-    pub fn take(&self, http: &HttpArgs) -> Result<Option<Taken>, Failure> {
-        self.schema_registry.map(|address| http.listen(address, "--schema-registry")).transpose()
+    pub fn bind(&self, http: &HttpArgs) -> Result<Option<BoundListener>, CliError> {
+        self.schema_registry.map(|address| http.bind_address(address, "--schema-registry")).transpose()
     }
 }
 
-impl Taken {
+impl BoundListener {
     /// Serves a cluster that has no CA there: one that is simulated, or somebody else's.
     ///
     /// # Errors
     /// If the address begins with `https://`, or the operating system gives no thread.
-    pub fn serve(self, door: Arc<dyn Door>) -> Result<Server, Failure> {
-        self.https(None)?;
-        Server::start(self.listener, None, self.token.as_ref(), door).map_err(Failure::from)
+    pub fn serve(self, api: Arc<dyn ClusterApi>) -> Result<HttpServer, CliError> {
+        self.tls_config(None)?;
+        HttpServer::start(self.listener, None, self.token.as_ref(), api).map_err(CliError::from)
     }
 
     /// Serves a cluster of ours there.
     ///
     /// # Errors
     /// If the address begins with `https://` and the cluster has no CA, or the operating system gives no thread.
-    pub fn serve_cluster(self, cluster: &LiveCluster) -> Result<Server, Failure> {
-        let tls = self.https(Some(cluster))?.map(|https| https.config);
-        Server::start(self.listener, tls, self.token.as_ref(), cluster.door()).map_err(Failure::from)
+    pub fn serve_cluster(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
+        let tls = self.tls_config(Some(cluster))?.map(|https| https.config);
+        HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.api()).map_err(CliError::from)
     }
 
     /// TLS, if the address asks for it.
-    fn https(&self, cluster: Option<&LiveCluster>) -> Result<Option<Https>, Failure> {
+    fn tls_config(&self, cluster: Option<&LiveCluster>) -> Result<Option<HttpsConfig>, CliError> {
         if !self.is_https {
             return Ok(None);
         }
-        let https = cluster.and_then(LiveCluster::https);
+        let https = cluster.and_then(LiveCluster::https_config);
         let reason = "https:// needs a certificate, which a cluster with --secure has";
-        https.map(Some).ok_or_else(|| Failure::new(Exit::Usage, reason))
+        https.map(Some).ok_or_else(|| CliError::new(ExitStatus::Usage, reason))
     }
 
     /// Serves a cluster's schemas there.
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn serve_schemas(self, cluster: &LiveCluster) -> Result<Server, Failure> {
-        let registry = cluster.schemas()?;
-        let https = self.https(Some(cluster))?;
+    pub fn serve_schemas(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
+        let registry = cluster.open_schema_registry()?;
+        let https = self.tls_config(Some(cluster))?;
         let (tls, trusted) = https.map(|https| (https.config, vec![https.trusted])).unzip();
-        let server = Server::start_registry(self.listener, tls, self.token.as_ref(), registry)?;
-        let login = self.token.as_ref().map(RegistryAccess::bearer);
-        let access = RegistryAccess { url: server.url(), login, trusted };
-        cluster.read_by(access).map_err(|reason| Failure::new(Exit::Internal, reason))?;
+        let server = HttpServer::start_registry(self.listener, tls, self.token.as_ref(), registry)?;
+        let authorization = self.token.as_ref().map(RegistryConfig::bearer_auth);
+        let access = RegistryConfig { url: server.url(), authorization, trusted };
+        cluster.use_schema_registry(access).map_err(|reason| CliError::new(ExitStatus::Internal, reason))?;
         Ok(server)
     }
 }
@@ -232,26 +233,32 @@ mod tests {
             ("[::1]", "[::1]:9308"),
             ("[::1]:80", "[::1]:80"),
         ] {
-            assert_eq!(address(text).expect(text), Address { at: expected.parse().expect(expected), is_https: false });
+            assert_eq!(
+                parse_http_address(text).expect(text),
+                ListenAddress { at: expected.parse().expect(expected), is_https: false }
+            );
         }
-        let read = |text: &str| registry_address(text).map(|address| (address.at.to_string(), address.is_https));
+        let read = |text: &str| parse_registry_address(text).map(|address| (address.at.to_string(), address.is_https));
         assert_eq!(read(""), Ok(("127.0.0.1:8081".to_owned(), false)));
         assert_eq!(read("https://"), Ok(("127.0.0.1:8081".to_owned(), true)));
         assert_eq!(read("https://localhost:0/"), Ok(("127.0.0.1:0".to_owned(), true)));
         for text in ["leader-failover", "example.org:80", "127.0.0.1:99999", "ftp://127.0.0.1:80"] {
-            assert!(address(text).is_err(), "{text}");
+            assert!(parse_http_address(text).is_err(), "{text}");
         }
     }
 
     #[test]
     fn other_machines_need_a_token_that_is_shown_nowhere() {
         let (everywhere, token) = (SocketAddr::from(([0, 0, 0, 0], 9308)), Secret::from("hunter2"));
-        assert!(matches!(may_listen(everywhere, None), Err(Failure { exit: Exit::Usage, .. })));
-        assert_eq!(may_listen(everywhere, Some(&token)), Ok(()));
-        assert_eq!(may_listen(([127, 0, 0, 1], 9308).into(), None), Ok(()));
-        let args = HttpArgs { http: Some(Address { at: everywhere, is_https: false }), http_token: Some(token) };
+        assert!(matches!(check_token_required(everywhere, None), Err(CliError { exit: ExitStatus::Usage, .. })));
+        assert_eq!(check_token_required(everywhere, Some(&token)), Ok(()));
+        assert_eq!(check_token_required(([127, 0, 0, 1], 9308).into(), None), Ok(()));
+        let args = HttpArgs { http: Some(ListenAddress { at: everywhere, is_https: false }), http_token: Some(token) };
         assert!(!format!("{args:?}").contains("hunter2"));
-        assert!(short(&Secret::from("x")).is_some_and(|told| told.starts_with("The HTTP token has 1 character,")));
-        assert_eq!(short(&Secret::from("0123456789abcdef")), None);
+        assert!(
+            short_token_warning(&Secret::from("x"))
+                .is_some_and(|warning| warning.starts_with("The HTTP token has 1 character,"))
+        );
+        assert_eq!(short_token_warning(&Secret::from("0123456789abcdef")), None);
     }
 }

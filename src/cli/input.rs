@@ -2,8 +2,8 @@
 //!
 //! Not here: encodings (`common::files`) and the meaning of the text.
 
-use super::exit::{Exit, Failure};
-pub use crate::common::files::{Decoded, text};
+use super::exit::{CliError, ExitStatus};
+pub use crate::common::files::{DecodingReader, as_utf8};
 
 use crate::common::files::Encoding;
 use std::fs::File;
@@ -14,16 +14,16 @@ use std::path::Path;
 ///
 /// # Errors
 /// If it is not there, or cannot be read.
-pub fn open(path: &Path) -> Result<File, Failure> {
+pub fn open(path: &Path) -> Result<File, CliError> {
     File::open(path).map_err(|error| {
-        let exit = if error.kind() == io::ErrorKind::NotFound { Exit::NoInput } else { Exit::Io };
-        Failure::new(exit, format!("{}: {error}", path.display()))
+        let exit = if error.kind() == io::ErrorKind::NotFound { ExitStatus::NoInput } else { ExitStatus::Io };
+        CliError::new(exit, format!("{}: {error}", path.display()))
     })
 }
 
 /// A whole file of text.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Page {
+pub struct TextFile {
     /// Its lines, each ended by `\n` alone.
     pub text: String,
     encoding: Encoding,
@@ -31,20 +31,20 @@ pub struct Page {
     line_end: &'static str,
 }
 
-impl Page {
+impl TextFile {
     /// Reads a file.
     ///
     /// # Errors
     /// If there is none, or it holds no text: then with the line.
-    pub fn read(path: &Path) -> Result<Page, Failure> {
-        let mut input = Decoded::new(open(path)?);
+    pub fn read(path: &Path) -> Result<TextFile, CliError> {
+        let mut input = DecodingReader::new(open(path)?);
         let mut bytes = Vec::new();
-        let failed = |exit, reason: String| Failure::new(exit, format!("{}: {reason}", path.display()));
-        input.read_to_end(&mut bytes).map_err(|error| failed(Exit::Io, error.to_string()))?;
-        Page::of(bytes, input.encoding()).map_err(|reason| failed(Exit::Usage, reason))
+        let failed = |exit, reason: String| CliError::new(exit, format!("{}: {reason}", path.display()));
+        input.read_to_end(&mut bytes).map_err(|error| failed(ExitStatus::Io, error.to_string()))?;
+        TextFile::from_bytes(bytes, input.encoding()).map_err(|reason| failed(ExitStatus::Usage, reason))
     }
 
-    fn of(bytes: Vec<u8>, encoding: Encoding) -> Result<Page, String> {
+    fn from_bytes(bytes: Vec<u8>, encoding: Encoding) -> Result<TextFile, String> {
         let text = String::from_utf8(bytes).map_err(|error| {
             let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
             let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
@@ -57,16 +57,16 @@ impl Page {
             _ => "\n",
         };
         let text = if line_end == "\r" { text.replace('\r', "\n") } else { text.replace("\r\n", "\n") };
-        Ok(Page { text, encoding, line_end })
+        Ok(TextFile { text, encoding, line_end })
     }
 
     /// Another text as this file would hold it.
-    pub fn saved(&self, text: &str) -> Vec<u8> {
+    pub fn encode(&self, text: &str) -> Vec<u8> {
         let text = text.replace('\n', self.line_end);
         let marked = || format!("\u{FEFF}{text}");
         match self.encoding {
             Encoding::Plain => text.into_bytes(),
-            Encoding::MarkedUtf8 => marked().into_bytes(),
+            Encoding::Utf8Bom => marked().into_bytes(),
             Encoding::Utf16Little => marked().encode_utf16().flat_map(u16::to_le_bytes).collect(),
             Encoding::Utf16Big => marked().encode_utf16().flat_map(u16::to_be_bytes).collect(),
         }
@@ -93,12 +93,15 @@ mod tests {
             utf16("\u{FEFF}a\r\nb\r\n", u16::to_le_bytes),
         ] {
             std::fs::write(&path, &saved).expect("written");
-            let page = Page::read(&path).unwrap_or_else(|failure| panic!("{}", failure.reason));
-            assert_eq!((page.text.as_str(), page.saved("a\nb\n")), ("a\nb\n", saved));
+            let file = TextFile::read(&path).unwrap_or_else(|failure| panic!("{}", failure.reason));
+            assert_eq!((file.text.as_str(), file.encode("a\nb\n")), ("a\nb\n", saved));
         }
         std::fs::write(&path, b"caf\xC3\xA9\ncaf\xE9\n").expect("written");
-        let failure = Page::read(&path).expect_err("half of it is Latin-1");
+        let failure = TextFile::read(&path).expect_err("half of it is Latin-1");
         assert!(failure.reason.ends_with("page: line 2 is not UTF-8 text: save the file as UTF-8"), "{failure:?}");
-        assert_eq!(Page::read(&folder.path().join("none")).map_err(|failure| failure.exit), Err(Exit::NoInput));
+        assert_eq!(
+            TextFile::read(&folder.path().join("none")).map_err(|failure| failure.exit),
+            Err(ExitStatus::NoInput)
+        );
     }
 }

@@ -6,11 +6,14 @@
 
 mod acls;
 mod attach;
+mod buffered_output;
 mod choose;
 mod clusters;
+mod connection;
 pub mod console;
 mod consume;
 mod copy;
+mod csv_input;
 mod ctl;
 mod data;
 mod demos;
@@ -19,20 +22,19 @@ mod formulas;
 mod group;
 pub mod host;
 mod http;
-mod hunt;
 mod input;
 pub mod manual;
 mod moves;
+mod mutant_search;
 mod offsets_file;
 mod open;
-mod outlet;
 pub mod output;
 mod play;
 pub mod ports;
 mod produce;
 pub mod ready;
 mod records;
-mod remote;
+mod remote_args;
 mod replay;
 mod resend;
 mod schemas;
@@ -40,10 +42,8 @@ mod sections;
 mod serve;
 mod signals;
 pub mod sim;
-mod spoken;
 mod sql;
 mod status;
-mod table;
 mod topics;
 mod up;
 mod users;
@@ -56,8 +56,8 @@ use crate::common::language as command;
 use crate::common::language::{ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, TransactionCommand};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use exit::{Exit, Outcome};
-use spoken::Spoken;
+use exit::{CliResult, ExitStatus};
+use remote_args::RemoteArgs;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
@@ -65,123 +65,124 @@ const ABOUT: &str = "A Kafka cluster that you can break: real brokers in one pro
 
 /// The whole command line.
 #[derive(Debug, Parser)]
-#[command(name = "kafkarium", about = ABOUT, version, long_version = version::long(), max_term_width = 100)]
+#[command(name = "kafkarium", about = ABOUT, version, long_version = version::long_version(), max_term_width = 100)]
 #[command(subcommand_value_name = "COMMAND", subcommand_help_heading = "Commands", after_long_help = exit_codes())]
 pub struct Cli {
     #[command(subcommand)]
-    verb: Verb,
+    verb: CliCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum CliCommand {
     /// Start a cluster and open the console (the default)
-    Up(Box<up::Up>),
+    Up(Box<up::UpArgs>),
     /// Start a cluster without the console
-    Serve(Box<serve::Serve>),
+    Serve(Box<serve::ServeArgs>),
     /// Open the console on any Kafka cluster
-    Attach(Box<attach::Attach>),
+    Attach(Box<attach::AttachArgs>),
     /// Open a recording in the console
-    Open(Box<open::Open>),
+    Open(Box<open::OpenArgs>),
     /// Check a cluster's health (exit code 0 healthy, 1 degraded, 68 unreachable)
-    Status(status::Status),
+    Status(status::StatusArgs),
     /// Run a command on a running kafkarium cluster: faults, loads, conditions
-    Ctl(ctl::Ctl),
+    Ctl(ctl::CtlArgs),
     /// List, describe, create, alter and delete topics
     #[command(visible_alias = "topic")]
-    Topics(topics::Topics),
+    Topics(topics::TopicsArgs),
     /// Spread partitions evenly over the brokers and racks
-    Spread(moves::Spread),
+    Spread(moves::SpreadArgs),
     /// Move all leaders and replicas off a running broker
-    Drain(moves::Drain),
+    Drain(moves::DrainArgs),
     /// Move partitions, show the moves in progress, cancel moves
-    Reassign(moves::Reassign),
+    Reassign(moves::ReassignArgs),
     /// List, describe, reset, export and delete consumer groups
     #[command(visible_alias = "groups")]
-    Group(group::Group),
+    Group(group::GroupArgs),
     /// Show and change settings of topics, brokers and groups
-    Config(Spoken<ConfigCommand>),
+    Config(RemoteArgs<ConfigCommand>),
     /// Elect partition leaders: preferred or unclean
-    Elect(Spoken<ElectCommand>),
+    Elect(RemoteArgs<ElectCommand>),
     /// Show the metadata quorum
-    Quorum(Spoken<QuorumCommand>),
+    Quorum(RemoteArgs<QuorumCommand>),
     /// List, explain, add and remove ACLs
     #[command(visible_alias = "acl")]
-    Acls(acls::Acls),
+    Acls(acls::AclsArgs),
     /// List, add and remove SCRAM users
-    Users(users::Users),
+    Users(users::UsersArgs),
     /// List, set and remove quotas of users and clients
-    Quotas(Spoken<QuotaCommand>),
+    Quotas(RemoteArgs<QuotaCommand>),
     /// List, describe and abort transactions
     #[command(visible_alias = "transactions")]
-    Transaction(Spoken<TransactionCommand>),
+    Transaction(RemoteArgs<TransactionCommand>),
     /// Write records from a file, standard input or generated
-    Produce(Box<produce::Produce>),
+    Produce(Box<produce::ProduceArgs>),
     /// Read records
-    Consume(consume::Consume),
+    Consume(consume::ConsumeArgs),
     /// Query topics with SQL
-    Sql(Box<sql::Sql>),
+    Sql(Box<sql::SqlArgs>),
     /// Send dead letters back to their original topics
-    Resend(resend::Resend),
+    Resend(resend::ResendArgs),
     /// Copy topics and consumer groups from one cluster to another
-    Copy(Box<copy::Copy>),
+    Copy(Box<copy::CopyArgs>),
     /// Name your clusters, and test the connection to them
-    Clusters(clusters::Clusters),
+    Clusters(clusters::ClustersArgs),
     /// Run simulated clusters with random faults, and check every rule
-    Sim(sim::Sim),
+    Sim(sim::SimArgs),
     /// Play a lesson, which runs on a cluster of its own
-    Play(play::Play),
+    Play(play::PlayArgs),
     /// List the lessons, Kafka's terms, or a course for a class
-    Demos(demos::Demos),
+    Demos(demos::DemosArgs),
     /// Open a simulated run in the console, paused
-    Replay(replay::Replay),
+    Replay(replay::ReplayArgs),
     /// Show, compact or delete the data folder
-    Data(data::Data),
+    Data(data::DataArgs),
     /// Print a completion script for a shell
-    Completions(manual::Completions),
+    Completions(manual::CompletionsArgs),
     /// Print the manual page
-    Man(manual::Manual),
+    Man(manual::ManArgs),
 }
 
-impl Verb {
-    fn run(&self) -> Outcome {
+impl CliCommand {
+    fn run(&self) -> CliResult {
         match self {
-            Verb::Up(up) => up.run(),
-            Verb::Serve(serve) => serve.run(),
-            Verb::Attach(attach) => attach.run(),
-            Verb::Status(status) => status.run(),
-            Verb::Ctl(ctl) => ctl.run(),
-            Verb::Topics(topics) => topics.run(),
-            Verb::Spread(spread) => spread.run(),
-            Verb::Drain(drain) => drain.run(),
-            Verb::Reassign(reassign) => reassign.run(),
-            Verb::Group(group) => group.run(),
-            Verb::Config(config) => config.run(),
-            Verb::Elect(elect) => elect.run(),
-            Verb::Quorum(quorum) => quorum.run(),
-            Verb::Acls(acls) => acls.run(),
-            Verb::Users(users) => users.run(),
-            Verb::Quotas(quotas) => quotas.run(),
-            Verb::Transaction(transaction) => transaction.run(),
-            Verb::Produce(produce) => produce.run(),
-            Verb::Consume(consume) => consume.run(),
-            Verb::Sql(sql) => sql.run(),
-            Verb::Resend(resend) => resend.run(),
-            Verb::Copy(copy) => copy.run(),
-            Verb::Clusters(clusters) => clusters.run(),
-            Verb::Sim(sim) => sim.run(),
-            Verb::Play(play) => play.run(),
-            Verb::Demos(demos) => demos.run(),
-            Verb::Replay(replay) => replay.run(),
-            Verb::Open(open) => open.run(),
-            Verb::Data(data) => data.run(),
-            Verb::Completions(completions) => completions.run(),
-            Verb::Man(manual) => manual.run(),
+            CliCommand::Up(up) => up.run(),
+            CliCommand::Serve(serve) => serve.run(),
+            CliCommand::Attach(attach) => attach.run(),
+            CliCommand::Status(status) => status.run(),
+            CliCommand::Ctl(ctl) => ctl.run(),
+            CliCommand::Topics(topics) => topics.run(),
+            CliCommand::Spread(spread) => spread.run(),
+            CliCommand::Drain(drain) => drain.run(),
+            CliCommand::Reassign(reassign) => reassign.run(),
+            CliCommand::Group(group) => group.run(),
+            CliCommand::Config(config) => config.run(),
+            CliCommand::Elect(elect) => elect.run(),
+            CliCommand::Quorum(quorum) => quorum.run(),
+            CliCommand::Acls(acls) => acls.run(),
+            CliCommand::Users(users) => users.run(),
+            CliCommand::Quotas(quotas) => quotas.run(),
+            CliCommand::Transaction(transaction) => transaction.run(),
+            CliCommand::Produce(produce) => produce.run(),
+            CliCommand::Consume(consume) => consume.run(),
+            CliCommand::Sql(sql) => sql.run(),
+            CliCommand::Resend(resend) => resend.run(),
+            CliCommand::Copy(copy) => copy.run(),
+            CliCommand::Clusters(clusters) => clusters.run(),
+            CliCommand::Sim(sim) => sim.run(),
+            CliCommand::Play(play) => play.run(),
+            CliCommand::Demos(demos) => demos.run(),
+            CliCommand::Replay(replay) => replay.run(),
+            CliCommand::Open(open) => open.run(),
+            CliCommand::Data(data) => data.run(),
+            CliCommand::Completions(completions) => completions.run(),
+            CliCommand::Man(manual) => manual.run(),
         }
     }
 }
 
 fn exit_codes() -> String {
-    let codes = Exit::ALL.iter().map(|(_, code, meaning)| format!("\n  {code:>2}  {meaning}")).collect::<String>();
+    let codes =
+        ExitStatus::ALL.iter().map(|(_, code, meaning)| format!("\n  {code:>2}  {meaning}")).collect::<String>();
     format!("Exit codes:{codes}")
 }
 
@@ -189,38 +190,38 @@ fn exit_codes() -> String {
 pub fn grammar() -> clap::Command {
     let hide = |verb: clap::Command| {
         let name = verb.get_name();
-        let is_local = command::Command::is_console_verb(name) && !command::Command::is_of_both(name);
+        let is_local = command::Command::is_console_verb(name) && !command::Command::is_shared_with_ctl(name);
         verb.hide(is_local)
     };
-    let ctl = |ctl: clap::Command| sections::ctl(command::document(ctl).mut_subcommands(hide));
-    sections::program(Cli::command().mut_subcommand("ctl", ctl))
+    let ctl = |ctl: clap::Command| sections::ctl_help(command::add_help_texts(ctl).mut_subcommands(hide));
+    sections::program_help(Cli::command().mut_subcommand("ctl", ctl))
 }
 
 /// What a command line means, the program's name first. Without a verb it is `up`.
 ///
 /// # Errors
 /// Clap's own: what is wrong with it, or the help that it asks for.
-pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
-    let words = with_default_verb(words.to_vec());
-    grammar().try_get_matches_from(words).and_then(|matches| Cli::from_arg_matches(&matches))
+pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
+    let args = with_default_command(args.to_vec());
+    grammar().try_get_matches_from(args).and_then(|matches| Cli::from_arg_matches(&matches))
 }
 
 /// Runs the command line of this process.
 pub fn run() -> ExitCode {
-    run_words(std::env::args_os().collect()).into()
+    run_args(std::env::args_os().collect()).into()
 }
 
-fn run_words(words: Vec<OsString>) -> Exit {
-    let words = with_default_verb(words);
-    let cli = match parse(&words) {
+fn run_args(args: Vec<OsString>) -> ExitStatus {
+    let args = with_default_command(args);
+    let cli = match parse(&args) {
         Ok(cli) => cli,
-        Err(error) => return refuse(&error.format(&mut grammar()), &words),
+        Err(error) => return print_clap_error(&error.format(&mut grammar()), &args),
     };
     match cli.verb.run() {
-        Ok(()) => Exit::Done,
+        Ok(()) => ExitStatus::Done,
         Err(failure) => {
             if !failure.reason.is_empty() {
-                output::narrate(&format!("kafkarium: {}", failure.reason));
+                output::print_notice(&format!("kafkarium: {}", failure.reason));
             }
             failure.exit
         }
@@ -228,43 +229,43 @@ fn run_words(words: Vec<OsString>) -> Exit {
 }
 
 /// Adds `up` if the command line has no command, only options.
-fn with_default_verb(mut words: Vec<OsString>) -> Vec<OsString> {
-    let is_own = |word: &OsString| word == "-h" || word == "--help" || word == "-V" || word == "--version";
-    let is_up = words.get(1).is_none_or(|first| first.to_string_lossy().starts_with('-') && !is_own(first));
-    if is_up && !words.is_empty() {
-        words.insert(1, "up".into());
+fn with_default_command(mut args: Vec<OsString>) -> Vec<OsString> {
+    let is_own = |arg: &OsString| arg == "-h" || arg == "--help" || arg == "-V" || arg == "--version";
+    let is_up = args.get(1).is_none_or(|first| first.to_string_lossy().starts_with('-') && !is_own(first));
+    if is_up && !args.is_empty() {
+        args.insert(1, "up".into());
     }
-    words
+    args
 }
 
 /// Prints an error of the command line, or the requested help.
-fn refuse(error: &clap::Error, words: &[OsString]) -> Exit {
-    let said = match error.get(ContextKind::InvalidSubcommand) {
+fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
+    let unknown = match error.get(ContextKind::InvalidSubcommand) {
         Some(ContextValue::String(verb)) if error.kind() == ErrorKind::InvalidSubcommand => Some(verb.clone()),
         _ => None,
     };
-    let after_ctl = words.iter().position(|word| word == "ctl").map(|at| &words[at + 1..]);
-    if let (Some(said), Some(rest)) = (said, after_ctl) {
+    let after_ctl = args.iter().position(|arg| arg == "ctl").map(|at| &args[at + 1..]);
+    if let (Some(unknown), Some(rest)) = (unknown, after_ctl) {
         // The command language's own error suggests the nearest command. Options of `ctl` can come before it.
-        let rest: Vec<String> = rest.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+        let rest: Vec<String> = rest.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
         let language = command::grammar();
-        let spoken = rest.iter().position(|word| *word == said || language.find_subcommand(word).is_some());
-        let words = spoken.and_then(|at| rest.get(at..)).unwrap_or_default();
-        if let Err(error @ command::ParseError::UnknownVerb { .. }) = command::parse_words(words) {
-            output::narrate(&format!("kafkarium: {error}"));
-            return Exit::Usage;
+        let start = rest.iter().position(|arg| *arg == unknown || language.find_subcommand(arg).is_some());
+        let args = start.and_then(|at| rest.get(at..)).unwrap_or_default();
+        if let Err(error @ command::ParseError::UnknownCommand { .. }) = command::parse_words(args) {
+            output::print_notice(&format!("kafkarium: {error}"));
+            return ExitStatus::Usage;
         }
     }
-    if error.use_stderr() && words.iter().any(|word| word.to_string_lossy().contains(escape::is_control)) {
+    if error.use_stderr() && args.iter().any(|arg| arg.to_string_lossy().contains(escape::is_control)) {
         // The error repeats arguments, and clap passes their sequences on together with its own colours.
-        output::narrate(error.render().to_string().trim_end());
-        return Exit::Usage;
+        output::print_notice(error.render().to_string().trim_end());
+        return ExitStatus::Usage;
     }
     // Help goes to standard output, errors to standard error; a closed pipe changes nothing about either.
     let _ = error.print();
     match error.kind() {
-        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => Exit::Done,
-        _ => Exit::Usage,
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => ExitStatus::Done,
+        _ => ExitStatus::Usage,
     }
 }
 
@@ -273,7 +274,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_grammar_is_sound() {
+    fn the_grammar_is_valid() {
         grammar().debug_assert();
     }
 }

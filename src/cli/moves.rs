@@ -3,127 +3,131 @@
 //!
 //! Invariant: the process can end at any time. Moves in progress still complete, and the same command moves the rest.
 //!
-//! Not here: where partitions go, and the next step (`common::admin::moves`).
+//! Not here: where partitions go, and the next step (`common::admin::reassignment`).
 
-use super::exit::{Exit, Failure, Outcome};
-use super::output::{self, Format};
-use super::remote::Bootstrap;
-use crate::common::admin::Ask;
-use crate::common::admin::moves::{Ended, Mover};
-use crate::common::language::{Command, Moving, ReassignCommand, Who};
+use super::connection::ConnectionArgs;
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::output::{self, OutputFormat};
+use crate::common::admin::Transport;
+use crate::common::admin::reassignment::{Reassigner, ReassignmentOutcome};
+use crate::common::language::{BrokerSelector, Command, ReassignCommand, ReassignOptions};
 use clap::Args;
 use std::time::Duration;
 
 /// The pause between two checks of the moves.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What the verbs have in common.
 #[derive(Debug, Args)]
-struct Where {
+struct CommonArgs {
     #[command(flatten)]
-    cluster: Bootstrap,
+    cluster: ConnectionArgs,
     /// The format of the result
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = Format::Text, global = true)]
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, global = true)]
     #[arg(help_heading = "Output")]
-    output: Format,
+    output: OutputFormat,
 }
 
 /// Arguments of `drain`.
 #[derive(Debug, Args)]
-pub struct Drain {
+pub struct DrainArgs {
     #[command(flatten)]
-    place: Where,
+    place: CommonArgs,
     /// Which brokers.
     #[command(flatten)]
-    who: Who,
+    who: BrokerSelector,
     /// Only leaders: its copies stay and follow
     #[arg(long)]
     leaders: bool,
     /// How its copies move.
     #[command(flatten)]
-    moving: Moving,
+    moving: ReassignOptions,
 }
 
 /// Arguments of `spread`.
 #[derive(Debug, Args)]
-pub struct Spread {
+pub struct SpreadArgs {
     #[command(flatten)]
-    place: Where,
+    place: CommonArgs,
     /// Which topics; none means all
     #[arg(value_name = "TOPIC")]
     topics: Vec<String>,
     /// How they move.
     #[command(flatten)]
-    moving: Moving,
+    moving: ReassignOptions,
 }
 
 /// Arguments of `reassign`.
 #[derive(Debug, Args)]
-pub struct Reassign {
+pub struct ReassignArgs {
     #[command(flatten)]
-    place: Where,
+    place: CommonArgs,
     /// What to do.
     #[command(subcommand)]
     verb: ReassignCommand,
 }
 
-impl Drain {
-    /// Does it.
-    pub fn run(&self) -> Outcome {
-        let Drain { place, who, leaders, moving } = self;
+impl DrainArgs {
+    /// Runs the command.
+    pub fn run(&self) -> CliResult {
+        let DrainArgs { place, who, leaders, moving } = self;
         let command = Command::Drain { who: who.clone(), leaders: *leaders, moving: moving.clone() };
-        place.cluster.carry_out(&command, place.output)
+        place.cluster.execute(&command, place.output)
     }
 }
 
-impl Spread {
-    /// Does it.
-    pub fn run(&self) -> Outcome {
+impl SpreadArgs {
+    /// Runs the command.
+    pub fn run(&self) -> CliResult {
         let command = Command::Spread { topics: self.topics.clone(), moving: self.moving.clone() };
-        self.place.cluster.carry_out(&command, self.place.output)
+        self.place.cluster.execute(&command, self.place.output)
     }
 }
 
-impl Reassign {
-    /// Does it.
-    pub fn run(&self) -> Outcome {
-        self.place.cluster.carry_out(&Command::Reassign(self.verb.clone()), self.place.output)
+impl ReassignArgs {
+    /// Runs the subcommand.
+    pub fn run(&self) -> CliResult {
+        self.place.cluster.execute(&Command::Reassign(self.verb.clone()), self.place.output)
     }
 }
 
 /// Waits until all moves have ended, and prints the progress to standard error.
-pub(super) fn watch(mut mover: Mover, ask: &mut dyn Ask) -> Outcome {
-    let mut told = None;
-    let mut looks = 0_u32;
+pub(super) fn await_moves(mut mover: Reassigner, transport: &mut dyn Transport) -> CliResult {
+    let mut reported = None;
+    let mut polls = 0_u32;
     loop {
         let progress = mover.progress();
-        if !mover.is_watching() && told != Some(progress) {
-            told = Some(progress);
-            output::narrate(&progress.to_string());
+        if !mover.is_watching() && reported != Some(progress) {
+            reported = Some(progress);
+            output::print_notice(&progress.to_string());
         }
-        if let [first, ..] = mover.left_throttled() {
-            output::narrate(&format!(
+        if let [first, ..] = mover.still_throttled_brokers() {
+            output::print_notice(&format!(
                 "broker {first} is down and keeps its throttle: `reassign list` removes it later"
             ));
         }
-        if mover.has_tidied() {
-            output::narrate("an earlier move had left its throttles: they are removed");
+        if mover.removed_stale_throttles() {
+            output::print_notice("an earlier move had left its throttles: they are removed");
         }
-        match &mover.ended {
-            Some(Ended::Done) => return Ok(()),
-            Some(Ended::CalledOff) => return Err(Failure::new(Exit::Failed, "the moves were called off")),
-            Some(Ended::Failed(reason)) => return Err(Failure::new(Exit::Failed, reason.clone())),
+        match &mover.outcome {
+            Some(ReassignmentOutcome::Done) => return Ok(()),
+            Some(ReassignmentOutcome::Cancelled) => {
+                return Err(CliError::new(ExitStatus::Failed, "the moves were called off"));
+            }
+            Some(ReassignmentOutcome::Failed(reason)) => return Err(CliError::new(ExitStatus::Failed, reason.clone())),
             None if mover.waits_for_others() => {
-                output::narrate("others move partitions still: `reassign list` removes throttles once they have ended");
+                output::print_notice(
+                    "others move partitions still: `reassign list` removes throttles once they have ended",
+                );
                 return Ok(());
             }
             None => {}
         }
         // Most often there is nothing to tidy up after moves that were called off.
-        if !mover.is_watching() || looks > 0 {
-            std::thread::sleep(LOOK_AGAIN);
+        if !mover.is_watching() || polls > 0 {
+            std::thread::sleep(POLL_INTERVAL);
         }
-        looks += 1;
-        mover = mover.look(ask);
+        polls += 1;
+        mover = mover.poll(transport);
     }
 }

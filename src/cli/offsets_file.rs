@@ -11,11 +11,11 @@
 //!
 //! Invariant: an empty or contradictory line is an error that names its number.
 
-use super::exit::{Exit, Failure};
+use super::exit::{CliError, ExitStatus};
 use super::formulas::Formulas;
 use super::input;
 use crate::client::metadata::TopicPartition;
-use crate::common::files::{self, Both, ByteRecord, Rows};
+use crate::common::files::{self, ByteRecord, CsvRows, MixedSeparators};
 use crate::sorted::SortedMap;
 use std::io::{self, Read};
 use std::path::Path;
@@ -24,10 +24,10 @@ use std::path::Path;
 type Offsets = SortedMap<TopicPartition, i64>;
 
 /// Reads the offsets of a group.
-pub fn read(path: &Path, group: &str) -> Result<Offsets, Failure> {
+pub fn read(path: &Path, group: &str) -> Result<Offsets, CliError> {
     let input: Box<dyn Read> =
         if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(input::open(path)?) };
-    parse(input, group).map_err(|reason| Failure::new(Exit::Failed, format!("{}: {reason}", path.display())))
+    parse(input, group).map_err(|reason| CliError::new(ExitStatus::Failed, format!("{}: {reason}", path.display())))
 }
 
 /// The meaning of a column.
@@ -43,7 +43,7 @@ enum Column {
 
 impl Column {
     /// What a column is that is called so, here or in a table of `kafka-consumer-groups`.
-    fn named(name: &str) -> Column {
+    fn from_name(name: &str) -> Column {
         let letters = name.chars().filter(|letter| letter.is_alphanumeric());
         match letters.flat_map(char::to_lowercase).collect::<String>().as_str() {
             "group" | "groupid" | "consumergroup" => Column::Group,
@@ -56,8 +56,8 @@ impl Column {
 }
 
 /// The columns that a row names, if it is a heading.
-fn heading(cells: &[&str]) -> Result<Option<Vec<Column>>, String> {
-    let columns: Vec<Column> = cells.iter().map(|cell| Column::named(cell)).collect();
+fn parse_header(cells: &[&str]) -> Result<Option<Vec<Column>>, String> {
+    let columns: Vec<Column> = cells.iter().map(|cell| Column::from_name(cell)).collect();
     // A topic may have the name of a column; a row of offsets has numbers.
     if !columns.contains(&Column::Partition) || cells.iter().any(|cell| cell.parse::<i64>().is_ok()) {
         return Ok(None);
@@ -73,7 +73,10 @@ fn heading(cells: &[&str]) -> Result<Option<Vec<Column>>, String> {
 }
 
 /// The committed offset in a row, with its group, topic and partition.
-fn entry<'a>(cells: &[&'a str], columns: Option<&[Column]>) -> Result<(Option<&'a str>, TopicPartition, i64), String> {
+fn parse_row<'a>(
+    cells: &[&'a str],
+    columns: Option<&[Column]>,
+) -> Result<(Option<&'a str>, TopicPartition, i64), String> {
     use Column::{Group, Offset, Partition, Topic};
     let columns = match (columns, cells.len()) {
         (Some(columns), _) => columns,
@@ -104,12 +107,12 @@ fn entry<'a>(cells: &[&'a str], columns: Option<&[Column]>) -> Result<(Option<&'
 }
 
 fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
-    let mut rows = Rows::open(input, None, Both::Counted)?;
+    let mut rows = CsvRows::open(input, None, MixedSeparators::UseMostFrequent)?;
     let (mut offsets, mut others) = (Offsets::new(), None);
     let (mut row, mut is_first, mut columns) = (ByteRecord::new(), true, None);
     while let Some(line) = rows.next(&mut row)? {
         let at_line = |reason: String| format!("line {line}: {reason}");
-        let cells = row.iter().map(files::text).collect::<Result<Vec<&str>, String>>();
+        let cells = row.iter().map(files::as_utf8).collect::<Result<Vec<&str>, String>>();
         let mut cells = cells.map_err(at_line)?;
         // Spreadsheets give each row as many cells as the longest one has.
         while cells.last().is_some_and(|cell| cell.is_empty()) {
@@ -119,12 +122,12 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
             continue;
         }
         if std::mem::replace(&mut is_first, false) {
-            columns = heading(&cells).map_err(at_line)?;
+            columns = parse_header(&cells).map_err(at_line)?;
             if columns.is_some() {
                 continue;
             }
         }
-        let (owner, at, offset) = entry(&cells, columns.as_deref()).map_err(at_line)?;
+        let (owner, at, offset) = parse_row(&cells, columns.as_deref()).map_err(at_line)?;
         if let Some(owner) = owner.filter(|owner| *owner != group) {
             others = Some(owner.to_owned());
             continue;
@@ -141,7 +144,7 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
 }
 
 /// The file of these offsets.
-pub fn write(offsets: &Offsets, formulas: &mut Formulas) -> String {
+pub fn to_csv(offsets: &Offsets, formulas: &mut Formulas) -> String {
     // No name of a topic needs quotes.
     let line = |(at, offset): (&TopicPartition, &i64)| {
         format!("{},{},{offset}\n", String::from_utf8_lossy(&formulas.escape(at.topic.as_bytes())), at.partition)
@@ -161,7 +164,7 @@ mod tests {
 
     #[test]
     fn what_is_written_is_read_and_so_is_what_others_make_of_it() {
-        let text = write(&offsets(), &mut Formulas::new(false));
+        let text = to_csv(&offsets(), &mut Formulas::new(false));
         assert_eq!(text, "orders,0,1200\norders,1,0\npay.ments,7,5\n");
         for text in [
             text.clone(),
@@ -183,14 +186,14 @@ mod tests {
     fn a_topic_that_looks_like_a_formula_is_escaped_and_read_back() {
         let offsets = Offsets::from([(TopicPartition::new("-A1", 0), 5)]);
         for (is_exact, text) in [(false, "'-A1,0,5\n"), (true, "-A1,0,5\n")] {
-            assert_eq!(write(&offsets, &mut Formulas::new(is_exact)), text);
+            assert_eq!(to_csv(&offsets, &mut Formulas::new(is_exact)), text);
             assert_eq!(parse(text.as_bytes(), "billing").as_ref(), Ok(&offsets));
         }
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_its_line() {
-        for (text, told) in [
+    fn errors_name_their_line() {
+        for (text, message) in [
             ("", "there are no offsets in it"),
             ("orders,0\n", "line 1: it is not topic,partition,offset"),
             ("orders,0,5\norders,one,5\n", "line 2: one is no partition"),
@@ -203,7 +206,7 @@ mod tests {
             ("audit,orders,0,5\n", "it has no offsets of billing, but of audit"),
             ("orders,0,5\n\"orders,1,5\n", "line 2: a quote is opened and never closed"),
         ] {
-            assert_eq!(parse(text.as_bytes(), "billing"), Err(told.to_owned()), "{text}");
+            assert_eq!(parse(text.as_bytes(), "billing"), Err(message.to_owned()), "{text}");
         }
     }
 }

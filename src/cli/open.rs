@@ -3,11 +3,11 @@
 //! Not here: the file format (`observation::file`) and the display (`hosts::recorded`).
 
 use super::console::ConsoleArgs;
-use super::exit::{Exit, Failure, Outcome};
-use super::signals::ending_signal;
-use crate::cluster::hosts::recorded::RecordedPort;
-use crate::cluster::player::LessonPort;
-use crate::common::picture::observation::file::{Recording, Unreadable};
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::signals::shutdown_flag;
+use crate::cluster::hosts::recorded::RecordingBackend;
+use crate::cluster::player::LessonBackend;
+use crate::common::picture::observation::file::{Recording, RecordingError};
 use crate::tui::run;
 use clap::Args;
 use std::fs::File;
@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 /// Open a recording in the console: `ctl keep` writes one, and so do the test kits when a test fails
 #[derive(Debug, Clone, Args)]
-pub struct Open {
+pub struct OpenArgs {
     /// The recording, as `keep` or a failed test has written it
     #[arg(value_name = "FILE")]
     file: PathBuf,
@@ -24,27 +24,27 @@ pub struct Open {
     console: ConsoleArgs,
 }
 
-fn read(path: &Path) -> Result<Recording, Failure> {
-    let because = |error: Unreadable| {
+fn read_recording(path: &Path) -> Result<Recording, CliError> {
+    let to_error = |error: RecordingError| {
         let exit = match &error {
-            Unreadable::Io(error) if error.kind() == io::ErrorKind::NotFound => Exit::NoInput,
-            Unreadable::Io(_) => Exit::Io,
-            _ => Exit::Failed,
+            RecordingError::Io(error) if error.kind() == io::ErrorKind::NotFound => ExitStatus::NoInput,
+            RecordingError::Io(_) => ExitStatus::Io,
+            _ => ExitStatus::Failed,
         };
-        Failure::new(exit, format!("{}: {error}", path.display()))
+        CliError::new(exit, format!("{}: {error}", path.display()))
     };
-    File::open(path).map_err(Unreadable::Io).and_then(Recording::read).map_err(because)
+    File::open(path).map_err(RecordingError::Io).and_then(Recording::read).map_err(to_error)
 }
 
-impl Open {
+impl OpenArgs {
     /// Shows it until the user quits.
-    pub fn run(&self) -> Outcome {
-        let recording = read(&self.file)?;
+    pub fn run(&self) -> CliResult {
+        let recording = read_recording(&self.file)?;
         let name = self.file.file_name().unwrap_or_default().to_string_lossy();
-        let mut port = RecordedPort::open(recording, &name);
+        let mut backend = RecordingBackend::open(recording, &name);
         if self.console.is_plain() {
-            return self.console.lines(&mut port, &ending_signal()?, true);
+            return self.console.run_plain(&mut backend, &shutdown_flag()?, true);
         }
-        run::run(LessonPort::beside(port), self.console.options()).map(|_| ()).map_err(Failure::from)
+        run::run(LessonBackend::new(backend), self.console.options()).map(|_| ()).map_err(CliError::from)
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! Not here: the texts.
 
-use super::exit::{Exit, Failure, Outcome};
+use super::exit::{CliError, CliResult, ExitStatus};
 use crate::common::escape;
 use crate::common::language::Reply;
 use serde::Serialize;
@@ -13,7 +13,7 @@ use std::io::Write;
 
 /// In which form data are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
-pub enum Format {
+pub enum OutputFormat {
     /// For people
     #[default]
     Text,
@@ -22,32 +22,32 @@ pub enum Format {
 }
 
 /// Writes text and a newline, unless there is nothing to write.
-pub fn text(text: &str) -> Result<(), Failure> {
+pub fn print_text(text: &str) -> Result<(), CliError> {
     if text.is_empty() {
         return Ok(());
     }
     let mut out = escape::stdout();
     // One write, so that the lines of several threads do not mix.
     out.write_all(format!("{}\n", text.strip_suffix('\n').unwrap_or(text)).as_bytes())?;
-    out.flush().map_err(Failure::from)
+    out.flush().map_err(CliError::from)
 }
 
 /// Writes one line of JSON.
-pub fn json(value: &impl Serialize) -> Result<(), Failure> {
-    text(&serde_json::to_string(value).expect("plain data is always JSON"))
+pub fn print_json(value: &impl Serialize) -> Result<(), CliError> {
+    print_text(&serde_json::to_string(value).expect("plain data is always JSON"))
 }
 
-/// Writes what came of a command, or fails as it did.
-pub fn reply(reply: Reply, format: Format) -> Outcome {
+/// Prints a command's reply, or returns its error.
+pub fn print_reply(reply: Reply, format: OutputFormat) -> CliResult {
     match (reply, format) {
-        (Reply::Done { text: told, .. }, Format::Text) => text(&told),
-        (Reply::Done { data, .. }, Format::Json) => json(&data),
-        (Reply::Failed { reason, exit_code }, _) => Err(Failure::new(Exit::from_code(exit_code), reason)),
+        (Reply::Done { text: message, .. }, OutputFormat::Text) => print_text(&message),
+        (Reply::Done { data, .. }, OutputFormat::Json) => print_json(&data),
+        (Reply::Failed { reason, exit_code }, _) => Err(CliError::new(ExitStatus::from_code(exit_code), reason)),
     }
 }
 
 /// Prints a message to standard error.
-pub fn narrate(sentence: &str) {
+pub fn print_notice(message: &str) {
     // Standard error may be closed.
-    let _ = escape::stderr().write_all(format!("{sentence}\n").as_bytes());
+    let _ = escape::stderr().write_all(format!("{message}\n").as_bytes());
 }

@@ -6,25 +6,26 @@
 //! Not here: the format of a lesson (`common::lessons`) and the player (`cluster::player`).
 
 use super::attach;
+use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
-use super::exit::{Exit, Failure, Outcome};
+use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::{HttpArgs, RegistryArgs};
-use super::input::Page;
+use super::input::TextFile;
 use super::output;
-use super::remote::Bootstrap;
 use crate::cluster::hosts::data_dir::DataDir;
+use crate::cluster::hosts::live::LiveBackend;
 use crate::cluster::hosts::live::LiveCluster;
-use crate::cluster::hosts::live::LivePort;
-use crate::cluster::hosts::options::{ClusterOptions, DataPlace, Durability, ListenerOptions};
-use crate::cluster::hosts::sim::port::SimPort;
-use crate::cluster::hosts::sim::run::Run;
-use crate::cluster::hosts::sim::stage::Stage;
+use crate::cluster::hosts::options::{ClusterOptions, DataLocation, Durability, ListenerOptions};
+use crate::cluster::hosts::sim::backend::SimBackend;
+use crate::cluster::hosts::sim::interactive::InteractiveSim;
+use crate::cluster::hosts::sim::run::SimRun;
 use crate::cluster::player::{
-    self, AttachedHost, LessonHost, LessonPort, LiveHost, LiveLesson, Mismatch, NodeCommand, Player, SimHost, obstacle,
+    self, AttachedLessonHost, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, LiveHost, LiveLesson,
+    NodeCommand, SimHost, unplayable_reason,
 };
 use crate::common::language::Command;
-use crate::common::lessons::{OLD_NAMES, lessons, next_after, shipped};
-use crate::common::picture::story::{Demo, Passage};
+use crate::common::lessons::{OLD_NAMES, lessons, next_lesson, parse_builtin};
+use crate::common::picture::lesson_model::{Lesson, ShownPart};
 use crate::tui::plain::lesson;
 use crate::tui::run::{self, ConsoleOptions};
 use clap::Args;
@@ -35,15 +36,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long a live cluster may take until it is ready.
-const READY_TIME: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout for the brokers of an attached cluster.
-const SEEN_TIME: Duration = Duration::from_secs(15);
+const ATTACH_TIMEOUT: Duration = Duration::from_secs(15);
 /// The limit of requests per second to an attached cluster, because a lesson waits for what it observes.
-const BUDGET: u32 = 100;
+const REQUEST_BUDGET: u32 = 100;
 
 /// Arguments of `play`.
 #[derive(Debug, Args)]
-pub struct Play {
+pub struct PlayArgs {
     /// Lessons, by name (see `kafkarium demos`) or by file [default with --check: all]
     #[arg(value_name = "DEMO", required_unless_present = "check")]
     demos: Vec<String>,
@@ -63,7 +64,7 @@ pub struct Play {
     #[arg(long, value_name = "COMMAND", requires = "attached")]
     node_command: Option<NodeCommand>,
     #[command(flatten)]
-    cluster: Bootstrap,
+    cluster: ConnectionArgs,
     /// Show the lesson to a class: large letters, and only the presenter's keys
     #[arg(long, conflicts_with_all = ["check", "update"])]
     present: bool,
@@ -78,191 +79,201 @@ pub struct Play {
     console: ConsoleArgs,
 }
 
-impl Play {
+impl PlayArgs {
     /// Plays the demos.
-    pub fn run(&self) -> Outcome {
-        let demos = self.demos.iter().map(|name| find(name)).collect::<Result<Vec<Demo>, Failure>>()?;
-        self.may_answer()?;
+    pub fn run(&self) -> CliResult {
+        let demos = self.demos.iter().map(|name| find_lesson(name)).collect::<Result<Vec<Lesson>, CliError>>()?;
+        self.validate_http()?;
         if self.check {
-            let all = || lessons().iter().map(|demo| Demo::clone(demo)).collect();
+            let all = || lessons().iter().map(|lesson| Lesson::clone(lesson)).collect();
             let demos = if demos.is_empty() { all() } else { demos };
             return if self.attached { self.check_attached(demos) } else { self.check(demos) };
         }
-        for demo in demos {
+        for lesson in demos {
             if self.update {
-                update(demo)?;
+                update_outputs(lesson)?;
             } else if self.console.is_plain() {
-                self.tell(demo)?;
+                self.play_plain(lesson)?;
             } else {
-                self.show(demo)?;
+                self.play_in_console(lesson)?;
             }
         }
         Ok(())
     }
 
     /// Checks that `--http` has a cluster to serve.
-    fn may_answer(&self) -> Outcome {
+    fn validate_http(&self) -> CliResult {
         let is_over_at_once = self.check || self.update || (self.console.is_plain() && !self.live);
-        if self.http.is_wanted() && is_over_at_once {
+        if self.http.is_enabled() && is_over_at_once {
             let reason = "--http answers while a lesson is read: in the console, or with --live";
-            return Err(Failure::new(Exit::Usage, reason));
+            return Err(CliError::new(ExitStatus::Usage, reason));
         }
-        if self.registry.is_wanted() && (!self.live || is_over_at_once) {
+        if self.registry.is_enabled() && (!self.live || is_over_at_once) {
             let reason = "--schema-registry is for your own clients, while a lesson is read with --live";
-            return Err(Failure::new(Exit::Usage, reason));
+            return Err(CliError::new(ExitStatus::Usage, reason));
         }
         Ok(())
     }
 
-    fn host(&self, demo: &Demo) -> Result<Hosted, Failure> {
+    fn start_host(&self, lesson: &Lesson) -> Result<LessonCluster, CliError> {
         if !self.live {
-            return Ok(Hosted { host: Box::new(SimHost::of(demo)), cluster: None });
+            return Ok(LessonCluster { host: Box::new(SimHost::from_lesson(lesson)), cluster: None });
         }
-        if demo.plan.is_some() {
-            return Err(Failure::new(Exit::Usage, format!("{}: the run of a seed is only simulated", demo.file)));
+        if lesson.plan.is_some() {
+            return Err(CliError::new(
+                ExitStatus::Usage,
+                format!("{}: the run of a seed is only simulated", lesson.file),
+            ));
         }
         let options = ClusterOptions {
-            brokers: demo.brokers,
+            brokers: lesson.brokers,
             first_port: 0,
-            place: DataPlace::Ephemeral,
+            data_location: DataLocation::Ephemeral,
             durability: Durability::Memory,
             demo_load: false,
-            settings: demo.settings.clone(),
-            listeners: demo.is_secure.then(|| ListenerOptions::secure(None, 0)).into_iter().collect(),
-            is_secure: demo.is_secure,
+            settings: lesson.settings.clone(),
+            listeners: lesson.is_secure.then(|| ListenerOptions::secure(None, 0)).into_iter().collect(),
+            is_secure: lesson.is_secure,
             ..ClusterOptions::default()
         };
-        let data = DataDir::open(&options.place).map_err(Failure::from)?;
-        let cluster = LiveCluster::start(options, data).map_err(|error| Failure::new(Exit::Io, error.to_string()))?;
-        let hosted = Hosted { host: Box::new(LiveHost::new(cluster.clone())), cluster: Some(cluster.clone()) };
-        cluster.wait_ready(READY_TIME).map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
-        if demo.is_secure {
-            let ready = cluster.admit_users().and_then(|()| cluster.work_as("app"));
-            ready.map_err(|reason| Failure::new(Exit::Failed, reason))?;
+        let data = DataDir::open(&options.data_location).map_err(CliError::from)?;
+        let cluster =
+            LiveCluster::start(options, data).map_err(|error| CliError::new(ExitStatus::Io, error.to_string()))?;
+        let hosted = LessonCluster { host: Box::new(LiveHost::new(cluster.clone())), cluster: Some(cluster.clone()) };
+        cluster.wait_ready(READY_TIMEOUT).map_err(|error| CliError::new(ExitStatus::Failed, error.to_string()))?;
+        if lesson.is_secure {
+            let ready = cluster.create_users().and_then(|()| cluster.set_workload_user("app"));
+            ready.map_err(|reason| CliError::new(ExitStatus::Failed, reason))?;
         }
         Ok(hosted)
     }
 
     /// Whether every demo holds.
-    fn check(&self, demos: Vec<Demo>) -> Outcome {
+    fn check(&self, demos: Vec<Lesson>) -> CliResult {
         let began = Instant::now();
-        let (mut held, mut wrong) = (0, 0);
-        for demo in demos.into_iter().filter(|demo| !self.live || demo.is_live) {
-            let mut hosted = self.host(&demo)?;
-            match holds(demo, &mut *hosted.host)? {
-                true => held += 1,
-                false => wrong += 1,
+        let (mut passed, mut failed) = (0, 0);
+        for lesson in demos.into_iter().filter(|lesson| !self.live || lesson.is_live) {
+            let mut hosted = self.start_host(&lesson)?;
+            match check_lesson(lesson, &mut *hosted.host)? {
+                true => passed += 1,
+                false => failed += 1,
             }
         }
         let host = if self.live { "on real sockets" } else { "in the simulator" };
         let took = began.elapsed().as_secs_f64();
-        output::text(&format!("demos {host}: {held} hold, {wrong} do not, {took:.1} s"))?;
-        if wrong > 0 { Err(Failure::new(Exit::Failed, "")) } else { Ok(()) }
+        output::print_text(&format!("demos {host}: {passed} hold, {failed} do not, {took:.1} s"))?;
+        if failed > 0 { Err(CliError::new(ExitStatus::Failed, "")) } else { Ok(()) }
     }
 
     /// Checks every lesson that can run on an attached cluster.
-    fn check_attached(&self, demos: Vec<Demo>) -> Outcome {
-        let (began, mut skipped, mut held, mut wrong) = (Instant::now(), 0, 0, 0);
-        let mut skip = |demo: &Demo, why: &str| {
+    fn check_attached(&self, demos: Vec<Lesson>) -> CliResult {
+        let (began, mut skipped, mut passed, mut failed) = (Instant::now(), 0, 0, 0);
+        let mut skip = |lesson: &Lesson, reason: &str| {
             skipped += 1;
-            output::text(&format!("--  {:<28} {why}", demo.name))
+            output::print_text(&format!("--  {:<28} {reason}", lesson.name))
         };
-        for demo in demos {
+        for lesson in demos {
             // What a demo's own clients have written is counted from its beginning.
-            let cluster = attach::open(&self.cluster, None, BUDGET, true)?;
-            if !cluster.wait_seen(SEEN_TIME) {
-                return Err(Failure::new(Exit::NobodyThere, attach::words(&cluster.status().1)));
+            let cluster = attach::open_attached(&self.cluster, None, REQUEST_BUDGET, true)?;
+            if !cluster.wait_for_brokers(ATTACH_TIMEOUT) {
+                return Err(CliError::new(ExitStatus::Unreachable, attach::reply_text(&cluster.status().1)));
             }
-            if let Some(why) = obstacle(&demo, cluster.brokers(), self.node_command.is_some()) {
-                skip(&demo, &why)?;
+            if let Some(reason) = unplayable_reason(&lesson, cluster.broker_count(), self.node_command.is_some()) {
+                skip(&lesson, &reason)?;
                 continue;
             }
-            let mut host = match AttachedHost::new(cluster, self.node_command.clone(), &demo) {
+            let mut host = match AttachedLessonHost::new(cluster, self.node_command.clone(), &lesson) {
                 Ok(host) => host,
-                Err(why) => {
-                    skip(&demo, &why)?;
+                Err(reason) => {
+                    skip(&lesson, &reason)?;
                     continue;
                 }
             };
-            let verdict = holds(demo, &mut host);
+            let verdict = check_lesson(lesson, &mut host);
             // Whatever it came to, the cluster is left as it was found.
             host.clean_up()
-                .map_err(|left| Failure::new(Exit::Failed, format!("the cluster is not as it was: {left}")))?;
+                .map_err(|left| CliError::new(ExitStatus::Failed, format!("the cluster is not as it was: {left}")))?;
             match verdict? {
-                true => held += 1,
-                false => wrong += 1,
+                true => passed += 1,
+                false => failed += 1,
             }
         }
         let took = began.elapsed().as_secs_f64();
-        output::text(&format!(
-            "demos on that cluster: {held} hold, {wrong} do not, {skipped} cannot be played, {took:.1} s"
+        output::print_text(&format!(
+            "demos on that cluster: {passed} hold, {failed} do not, {skipped} cannot be played, {took:.1} s"
         ))?;
-        if wrong > 0 { Err(Failure::new(Exit::Failed, "")) } else { Ok(()) }
+        if failed > 0 { Err(CliError::new(ExitStatus::Failed, "")) } else { Ok(()) }
     }
 
     /// Shows a demo as a lesson in the console.
-    fn show(&self, demo: Demo) -> Outcome {
-        let console = ConsoleOptions { learns: true, presents: self.present, ..self.console.options() };
-        let demo = Arc::new(demo);
-        let taken = self.http.take()?;
+    fn play_in_console(&self, lesson: Lesson) -> CliResult {
+        let console = ConsoleOptions { starts_in_lesson: true, is_presenting: self.present, ..self.console.options() };
+        let lesson = Arc::new(lesson);
+        let listener = self.http.bind()?;
         if self.live {
-            let hosted = self.host(&demo)?;
+            let hosted = self.start_host(&lesson)?;
             let cluster = hosted.cluster.as_ref().expect("a live cluster");
-            let _http = taken.map(|taken| taken.serve_cluster(cluster)).transpose()?;
-            let _registry = self.registry.take(&self.http)?.map(|taken| taken.serve_schemas(cluster)).transpose()?;
-            let port = LivePort::open(cluster)?.with(Box::new(LiveLesson::open(demo, cluster.clone())?));
-            return run::run(LessonPort::beside(port), console).map(|_| ()).map_err(Failure::from);
+            let _http = listener.map(|listener| listener.serve_cluster(cluster)).transpose()?;
+            let _registry =
+                self.registry.bind(&self.http)?.map(|listener| listener.serve_schemas(cluster)).transpose()?;
+            let backend = LiveBackend::open(cluster)?.with_lesson(Box::new(LiveLesson::open(lesson, cluster.clone())?));
+            return run::run(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from);
         }
         // After the lesson its reader can use the cluster.
-        let mut home = Stage::new(Run::open(demo.seed, 3), demo.seed);
+        let mut home = InteractiveSim::new(SimRun::interactive(lesson.seed, 3), lesson.seed);
         home.execute(Command::Demo);
-        let home = SimPort::open(home)?;
-        let door = home.door();
-        let mut lesson_port = LessonPort::beside(home);
-        let _http = taken.map(|taken| taken.serve(lesson_port.followed(door))).transpose()?;
-        lesson_port.open(demo, self.sandbox)?;
-        run::run(lesson_port, console).map(|_| ()).map_err(Failure::from)
+        let home = SimBackend::open(home)?;
+        let api = home.api();
+        let mut lesson_backend = LessonBackend::new(home);
+        let _http = listener.map(|listener| listener.serve(lesson_backend.forwarding_api(api))).transpose()?;
+        lesson_backend.open(lesson, self.sandbox)?;
+        run::run(lesson_backend, console).map(|_| ()).map_err(CliError::from)
     }
 
     /// Prints a lesson as lines.
-    fn tell(&self, demo: Demo) -> Outcome {
-        let taken = self.http.take()?;
-        let mut hosted = self.host(&demo)?;
-        let http =
-            taken.zip(hosted.cluster.as_ref()).map(|(taken, cluster)| taken.serve_cluster(cluster)).transpose()?;
+    fn play_plain(&self, lesson: Lesson) -> CliResult {
+        let listener = self.http.bind()?;
+        let mut hosted = self.start_host(&lesson)?;
+        let http = listener
+            .zip(hosted.cluster.as_ref())
+            .map(|(listener, cluster)| listener.serve_cluster(cluster))
+            .transpose()?;
         if let Some(http) = &http {
-            output::narrate(&format!("kafkarium: HTTP at {}", http.url()));
+            output::print_notice(&format!("kafkarium: HTTP at {}", http.url()));
         }
-        let for_schemas = self.registry.take(&self.http)?.zip(hosted.cluster.as_ref());
-        let registry = for_schemas.map(|(taken, cluster)| taken.serve_schemas(cluster)).transpose()?;
+        let for_schemas = self.registry.bind(&self.http)?.zip(hosted.cluster.as_ref());
+        let registry = for_schemas.map(|(listener, cluster)| listener.serve_schemas(cluster)).transpose()?;
         if let Some(registry) = &registry {
-            output::narrate(&format!("kafkarium: schema registry at {}", registry.url()));
+            output::print_notice(&format!("kafkarium: schema registry at {}", registry.url()));
         }
         if let Some(cluster) = &hosted.cluster {
-            output::narrate(&format!("kafkarium: your own clients are welcome at {}", cluster.bootstrap_servers()));
+            output::print_notice(&format!(
+                "kafkarium: your own clients are welcome at {}",
+                cluster.bootstrap_servers()
+            ));
         }
-        let mut player = Player::new(Arc::new(demo));
-        match play(&mut player, &mut *hosted.host, |told| {
-            output::text(&lesson::page_of(told)).and_then(|()| answer(told))
+        let mut player = LessonPlayer::new(Arc::new(lesson));
+        match play_to_end(&mut player, &mut *hosted.host, |passage| {
+            output::print_text(&lesson::format_passage(passage)).and_then(|()| ask_question(passage))
         })? {
-            None => next_after(&player.demo().name).map_or(Ok(()), |next| {
-                output::text(&format!(
+            None => next_lesson(&player.lesson().name).map_or(Ok(()), |next| {
+                output::print_text(&format!(
                     "\nNext: {}. You learn {}.\n  kafkarium play {}",
                     next.title, next.teaches, next.name
                 ))
             }),
-            Some(mismatch) => Err(Failure::new(Exit::Failed, mismatch.to_string())),
+            Some(mismatch) => Err(CliError::new(ExitStatus::Failed, mismatch.to_string())),
         }
     }
 }
 
 /// A cluster for the time of a demo.
-struct Hosted {
+struct LessonCluster {
     host: Box<dyn LessonHost>,
     cluster: Option<LiveCluster>,
 }
 
-impl Drop for Hosted {
+impl Drop for LessonCluster {
     fn drop(&mut self) {
         if let Some(cluster) = &self.cluster {
             cluster.shut_down();
@@ -271,30 +282,30 @@ impl Drop for Hosted {
 }
 
 /// Plays a lesson, and prints whether it holds.
-fn holds(demo: Demo, host: &mut dyn LessonHost) -> Result<bool, Failure> {
-    let (name, began) = (demo.name.clone(), Instant::now());
-    let mut player = Player::new(Arc::new(demo));
-    let mismatch = play(&mut player, host, |_| Ok(()))?;
+fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<bool, CliError> {
+    let (name, began) = (lesson.name.clone(), Instant::now());
+    let mut player = LessonPlayer::new(Arc::new(lesson));
+    let mismatch = play_to_end(&mut player, host, |_| Ok(()))?;
     let text = match &mismatch {
         None => {
-            let (_, beats) = player.progress();
+            let (_, steps) = player.progress();
             let (passed, took) = (host.elapsed().as_secs_f64(), began.elapsed().as_secs_f64());
-            format!("ok  {name:<28} {beats:>3} beats, {passed:>6.1} s of its time in {took:.2} s")
+            format!("ok  {name:<28} {steps:>3} beats, {passed:>6.1} s of its time in {took:.2} s")
         }
         Some(mismatch) => format!("NO  {name}\n{mismatch}"),
     };
-    output::text(&text)?;
+    output::print_text(&text)?;
     Ok(mismatch.is_none())
 }
 
-fn play(
-    player: &mut Player,
+fn play_to_end(
+    player: &mut LessonPlayer,
     host: &mut dyn LessonHost,
-    mut tell: impl FnMut(&Passage) -> Outcome,
-) -> Result<Option<Mismatch>, Failure> {
-    while let Some(beat) = player.next(host) {
-        match beat {
-            Ok(told) => tell(&told)?,
+    mut on_passage: impl FnMut(&ShownPart) -> CliResult,
+) -> Result<Option<LessonMismatch>, CliError> {
+    while let Some(step) = player.play_next(host) {
+        match step {
+            Ok(passage) => on_passage(&passage)?,
             Err(mismatch) => return Ok(Some(mismatch)),
         }
     }
@@ -302,22 +313,23 @@ fn play(
 }
 
 /// A demo by its name or its file.
-fn find(name: &str) -> Result<Demo, Failure> {
+fn find_lesson(name: &str) -> Result<Lesson, CliError> {
     let is_file = name.ends_with(".md") || name.contains('/');
-    if let Some(demo) = shipped(name).filter(|_| !is_file) {
-        return Ok(demo);
+    if let Some(lesson) = parse_builtin(name).filter(|_| !is_file) {
+        return Ok(lesson);
     }
-    let page = Page::read(Path::new(name)).map_err(|failure| match failure.exit {
-        Exit::NoInput if !is_file => {
-            Failure::new(Exit::NoInput, format!("there is no lesson `{name}`: `kafkarium demos` lists them"))
+    let page = TextFile::read(Path::new(name)).map_err(|failure| match failure.exit {
+        ExitStatus::NoInput if !is_file => {
+            CliError::new(ExitStatus::NoInput, format!("there is no lesson `{name}`: `kafkarium demos` lists them"))
         }
         _ => failure,
     })?;
     // A file that only names the lesson that has replaced it.
     if let Some((_, now)) = OLD_NAMES.iter().find(|(old, now)| is_moved(name, &page.text, old, now)) {
-        return shipped(now).ok_or_else(|| Failure::new(Exit::NoInput, format!("there is no lesson `{now}`")));
+        return parse_builtin(now)
+            .ok_or_else(|| CliError::new(ExitStatus::NoInput, format!("there is no lesson `{now}`")));
     }
-    player::read(name, &page.text).map_err(|mistake| Failure::new(Exit::Usage, mistake.to_string()))
+    player::parse_lesson(name, &page.text).map_err(|mistake| CliError::new(ExitStatus::Usage, mistake.to_string()))
 }
 
 /// Whether a file has the old name of a lesson, and no lesson but a link to the new one.
@@ -328,33 +340,34 @@ fn is_moved(file: &str, text: &str, old: &str, now: &str) -> bool {
 }
 
 /// Writes the cluster's answers into the demo's file.
-fn update(demo: Demo) -> Outcome {
-    let file = demo.file.clone();
-    let before = demo.source.clone();
-    let mut host = SimHost::of(&demo);
-    let mut player = Player::updating(Arc::new(demo));
-    if let Some(mismatch) = play(&mut player, &mut host, |_| Ok(()))? {
-        return Err(Failure::new(Exit::Failed, mismatch.to_string()));
+fn update_outputs(lesson: Lesson) -> CliResult {
+    let file = lesson.file.clone();
+    let before = lesson.source.clone();
+    let mut host = SimHost::from_lesson(&lesson);
+    let mut player = LessonPlayer::updating(Arc::new(lesson));
+    if let Some(mismatch) = play_to_end(&mut player, &mut host, |_| Ok(()))? {
+        return Err(CliError::new(ExitStatus::Failed, mismatch.to_string()));
     }
-    let after = player.updated();
+    let after = player.updated_source();
     if before == after {
-        return output::text(&format!("{file}: nothing to change"));
+        return output::print_text(&format!("{file}: nothing to change"));
     }
     // As it was saved: an editor that wrote Windows line ends finds them again.
-    let saved = Page::read(Path::new(&file)).map_or_else(|_| after.clone().into_bytes(), |page| page.saved(&after));
-    fs::write(&file, saved).map_err(|error| Failure::new(Exit::Io, format!("{file}: {error}")))?;
-    output::text(&format!("{file}: answers written"))
+    let saved =
+        TextFile::read(Path::new(&file)).map_or_else(|_| after.clone().into_bytes(), |page| page.encode(&after));
+    fs::write(&file, saved).map_err(|error| CliError::new(ExitStatus::Io, format!("{file}: {error}")))?;
+    output::print_text(&format!("{file}: answers written"))
 }
 
 /// Waits for an answer at a terminal, and prints the right one.
-fn answer(told: &Passage) -> Outcome {
-    let Passage::Asked(question) = told else { return Ok(()) };
+fn ask_question(passage: &ShownPart) -> CliResult {
+    let ShownPart::Question(question) = passage else { return Ok(()) };
     let mut chosen = None;
     if io::stdin().is_terminal() {
-        output::narrate(&lesson::which(question));
+        output::print_notice(&lesson::answer_prompt(question));
         let mut line = String::new();
         io::stdin().lock().read_line(&mut line)?;
-        chosen = lesson::choice_of(&line, question);
+        chosen = lesson::parse_choice(&line, question);
     }
-    output::text(&lesson::answer_of(question, chosen))
+    output::print_text(&lesson::format_answer(question, chosen))
 }

@@ -24,17 +24,17 @@ pub fn free_range(listen: IpAddr, first: u16, count: u8) -> Option<(u16, u16)> {
 }
 
 /// The process that listens on a port, as far as this user can see it: `java (process 4121)`.
-pub fn holder(port: u16) -> Option<String> {
+pub fn port_owner(port: u16) -> Option<String> {
     let inode = ["/proc/net/tcp", "/proc/net/tcp6"]
         .iter()
         .filter_map(|table| fs::read_to_string(table).ok())
         .find_map(|table| listening_inode(&table, port))?;
-    let wanted = format!("socket:[{inode}]");
+    let socket = format!("socket:[{inode}]");
     for process in fs::read_dir("/proc").ok()?.flatten() {
         let path = process.path();
         let Some(pid) = process.file_name().to_str().and_then(|name| name.parse::<u32>().ok()) else { continue };
         let Ok(files) = fs::read_dir(path.join("fd")) else { continue };
-        if files.flatten().any(|file| fs::read_link(file.path()).is_ok_and(|link| link == Path::new(&wanted))) {
+        if files.flatten().any(|file| fs::read_link(file.path()).is_ok_and(|link| link == Path::new(&socket))) {
             let name = fs::read_to_string(path.join("comm")).unwrap_or_default();
             return Some(format!("{} (process {pid})", name.trim()));
         }
@@ -74,12 +74,12 @@ mod tests {
     #[cfg(target_os = "linux")]
     fn the_holder_of_a_port_is_named() {
         let taken = TcpListener::bind((LOCALHOST, 0)).expect("bound");
-        let told = holder(taken.local_addr().expect("an address").port()).expect("this process can see itself");
-        assert!(told.ends_with(&format!("(process {})", std::process::id())), "{told}");
+        let owner = port_owner(taken.local_addr().expect("an address").port()).expect("this process can see itself");
+        assert!(owner.ends_with(&format!("(process {})", std::process::id())), "{owner}");
     }
 
     #[test]
-    fn only_who_listens_counts() {
+    fn only_listening_sockets_count() {
         let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n\
                      0: 0100007F:2384 0100007F:1F90 01 00000000:00000000 00:00000000 00000000     0        0 11 1\n\
                      1: 0100007F:2384 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 12 1";

@@ -7,7 +7,7 @@
 //!
 //! Not here: when the cluster is ready.
 
-use super::exit::{Exit, Failure};
+use super::exit::{CliError, ExitStatus};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,48 +20,48 @@ pub struct ReadyFile {
 
 impl ReadyFile {
     /// Removes an old file, and checks that a new one can be written.
-    pub fn prepare(path: &Path) -> Result<ReadyFile, Failure> {
+    pub fn prepare(path: &Path) -> Result<ReadyFile, CliError> {
         let file = ReadyFile { path: path.to_owned() };
-        for old in [path.to_owned(), file.secured()] {
+        for old in [path.to_owned(), file.secure_path()] {
             match fs::remove_file(&old) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(file.failed(&error)),
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(file.io_error(&error)),
                 _ => {}
             }
         }
         // Better now than once everything runs. Nothing stays: the folder may be the data's, and a new one has to be empty.
-        let probe = fs::write(file.beside(), "").and_then(|()| fs::remove_file(file.beside()));
-        probe.map_err(|error| file.failed(&error))?;
+        let probe = fs::write(file.temp_path(), "").and_then(|()| fs::remove_file(file.temp_path()));
+        probe.map_err(|error| file.io_error(&error))?;
         Ok(file)
     }
 
     /// Writes the addresses, the bootstrap servers first, a line each. `secured`: the secured bootstrap servers, and the folder with the settings of
     /// clients.
-    pub fn write(&self, addresses: &[String], secured: Option<(String, PathBuf)>) -> Result<(), Failure> {
+    pub fn write(&self, addresses: &[String], secured: Option<(String, PathBuf)>) -> Result<(), CliError> {
         let put = |path: &Path, text: String| {
-            fs::write(self.beside(), text)
-                .and_then(|()| fs::rename(self.beside(), path))
-                .map_err(|error| self.failed(&error))
+            fs::write(self.temp_path(), text)
+                .and_then(|()| fs::rename(self.temp_path(), path))
+                .map_err(|error| self.io_error(&error))
         };
         if let Some((servers, folder)) = secured {
-            put(&self.secured(), format!("{}\n{servers}\n", folder.display()))?;
+            put(&self.secure_path(), format!("{}\n{servers}\n", folder.display()))?;
         }
         put(&self.path, addresses.join("\n") + "\n")
     }
 
-    fn secured(&self) -> PathBuf {
+    fn secure_path(&self) -> PathBuf {
         let mut name = self.path.clone().into_os_string();
         name.push(".secure");
         name.into()
     }
 
-    fn beside(&self) -> PathBuf {
+    fn temp_path(&self) -> PathBuf {
         let mut name = self.path.file_name().unwrap_or_default().to_owned();
         name.push(format!(".{}", std::process::id()));
         self.path.with_file_name(name)
     }
 
-    fn failed(&self, error: &io::Error) -> Failure {
-        Failure::new(Exit::Io, format!("{}: {error}", self.path.display()))
+    fn io_error(&self, error: &io::Error) -> CliError {
+        CliError::new(ExitStatus::Io, format!("{}: {error}", self.path.display()))
     }
 }
 
@@ -69,8 +69,8 @@ impl Drop for ReadyFile {
     fn drop(&mut self) {
         // Either may be missing.
         let _ = fs::remove_file(&self.path);
-        let _ = fs::remove_file(self.secured());
-        let _ = fs::remove_file(self.beside());
+        let _ = fs::remove_file(self.secure_path());
+        let _ = fs::remove_file(self.temp_path());
     }
 }
 
@@ -89,16 +89,16 @@ mod tests {
         assert_eq!(fs::read_to_string(&path).expect("there"), "127.0.0.1:9092,127.0.0.1:9093\n");
         let secured = Some(("127.0.0.1:9192".to_owned(), PathBuf::from("/data/secure")));
         file.write(&["127.0.0.1:9092".to_owned(), "http://127.0.0.1:9308".to_owned()], secured).expect("written");
-        let beside = fs::read_to_string(folder.path().join("ready.secure")).expect("there");
-        assert_eq!(beside, "/data/secure\n127.0.0.1:9192\n");
+        let temp_path = fs::read_to_string(folder.path().join("ready.secure")).expect("there");
+        assert_eq!(temp_path, "/data/secure\n127.0.0.1:9192\n");
         assert_eq!(fs::read_to_string(&path).expect("there"), "127.0.0.1:9092\nhttp://127.0.0.1:9308\n");
         drop(file);
         assert_eq!(fs::read_dir(folder.path()).expect("read").count(), 0);
     }
 
     #[test]
-    fn a_folder_that_is_not_there_is_said_before_anything_starts() {
+    fn a_missing_folder_is_reported_before_anything_starts() {
         let failure = ReadyFile::prepare(Path::new("/nowhere/ready")).expect_err("no such folder");
-        assert_eq!(failure.exit, Exit::Io);
+        assert_eq!(failure.exit, ExitStatus::Io);
     }
 }

@@ -9,9 +9,9 @@
 use super::input;
 use crate::client::consumer::ConsumerRecord;
 use crate::client::producer::ProducerRecord;
-use crate::common::files::{Fields, from_hex};
-use crate::common::language::values::moment;
-use crate::common::schemas::lexicon::{Lexicon, Writer};
+use crate::common::files::{OrderedFields, from_hex};
+use crate::common::language::values::parse_timestamp;
+use crate::common::schemas::cache::{SchemaCache, SchemaSerializer};
 use crate::protocol::batch;
 use bytes::Bytes;
 use clap::ValueEnum;
@@ -31,9 +31,9 @@ pub enum InputFormat {
     Csv,
 }
 
-/// What every record of an input has in common.
+/// Parses the lines of an input into records, with the defaults for every record.
 #[derive(Debug, Clone, Default)]
-pub struct Reading {
+pub struct RecordParser {
     pub topic: String,
     /// How a line is read.
     pub format: InputFormat,
@@ -52,30 +52,31 @@ pub struct Reading {
     /// In a table, a column `value` is a field as any other.
     pub is_object: bool,
     /// The encoders for keys and values with schemas.
-    pub writers: Writers,
+    pub encoders: SchemaEncoders,
     /// How many bytes a batch of the topic may have (`max.message.bytes`), where records are sent as they are.
     pub bytes_max: Option<usize>,
 }
 
 /// Schemas for the keys and the values of records, where they have some.
 #[derive(Debug, Clone, Default)]
-pub struct Writers {
+pub struct SchemaEncoders {
     /// For keys.
-    pub key: Option<Writer>,
+    pub key: Option<SchemaSerializer>,
     /// For values.
-    pub value: Option<Writer>,
+    pub value: Option<SchemaSerializer>,
 }
 
-impl Writers {
+impl SchemaEncoders {
     /// Puts key and value into the form of their schemas.
     ///
     /// # Errors
     /// Which of them does not fit, and why.
-    pub fn write(&self, record: &mut ProducerRecord) -> Result<(), String> {
+    pub fn encode(&self, record: &mut ProducerRecord) -> Result<(), String> {
         for (name, writer, part) in [("key", &self.key, &mut record.key), ("value", &self.value, &mut record.value)] {
             if let (Some(writer), Some(bytes)) = (writer, part.as_ref()) {
-                let written =
-                    writer.write(bytes).map_err(|why| format!("the {name} does not fit its schema: {why}"))?;
+                let written = writer
+                    .serialize(bytes)
+                    .map_err(|reason| format!("the {name} does not fit its schema: {reason}"))?;
                 *part = Some(Bytes::from(written));
             }
         }
@@ -84,17 +85,17 @@ impl Writers {
 }
 
 /// A text with the number of its record for `%n`.
-pub fn numbered(text: &str, number: u64) -> Bytes {
+pub fn expand_template(text: &str, number: u64) -> Bytes {
     Bytes::from(text.replace("%n", &number.to_string()))
 }
 
-impl Reading {
+impl RecordParser {
     /// The defaults for the record with this number. `timestamp_ms` is the time of records without a timestamp.
-    pub fn blank(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
+    pub fn default_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
         ProducerRecord {
             topic: self.topic.clone(),
             partition: self.partition,
-            key: self.key.as_deref().map(|key| numbered(key, number)),
+            key: self.key.as_deref().map(|key| expand_template(key, number)),
             value: None,
             headers: self.headers.clone(),
             timestamp_ms,
@@ -105,13 +106,13 @@ impl Reading {
     ///
     /// # Errors
     /// Why it is none.
-    pub fn record(&self, line: &[u8], number: u64, timestamp_ms: i64) -> Result<ProducerRecord, String> {
-        let mut record = self.blank(number, timestamp_ms);
+    pub fn parse_line(&self, line: &[u8], number: u64, timestamp_ms: i64) -> Result<ProducerRecord, String> {
+        let mut record = self.default_record(number, timestamp_ms);
         match self.format {
             InputFormat::Json => read_json(line, &mut record)?,
             InputFormat::Text | InputFormat::Csv => self.read_text(line, &mut record)?,
         }
-        self.writers.write(&mut record)?;
+        self.encoders.encode(&mut record)?;
         self.check_size(&record)?;
         Ok(record)
     }
@@ -121,7 +122,7 @@ impl Reading {
     /// # Errors
     /// If it is too large for any batch: with its size, the limit and the setting.
     pub fn check_size(&self, record: &ProducerRecord) -> Result<(), String> {
-        let size = least_size(record);
+        let size = min_batch_size(record);
         match self.bytes_max.filter(|most| size > *most) {
             None => Ok(()),
             Some(most) => Err(format!(
@@ -152,7 +153,7 @@ impl Reading {
 }
 
 /// What a batch of this record alone has at least, in bytes.
-fn least_size(record: &ProducerRecord) -> usize {
+fn min_batch_size(record: &ProducerRecord) -> usize {
     /// Lengths and times take one byte or more each.
     const RECORD_LEAST: usize = 7;
     let of = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
@@ -163,9 +164,9 @@ fn least_size(record: &ProducerRecord) -> usize {
 /// The error of the JSON parser, without its own line numbers.
 fn json_error(error: &serde_json::Error) -> String {
     let (line, column) = (error.line(), error.column());
-    let said = error.to_string();
-    let said = said.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&said);
-    if column > 0 { format!("{said} (character {column})") } else { said.to_owned() }
+    let message = error.to_string();
+    let message = message.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&message);
+    if column > 0 { format!("{message} (character {column})") } else { message.to_owned() }
 }
 
 fn from_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> {
@@ -173,21 +174,21 @@ fn from_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> {
 }
 
 fn read_json(line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
-    let Fields(fields) = from_json(input::text(line)?)?;
+    let OrderedFields(fields) = from_json(input::as_utf8(line)?)?;
     for (name, field) in fields {
         match name.as_str() {
-            "key" => record.key = bytes_of(field)?,
-            "value" => record.value = bytes_of(field)?,
-            "key_hex" => record.key = Some(of_hex(field)?),
-            "value_hex" => record.value = Some(of_hex(field)?),
-            "headers" => record.headers.extend(headers_of(field)?),
+            "key" => record.key = json_bytes(field)?,
+            "value" => record.value = json_bytes(field)?,
+            "key_hex" => record.key = Some(parse_hex(field)?),
+            "value_hex" => record.value = Some(parse_hex(field)?),
+            "headers" => record.headers.extend(parse_headers(field)?),
             "partition" => {
                 let partition = field.get().parse().ok().filter(|number| *number >= 0);
                 record.partition = Some(partition.ok_or("`partition` is not the number of a partition")?);
             }
             "timestamp" => {
                 let text = serde_json::from_str::<String>(field.get()).ok();
-                let at = text.map_or_else(|| field.get().parse().ok(), |text| moment(&text));
+                let at = text.map_or_else(|| field.get().parse().ok(), |text| parse_timestamp(&text));
                 record.timestamp_ms =
                     at.ok_or("`timestamp` is neither a number of milliseconds nor as 2026-01-31T12:00:00Z")?;
             }
@@ -200,7 +201,7 @@ fn read_json(line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
 }
 
 /// The bytes of a string, nothing for null, and the unchanged JSON of any other value.
-fn bytes_of(value: &RawValue) -> Result<Option<Bytes>, String> {
+fn json_bytes(value: &RawValue) -> Result<Option<Bytes>, String> {
     match value.get() {
         "null" => Ok(None),
         text if text.starts_with('"') => from_json::<String>(text).map(|text| Some(Bytes::from(text))),
@@ -209,33 +210,33 @@ fn bytes_of(value: &RawValue) -> Result<Option<Bytes>, String> {
 }
 
 /// The headers that a JSON object or a list of pairs names.
-fn headers_of(value: &RawValue) -> Result<Vec<(String, Option<Bytes>)>, String> {
+fn parse_headers(value: &RawValue) -> Result<Vec<(String, Option<Bytes>)>, String> {
     match value.get().as_bytes().first() {
         Some(b'{') => {
-            let Fields(fields) = from_json(value.get())?;
-            fields.into_iter().map(|(name, value)| Ok((name, bytes_of(value)?))).collect()
+            let OrderedFields(fields) = from_json(value.get())?;
+            fields.into_iter().map(|(name, value)| Ok((name, json_bytes(value)?))).collect()
         }
-        Some(b'[') => from_json::<Vec<&RawValue>>(value.get())?.into_iter().map(header_of).collect(),
+        Some(b'[') => from_json::<Vec<&RawValue>>(value.get())?.into_iter().map(parse_header).collect(),
         _ => Err("`headers` is neither an object nor a list of pairs".to_owned()),
     }
 }
 
-fn header_of(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
+fn parse_header(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
     let wrong = || "a header is a pair of name and value".to_owned();
     let (name, value) = serde_json::from_str::<(String, &RawValue)>(pair.get()).map_err(|_| wrong())?;
     if !value.get().starts_with('{') {
-        return Ok((name, bytes_of(value)?));
+        return Ok((name, json_bytes(value)?));
     }
-    match from_json::<Fields<'_>>(value.get())?.0.as_slice() {
-        [(key, hex)] if key == "hex" => Ok((name, Some(of_hex(hex)?))),
+    match from_json::<OrderedFields<'_>>(value.get())?.0.as_slice() {
+        [(key, hex)] if key == "hex" => Ok((name, Some(parse_hex(hex)?))),
         _ => Err(wrong()),
     }
 }
 
 /// Headers in a cell of a table: as JSON, or as `consume --with headers` writes them.
-pub fn headers_in_cell(cell: &str) -> Result<Vec<(String, Option<Bytes>)>, String> {
+pub fn parse_header_cell(cell: &str) -> Result<Vec<(String, Option<Bytes>)>, String> {
     if cell.starts_with(['{', '[']) {
-        return headers_of(from_json(cell)?);
+        return parse_headers(from_json(cell)?);
     }
     let header = |part: &str| match part.split_once('=') {
         Some((name, value)) => Ok((name.trim().to_owned(), Some(Bytes::copy_from_slice(value.as_bytes())))),
@@ -244,7 +245,7 @@ pub fn headers_in_cell(cell: &str) -> Result<Vec<(String, Option<Bytes>)>, Strin
     cell.split(',').filter(|part| !part.trim().is_empty()).map(header).collect()
 }
 
-fn of_hex(value: &RawValue) -> Result<Bytes, String> {
+fn parse_hex(value: &RawValue) -> Result<Bytes, String> {
     let digits = serde_json::from_str::<String>(value.get()).ok();
     digits.and_then(|digits| from_hex(&digits)).ok_or_else(|| "not hexadecimal".to_owned())
 }
@@ -255,7 +256,7 @@ fn to_hex(bytes: &[u8]) -> String {
 
 /// A part of a record that `consume` shows beside the value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Part {
+pub enum RecordField {
     /// The partition's number
     Partition,
     /// The offset
@@ -269,17 +270,17 @@ pub enum Part {
 }
 
 /// A record as a line of text: the parts asked for, in that order, and the value. Without its newline.
-pub fn to_text(record: &ConsumerRecord, parts: &[Part], separator: &str) -> Vec<u8> {
+pub fn to_text(record: &ConsumerRecord, parts: &[RecordField], separator: &str) -> Vec<u8> {
     let mut line = Vec::new();
     for part in parts {
         match part {
-            Part::Partition => line.extend_from_slice(record.partition.partition.to_string().as_bytes()),
-            Part::Offset => line.extend_from_slice(record.record.offset.to_string().as_bytes()),
-            Part::Timestamp => line.extend_from_slice(record.record.timestamp.to_string().as_bytes()),
-            Part::Key => line.extend_from_slice(record.record.key.as_deref().unwrap_or_default()),
-            Part::Headers => {
-                for (place, (name, value)) in record.record.headers.iter().enumerate() {
-                    line.extend_from_slice(if place == 0 { b"" } else { b"," });
+            RecordField::Partition => line.extend_from_slice(record.partition.partition.to_string().as_bytes()),
+            RecordField::Offset => line.extend_from_slice(record.record.offset.to_string().as_bytes()),
+            RecordField::Timestamp => line.extend_from_slice(record.record.timestamp.to_string().as_bytes()),
+            RecordField::Key => line.extend_from_slice(record.record.key.as_deref().unwrap_or_default()),
+            RecordField::Headers => {
+                for (index, (name, value)) in record.record.headers.iter().enumerate() {
+                    line.extend_from_slice(if index == 0 { b"" } else { b"," });
                     line.extend_from_slice(name.as_bytes());
                     line.push(b'=');
                     line.extend_from_slice(value.as_deref().unwrap_or_default());
@@ -292,9 +293,9 @@ pub fn to_text(record: &ConsumerRecord, parts: &[Part], separator: &str) -> Vec<
     line
 }
 
-/// A record as an object. With a lexicon key and value are decoded with their schemas; bytes that do not fit stay, with
-/// the reason beside them.
-pub fn to_json(record: &ConsumerRecord, lexicon: Option<&Lexicon>) -> Value {
+/// A record as a JSON object. With `schemas` key and value are decoded; bytes that do not fit stay, with the reason
+/// beside them.
+pub fn to_json(record: &ConsumerRecord, schemas: Option<&SchemaCache>) -> Value {
     let mut object = Map::new();
     object.insert("topic".to_owned(), json!(record.partition.topic));
     object.insert("partition".to_owned(), json!(record.partition.partition));
@@ -302,11 +303,11 @@ pub fn to_json(record: &ConsumerRecord, lexicon: Option<&Lexicon>) -> Value {
     object.insert("timestamp".to_owned(), json!(record.record.timestamp));
     object.insert("leader_epoch".to_owned(), json!(record.leader_epoch));
     for (name, bytes) in [("key", &record.record.key), ("value", &record.record.value)] {
-        match lexicon.zip(bytes.as_ref()).and_then(|(lexicon, bytes)| lexicon.read(bytes)) {
+        match schemas.zip(bytes.as_ref()).and_then(|(schemas, bytes)| schemas.decode(bytes)) {
             Some(Ok(text)) => drop(object.insert(name.to_owned(), json!(text))),
-            Some(Err(why)) => {
+            Some(Err(reason)) => {
                 object.insert(format!("{name}_hex"), json!(to_hex(bytes.as_deref().unwrap_or_default())));
-                object.insert(format!("{name}_error"), json!(why));
+                object.insert(format!("{name}_error"), json!(reason));
             }
             None => put_bytes(&mut object, name, bytes.as_ref()),
         }
@@ -337,8 +338,8 @@ mod tests {
     use crate::protocol::records::Record;
     use proptest::prelude::*;
 
-    fn reading(format: InputFormat) -> Reading {
-        Reading { topic: "orders".to_owned(), format, ..Reading::default() }
+    fn parser(format: InputFormat) -> RecordParser {
+        RecordParser { topic: "orders".to_owned(), format, ..RecordParser::default() }
     }
 
     fn bytes(text: &str) -> Option<Bytes> {
@@ -347,34 +348,34 @@ mod tests {
 
     #[test]
     fn a_record_that_no_batch_takes_is_refused_with_size_and_setting() {
-        let reading = Reading { bytes_max: Some(100), ..reading(InputFormat::Text) };
-        assert!(reading.record(&[b'x'; 32], 0, 0).is_ok());
+        let parser = RecordParser { bytes_max: Some(100), ..parser(InputFormat::Text) };
+        assert!(parser.parse_line(&[b'x'; 32], 0, 0).is_ok());
         assert_eq!(
-            reading.record(&[b'x'; 33], 0, 0),
+            parser.parse_line(&[b'x'; 33], 0, 0),
             Err("the record has 101 bytes, and orders takes 100 at most: its setting max.message.bytes".to_owned())
         );
     }
 
     #[test]
     fn text_is_a_value_or_key_and_value() {
-        let plain = reading(InputFormat::Text);
+        let plain = parser(InputFormat::Text);
         assert_eq!(
-            plain.record(b"a:b", 0, 5).map(|record| (record.key, record.value, record.timestamp_ms)),
+            plain.parse_line(b"a:b", 0, 5).map(|record| (record.key, record.value, record.timestamp_ms)),
             Ok((None, bytes("a:b"), 5))
         );
-        let keyed = Reading { key_separator: Some("::".to_owned()), ..plain };
+        let keyed = RecordParser { key_separator: Some("::".to_owned()), ..plain };
         assert_eq!(
-            keyed.record(b"k::v::w", 0, 5).map(|record| (record.key, record.value)),
+            keyed.parse_line(b"k::v::w", 0, 5).map(|record| (record.key, record.value)),
             Ok((bytes("k"), bytes("v::w")))
         );
-        assert!(keyed.record(b"no key", 0, 5).is_err());
+        assert!(keyed.parse_line(b"no key", 0, 5).is_err());
     }
 
     #[test]
     fn json_is_an_object_with_nothing_unknown() {
-        let json = reading(InputFormat::Json);
+        let json = parser(InputFormat::Json);
         let record =
-            json.record(br#"{"key":"k","value":{"a":1},"headers":{"h":"x"},"partition":2,"timestamp":9}"#, 0, 5);
+            json.parse_line(br#"{"key":"k","value":{"a":1},"headers":{"h":"x"},"partition":2,"timestamp":9}"#, 0, 5);
         let record = record.expect("a record");
         assert_eq!((record.key, record.value), (bytes("k"), bytes(r#"{"a":1}"#)));
         assert_eq!((record.partition, record.timestamp_ms), (Some(2), 9));
@@ -392,13 +393,13 @@ mod tests {
             r#"{"value_hex":"é"}"#,
             r#"{"timestamp":"now"}"#,
         ] {
-            assert!(json.record(wrong.as_bytes(), 0, 5).is_err(), "{wrong}");
+            assert!(json.parse_line(wrong.as_bytes(), 0, 5).is_err(), "{wrong}");
         }
     }
 
     #[test]
     fn json_is_written_as_it_stands() {
-        let json = reading(InputFormat::Json);
+        let json = parser(InputFormat::Json);
         for value in [
             "12345678901234567890123",
             "3.14159265358979323846",
@@ -408,39 +409,39 @@ mod tests {
             "true",
         ] {
             let line = format!(r#"{{"key": {value} ,"headers":{{"h":{value},"a":"é"}},"value":{value}}}"#);
-            let record = json.record(line.as_bytes(), 0, 5).unwrap_or_else(|why| panic!("{value}: {why}"));
+            let record = json.parse_line(line.as_bytes(), 0, 5).unwrap_or_else(|reason| panic!("{value}: {reason}"));
             assert_eq!((record.key, record.value), (bytes(value), bytes(value)));
             assert_eq!(record.headers, [("h".to_owned(), bytes(value)), ("a".to_owned(), bytes("é"))]);
         }
-        let record = json.record(br#"{"key":null,"value":null,"timestamp":"1970-01-01T01:00:01+01:00"}"#, 0, 5);
+        let record = json.parse_line(br#"{"key":null,"value":null,"timestamp":"1970-01-01T01:00:01+01:00"}"#, 0, 5);
         let record = record.expect("a record");
         assert_eq!((record.key, record.value, record.timestamp_ms), (None, None, 1_000));
     }
 
     #[test]
-    fn what_is_wrong_is_said_with_its_place() {
-        let why = |line: &[u8]| reading(InputFormat::Json).record(line, 0, 5).expect_err("no record");
-        assert_eq!(why(b"[1]"), "invalid type: sequence, expected an object: {\"key\":…,\"value\":…}");
-        assert_eq!(why(b"{\"value\":1} x"), "trailing characters (character 13)");
-        assert_eq!(why(b"{\"value\":\"\xE9\"}"), "it is not UTF-8 text: save it as UTF-8");
+    fn errors_name_their_position() {
+        let reason = |line: &[u8]| parser(InputFormat::Json).parse_line(line, 0, 5).expect_err("no record");
+        assert_eq!(reason(b"[1]"), "invalid type: sequence, expected an object: {\"key\":…,\"value\":…}");
+        assert_eq!(reason(b"{\"value\":1} x"), "trailing characters (character 13)");
+        assert_eq!(reason(b"{\"value\":\"\xE9\"}"), "it is not UTF-8 text: save it as UTF-8");
     }
 
     #[test]
-    fn a_line_has_its_number_and_a_word_for_nothing() {
-        let numbered = Reading { key: Some("k%n".to_owned()), ..reading(InputFormat::Text) };
+    fn keys_are_numbered_and_the_null_marker_means_null() {
+        let expand_template = RecordParser { key: Some("k%n".to_owned()), ..parser(InputFormat::Text) };
         assert_eq!(
-            numbered.record(b"%n", 7, 5).map(|record| (record.key, record.value)),
+            expand_template.parse_line(b"%n", 7, 5).map(|record| (record.key, record.value)),
             Ok((bytes("k7"), bytes("%n")))
         );
         let (null, key_separator) = (Some("NULL".to_owned()), Some(":".to_owned()));
-        let marked = Reading { null, key_separator, ..reading(InputFormat::Text) };
-        let read = |line: &[u8]| marked.record(line, 0, 5).map(|record| (record.key, record.value));
+        let marked = RecordParser { null, key_separator, ..parser(InputFormat::Text) };
+        let read = |line: &[u8]| marked.parse_line(line, 0, 5).map(|record| (record.key, record.value));
         assert_eq!(read(b"alice:NULL"), Ok((bytes("alice"), None)));
         assert_eq!(read(b"NULL:"), Ok((None, bytes(""))));
     }
 
     #[test]
-    fn text_shows_the_parts_asked_for() {
+    fn text_shows_the_requested_fields() {
         let record = ConsumerRecord {
             partition: TopicPartition::new("orders", 3),
             record: Record {
@@ -452,7 +453,13 @@ mod tests {
             },
             leader_epoch: 0,
         };
-        let all = [Part::Partition, Part::Offset, Part::Timestamp, Part::Key, Part::Headers];
+        let all = [
+            RecordField::Partition,
+            RecordField::Offset,
+            RecordField::Timestamp,
+            RecordField::Key,
+            RecordField::Headers,
+        ];
         assert_eq!(to_text(&record, &all, "|"), b"3|7|9|k|a=1,b=|v");
         assert_eq!(to_text(&record, &[], "|"), b"v");
     }
@@ -477,7 +484,7 @@ mod tests {
             let partition = TopicPartition::new("orders", partition);
             let written = ConsumerRecord { partition: partition.clone(), record: record.clone(), leader_epoch: 2 };
             let line = to_json(&written, None);
-            let read = reading(InputFormat::Json).record(line.to_string().as_bytes(), 0, 0).expect("a record");
+            let read = parser(InputFormat::Json).parse_line(line.to_string().as_bytes(), 0, 0).expect("a record");
             prop_assert_eq!((read.key, read.value, read.headers), (record.key, record.value, record.headers));
             prop_assert_eq!((read.partition, read.timestamp_ms), (Some(partition.partition), timestamp));
         }

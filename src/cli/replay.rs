@@ -6,27 +6,27 @@
 //! Not here: the simulated cluster and its time (`hosts::sim`).
 
 use super::console::ConsoleArgs;
-use super::exit::{Exit, Failure, Outcome};
-use super::http::Taken;
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::http::BoundListener;
 use super::output;
 use super::serve::bind_control;
-use super::signals::ending_signal;
+use super::signals::shutdown_flag;
 use super::world::{WorldArgs, read_plan};
-use crate::cluster::hosts::sim::port::SimPort;
-use crate::cluster::hosts::sim::run::{Options, Run};
-use crate::cluster::hosts::sim::stage::Stage;
-use crate::cluster::player::LessonPort;
+use crate::cluster::hosts::sim::backend::SimBackend;
+use crate::cluster::hosts::sim::interactive::InteractiveSim;
+use crate::cluster::hosts::sim::run::{SimOptions, SimRun};
+use crate::cluster::player::LessonBackend;
 use crate::tui::run;
 use clap::{Args, ValueEnum};
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::{Path, PathBuf};
 
 /// The limit for random seeds, which people read out and type again.
-const ANY_SEED_MAX: u64 = 1_000_000;
+const RANDOM_SEED_MAX: u64 = 1_000_000;
 
 /// Where a replay opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum At {
+enum ReplayStart {
     /// At the start
     Start,
     /// At the first broken rule
@@ -35,7 +35,7 @@ enum At {
 
 /// Open a simulated run in the console, paused.
 #[derive(Debug, Clone, Args)]
-pub struct Replay {
+pub struct ReplayArgs {
     /// The seed of the run, as `sim` prints it
     #[arg(value_name = "SEED", required_unless_present = "plan", conflicts_with = "plan")]
     seed: Option<u64>,
@@ -45,8 +45,8 @@ pub struct Replay {
     #[command(flatten)]
     world: WorldArgs,
     /// The point in time to open
-    #[arg(long, value_enum, default_value_t = At::Start)]
-    at: At,
+    #[arg(long, value_enum, default_value_t = ReplayStart::Start)]
+    at: ReplayStart,
     /// The control socket for `kafkarium ctl`
     #[arg(long, value_name = "PATH")]
     socket: Option<PathBuf>,
@@ -54,9 +54,9 @@ pub struct Replay {
     console: ConsoleArgs,
 }
 
-impl Replay {
+impl ReplayArgs {
     /// Shows the run until the user quits.
-    pub fn run(&self) -> Outcome {
+    pub fn run(&self) -> CliResult {
         let (options, plan, which) = match &self.plan {
             Some(path) => {
                 let file = read_plan(path)?;
@@ -64,54 +64,58 @@ impl Replay {
             }
             None => {
                 let seed = self.seed.expect("clap asks for a seed or a plan");
-                (Options::of(seed), None, seed.to_string())
+                (SimOptions::for_seed(seed), None, seed.to_string())
             }
         };
-        let mut stage = Stage::paused(Run::new(self.world.over(options), plan), options.seed);
-        if self.at == At::Violation && !stage.show_violation() {
-            return Err(Failure::new(Exit::Failed, format!("every rule holds in the run of seed {}", options.seed)));
+        let mut stage = InteractiveSim::paused(SimRun::new(self.world.apply_to(options), plan), options.seed);
+        if self.at == ReplayStart::Violation && !stage.show_violation() {
+            return Err(CliError::new(
+                ExitStatus::Failed,
+                format!("every rule holds in the run of seed {}", options.seed),
+            ));
         }
-        show(
+        run_sim_console(
             stage,
             &self.console,
             self.socket.as_deref(),
             None,
-            &format!("kafkarium replay {which}{}", self.world.words()),
+            &format!("kafkarium replay {which}{}", self.world.to_flags()),
         )
     }
 }
 
 /// A random seed.
-pub(super) fn any_seed() -> u64 {
-    RandomState::new().build_hasher().finish() % ANY_SEED_MAX
+pub(super) fn random_seed() -> u64 {
+    RandomState::new().build_hasher().finish() % RANDOM_SEED_MAX
 }
 
 /// Shows a simulated cluster until the user quits, and reports a panic of the run. `socket` is for `kafkarium ctl`,
 /// `http` for other programs, and `again` is the command that repeats the run.
-pub(super) fn show(
-    stage: Stage,
+pub(super) fn run_sim_console(
+    stage: InteractiveSim,
     console: &ConsoleArgs,
     socket: Option<&Path>,
-    http: Option<Taken>,
+    http: Option<BoundListener>,
     again: &str,
-) -> Outcome {
-    let is_ending = if console.is_plain() { Some(ending_signal()?) } else { None };
-    let stands_still = stage.nap().is_none();
-    let mut port = SimPort::open(stage)?;
-    let _control = socket.map(|path| bind_control(path, port.door())).transpose()?;
-    let http = http.map(|taken| taken.serve(port.door())).transpose()?;
+) -> CliResult {
+    let is_ending = if console.is_plain() { Some(shutdown_flag()?) } else { None };
+    let is_paused = stage.time_to_next_event().is_none();
+    let mut backend = SimBackend::open(stage)?;
+    let _control = socket.map(|path| bind_control(path, backend.api())).transpose()?;
+    let http = http.map(|listener| listener.serve(backend.api())).transpose()?;
     if let Some(http) = http.as_ref().filter(|_| console.is_plain()) {
-        output::narrate(&format!("kafkarium: HTTP at {}", http.url()));
+        output::print_notice(&format!("kafkarium: HTTP at {}", http.url()));
     }
-    let fall = port.fall();
-    let seen = match is_ending {
-        Some(is_ending) => console.lines(&mut port, &is_ending, stands_still),
-        None => run::run(LessonPort::beside(port), console.options()).map(|_| ()).map_err(Failure::from),
+    let panic_slot = backend.panic_watch();
+    let result = match is_ending {
+        Some(is_ending) => console.run_plain(&mut backend, &is_ending, is_paused),
+        None => run::run(LessonBackend::new(backend), console.options()).map(|_| ()).map_err(CliError::from),
     };
-    match fall.message() {
-        None => seen,
-        Some(panic) => {
-            Err(Failure::new(Exit::Failed, format!("the simulated run panicked: {panic}\nit runs again with: {again}")))
-        }
+    match panic_slot.message() {
+        None => result,
+        Some(panic) => Err(CliError::new(
+            ExitStatus::Failed,
+            format!("the simulated run panicked: {panic}\nit runs again with: {again}"),
+        )),
     }
 }

@@ -5,28 +5,28 @@
 //!
 //! Not here: the headers (`client::dead_letter`) and sending (`cluster::workload::transfer`).
 
-use super::exit::{Exit, Failure, Outcome};
-use super::output::{self, Format};
+use super::connection::ConnectionArgs;
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::output::{self, OutputFormat};
 use super::produce::now_ms;
-use super::remote::Bootstrap;
-use super::signals::ending_signal;
-use crate::client::dead_letter::Done;
+use super::signals::shutdown_flag;
+use crate::client::dead_letter::ProcessedOffsets;
 use crate::client::metadata::TopicPartition;
-use crate::cluster::workload::transfer::resend::{self, Lane, Order, Sent, Tally};
-use crate::cluster::workload::transfer::{End, TRANSACTION_TIMEOUT_MS};
-use crate::common::admin::copies::{self, Which};
-use crate::common::admin::groups::claim::{Claim, Refusal};
+use crate::cluster::workload::transfer::resend::{self, ResendOptions, ResendPartition, ResendStats, ResentRecord};
+use crate::cluster::workload::transfer::{TRANSACTION_TIMEOUT_MS, TransferOutcome};
 use crate::common::admin::groups::offsets;
-use crate::common::language::condition;
+use crate::common::admin::groups::topic_lock::{TopicLock, TopicLockError};
+use crate::common::admin::topic_copy::{self, OffsetSpec};
+use crate::common::language::record_filter;
 use crate::sorted::SortedMap;
 use clap::Args;
 use serde_json::json;
 
-/// So often in a row it is taken up again.
+/// How many times in a row the resend is restarted.
 const ATTEMPTS_MAX: u32 = 10;
 
-/// What there is to know beyond the options.
-const MORE: &str = "\
+/// The text below the options in `--help`.
+const LONG_HELP: &str = "\
 Kafka Connect, Debezium, Kafka Streams, Spring Kafka, Spring Cloud Stream and Quarkus write the original topic and partition into headers. Records without \
 such headers are not sent, and are reported.
 
@@ -34,13 +34,13 @@ The command commits the sent records for a consumer group, so the next call send
 
 /// Arguments of `resend`.
 #[derive(Debug, Args)]
-#[command(after_long_help = MORE)]
-pub struct Resend {
+#[command(after_long_help = LONG_HELP)]
+pub struct ResendArgs {
     /// The dead letter topic
     #[arg(value_name = "TOPIC")]
     topic: String,
     #[command(flatten)]
-    cluster: Bootstrap,
+    cluster: ConnectionArgs,
     /// Send only records that match a filter of the Records screen: header.kafka_dlt-exception-message ~ timeout
     #[arg(long = "where", value_name = "CONDITION")]
     condition: Option<String>,
@@ -61,42 +61,42 @@ pub struct Resend {
     #[arg(long)]
     dry_run: bool,
     /// json prints each record
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = Format::Text, help_heading = "Output")]
-    output: Format,
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
+    output: OutputFormat,
 }
 
-fn failed(reason: String) -> Failure {
-    Failure::new(Exit::Failed, reason)
+fn failed_error(reason: String) -> CliError {
+    CliError::new(ExitStatus::Failed, reason)
 }
 
-impl Resend {
+impl ResendArgs {
     /// Sends what there is now.
-    pub fn run(&self) -> Outcome {
-        let query = condition::parse(self.condition.as_deref().unwrap_or_default(), now_ms(), 0);
-        let query = query.map_err(|reason| Failure::new(Exit::Usage, reason))?;
+    pub fn run(&self) -> CliResult {
+        let query = record_filter::parse(self.condition.as_deref().unwrap_or_default(), now_ms(), 0);
+        let query = query.map_err(|reason| CliError::new(ExitStatus::Usage, reason))?;
         if !self.dry_run {
-            self.cluster.may_change()?;
+            self.cluster.check_writable()?;
         }
-        let topics = copies::cluster(&mut self.cluster.reach()?).map_err(failed)?.topics;
+        let topics = topic_copy::describe_cluster(&mut self.cluster.connect()?).map_err(failed_error)?.topics;
         for name in [Some(&self.topic), self.to.as_ref()].into_iter().flatten() {
             if !topics.contains_key(name) {
-                return Err(failed(format!("there is no topic {name}")));
+                return Err(failed_error(format!("there is no topic {name}")));
             }
         }
         if self.to.as_ref() == Some(&self.topic) {
-            return Err(Failure::new(Exit::Usage, format!("they are in {} already", self.topic)));
+            return Err(CliError::new(ExitStatus::Usage, format!("they are in {} already", self.topic)));
         }
-        let partitions = |topic: &copies::Topic| i32::try_from(topic.leaders.len()).unwrap_or(i32::MAX);
-        let order = Order {
-            access: self.cluster.access()?,
+        let partitions = |topic: &topic_copy::TopicInfo| i32::try_from(topic.leaders.len()).unwrap_or(i32::MAX);
+        let options = ResendOptions {
+            access: self.cluster.connection_config()?,
             from: self.topic.clone(),
             group: self.group.clone(),
             transactional_id: format!("{}-{}", self.group, self.topic),
             query,
             to: self.to.clone(),
             keeps_headers: self.keep_headers,
-            most: self.max.unwrap_or(u64::MAX),
-            is_rehearsal: self.dry_run,
+            max_records: self.max.unwrap_or(u64::MAX),
+            is_dry_run: self.dry_run,
             // A dead letter whose original topic is this one would return forever.
             topics: topics
                 .iter()
@@ -105,104 +105,119 @@ impl Resend {
                 .collect(),
         };
         let mut by_topic: SortedMap<String, u64> = SortedMap::new();
-        let tally = self.send(&order, &mut by_topic)?;
-        self.tell(&tally, &by_topic)
+        let stats = self.send(&options, &mut by_topic)?;
+        self.print_summary(&stats, &by_topic)
     }
 
     /// What was sent before of each partition, and how far it goes now.
-    fn lanes(&self) -> Result<SortedMap<TopicPartition, Lane>, Failure> {
+    fn partition_states(&self) -> Result<SortedMap<TopicPartition, ResendPartition>, CliError> {
         let names = [self.topic.clone()];
-        let ask = |which| copies::offsets(&names, which, &mut self.cluster.remote()?).map_err(failed);
-        let (starts, ends) = (ask(Which::First)?, ask(Which::End)?);
+        let list_offsets =
+            |which| topic_copy::list_offsets(&names, which, &mut self.cluster.transport()?).map_err(failed_error);
+        let (starts, ends) = (list_offsets(OffsetSpec::Earliest)?, list_offsets(OffsetSpec::LastStable)?);
         let partitions: Vec<TopicPartition> = starts.keys().cloned().collect();
-        let notes = offsets::notes(&self.group, &partitions, &mut self.cluster.remote()?).map_err(failed)?;
-        let notes = notes.ok_or_else(|| failed(format!("{}: a transaction is under way", self.group)))?;
+        let notes = offsets::fetch_stable_offsets(&self.group, &partitions, &mut self.cluster.transport()?)
+            .map_err(failed_error)?;
+        let notes = notes.ok_or_else(|| failed_error(format!("{}: a transaction is under way", self.group)))?;
         let lane = |(at, start): (TopicPartition, i64)| {
-            let known = notes.get(&at).map_or_else(|| Some(Done::default()), |(offset, note)| Done::new(*offset, note));
+            let known = notes.get(&at).map_or_else(
+                || Some(ProcessedOffsets::default()),
+                |(offset, note)| ProcessedOffsets::new(*offset, note),
+            );
             let mut done = known.ok_or_else(|| {
-                failed(format!("{} keeps something else beside its offsets: --group names another one", self.group))
+                failed_error(format!(
+                    "{} keeps something else beside its offsets: --group names another one",
+                    self.group
+                ))
             })?;
             // What is gone does not wait any more.
             done.add(0, start);
             let end = ends.get(&at).copied().unwrap_or(start);
-            Ok((at, Lane { done, end }))
+            Ok((at, ResendPartition { done, end }))
         };
         starts.into_iter().map(lane).collect()
     }
 
     /// A lock, so that no other process sends dead letters of the topic.
-    fn claim(&self) -> Result<Claim, Failure> {
-        let starts = copies::offsets(std::slice::from_ref(&self.topic), Which::First, &mut self.cluster.remote()?);
-        let partitions: Vec<TopicPartition> = starts.map_err(failed)?.into_keys().collect();
-        Claim::lay(self.cluster.access()?, &self.group, &partitions).map_err(|refusal| {
-            failed(match refusal {
-                Refusal::Taken => format!("another `resend` is at work on {}", self.topic),
-                Refusal::Trouble(reason) => reason,
+    fn claim(&self) -> Result<TopicLock, CliError> {
+        let starts = topic_copy::list_offsets(
+            std::slice::from_ref(&self.topic),
+            OffsetSpec::Earliest,
+            &mut self.cluster.transport()?,
+        );
+        let partitions: Vec<TopicPartition> = starts.map_err(failed_error)?.into_keys().collect();
+        TopicLock::acquire(self.cluster.connection_config()?, &self.group, &partitions).map_err(|error| {
+            failed_error(match error {
+                TopicLockError::HeldByOthers => format!("another `resend` is at work on {}", self.topic),
+                TopicLockError::Other(reason) => reason,
             })
         })
     }
 
-    fn send(&self, order: &Order, by_topic: &mut SortedMap<String, u64>) -> Result<Tally, Failure> {
-        let internal = |error: std::io::Error| Failure::new(Exit::Internal, error.to_string());
-        let is_ending = ending_signal().map_err(internal)?;
+    fn send(&self, options: &ResendOptions, by_topic: &mut SortedMap<String, u64>) -> Result<ResendStats, CliError> {
+        let internal = |error: std::io::Error| CliError::new(ExitStatus::Internal, error.to_string());
+        let is_ending = shutdown_flag().map_err(internal)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(internal)?;
         let mut closed = None;
-        let mut tell = |sent: &Sent| {
+        let mut on_sent = |sent: &ResentRecord| {
             *by_topic.entry(sent.to.topic.clone()).or_default() += 1;
-            let told = match self.output {
-                Format::Text => Ok(()),
-                Format::Json => output::json(&json!({
+            let printed = match self.output {
+                OutputFormat::Text => Ok(()),
+                OutputFormat::Json => output::print_json(&json!({
                     "partition": sent.from.partition, "offset": sent.offset,
                     "to": sent.to.topic, "to_partition": sent.to.partition,
                 })),
             };
-            let is_open = told.is_ok();
-            closed = told.err();
+            let is_open = printed.is_ok();
+            closed = printed.err();
             is_open
         };
-        let mut tally = Tally::default();
+        let mut stats = ResendStats::default();
         let mut claim = None;
         for attempt in 1.. {
             if !self.dry_run {
-                if !claim.as_ref().is_some_and(Claim::holds) {
+                if !claim.as_ref().is_some_and(TopicLock::is_held) {
                     claim = Some(self.claim()?);
                 }
                 // An earlier process may still have a transaction open.
-                let mut remote = self.cluster.remote()?;
-                copies::fence(&[&order.transactional_id], TRANSACTION_TIMEOUT_MS, &mut remote).map_err(failed)?;
+                let mut remote = self.cluster.transport()?;
+                topic_copy::fence_producers(&[&options.transactional_id], TRANSACTION_TIMEOUT_MS, &mut remote)
+                    .map_err(failed_error)?;
             }
-            let lanes = self.lanes()?;
-            match runtime.block_on(resend::run(order, claim.as_ref(), lanes, &mut tally, &is_ending, &mut tell)) {
-                End::Done => break,
-                End::Interrupted => {
-                    let gone = "interrupted: the same command sends the others".to_owned();
-                    return Err(closed.take().unwrap_or_else(|| failed(gone)));
+            let lanes = self.partition_states()?;
+            match runtime.block_on(resend::run(options, claim.as_ref(), lanes, &mut stats, &is_ending, &mut on_sent)) {
+                TransferOutcome::Done => break,
+                TransferOutcome::Interrupted => {
+                    let message = "interrupted: the same command sends the others".to_owned();
+                    return Err(closed.take().unwrap_or_else(|| failed_error(message)));
                 }
-                End::Replaced => return Err(failed("another process has started to send them".to_owned())),
-                End::GivenUp(reason) if attempt >= ATTEMPTS_MAX => return Err(failed(reason)),
-                End::GivenUp(_) => tally.homeless = None,
-                End::Failed(reason) => return Err(failed(reason)),
+                TransferOutcome::Replaced => {
+                    return Err(failed_error("another process has started to send them".to_owned()));
+                }
+                TransferOutcome::Aborted(reason) if attempt >= ATTEMPTS_MAX => return Err(failed_error(reason)),
+                TransferOutcome::Aborted(_) => stats.without_origin = None,
+                TransferOutcome::Failed(reason) => return Err(failed_error(reason)),
             }
         }
-        Ok(tally)
+        Ok(stats)
     }
 
-    fn tell(&self, tally: &Tally, by_topic: &SortedMap<String, u64>) -> Outcome {
-        if self.output == Format::Text {
+    fn print_summary(&self, stats: &ResendStats, by_topic: &SortedMap<String, u64>) -> CliResult {
+        if self.output == OutputFormat::Text {
             let rows: Vec<Vec<String>> =
                 by_topic.iter().map(|(topic, count)| vec![topic.clone(), count.to_string()]).collect();
             if !rows.is_empty() {
-                output::text(&crate::common::admin::table(&["TOPIC", "RECORDS"], &rows))?;
+                output::print_text(&crate::common::admin::format_table(&["TOPIC", "RECORDS"], &rows))?;
             }
         }
         let done = if self.dry_run { "would be sent; without --dry-run they are" } else { "sent" };
-        output::narrate(&format!("{} of {} records that were not sent before {done}.", tally.sent, tally.seen));
-        match &tally.homeless {
+        output::print_notice(&format!("{} of {} records that were not sent before {done}.", stats.sent, stats.checked));
+        match &stats.without_origin {
             None => Ok(()),
             Some((first, count)) => {
                 let (left, them) =
                     if *count == 1 { ("1 record is", "it") } else { (&*format!("{count} records are"), "them") };
-                Err(failed(format!("{left} left: {first}; --to TOPIC sends {them}")))
+                Err(failed_error(format!("{left} left: {first}; --to TOPIC sends {them}")))
             }
         }
     }

@@ -2,14 +2,14 @@
 //!
 //! Not here: encoding and decoding (`common::schemas::lexicon`), and the registry of a hosted cluster (`http`).
 
-use super::exit::{Exit, Failure};
-use super::remote::Bootstrap;
-use crate::common::admin::dial::access::{Access, RegistryAccess};
-use crate::common::schemas::lexicon::Lexicon;
+use super::connection::ConnectionArgs;
+use super::exit::{CliError, ExitStatus};
+use crate::common::admin::net::config::{ConnectionConfig, RegistryConfig};
+use crate::common::schemas::cache::SchemaCache;
 use clap::Args;
 use std::sync::Arc;
 
-/// See the module.
+/// The option that names a schema registry.
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
 pub struct SchemaArgs {
@@ -25,19 +25,19 @@ impl SchemaArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub fn access(&self, cluster: &Bootstrap) -> Result<Access, Failure> {
-        let mut access = cluster.access()?;
+    pub fn connection_config(&self, cluster: &ConnectionArgs) -> Result<ConnectionConfig, CliError> {
+        let mut access = cluster.connection_config()?;
         if let Some(url) = self.schema_registry.as_ref().filter(|url| !url.is_empty()) {
-            let named = RegistryAccess::at(url).map_err(|reason| Failure::new(Exit::Usage, reason))?;
+            let named = RegistryConfig::from_url(url).map_err(|reason| CliError::new(ExitStatus::Usage, reason))?;
             let known = access.registry.as_ref().and_then(|known| known.as_ref().ok());
             // The login in an entry is for the registry in that entry.
-            let is_known = known.is_some_and(|known| known.url == named.url && named.login.is_none());
+            let is_known = known.is_some_and(|known| known.url == named.url && named.authorization.is_none());
             if !is_known {
                 access.registry = Some(Ok(Arc::new(named)));
             }
         }
         match access.registry {
-            Some(Err(reason)) => Err(Failure::new(Exit::Config, reason)),
+            Some(Err(reason)) => Err(CliError::new(ExitStatus::Config, reason)),
             _ => Ok(access),
         }
     }
@@ -46,7 +46,8 @@ impl SchemaArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub fn lexicon(&self, cluster: &Bootstrap) -> Result<Option<Arc<Lexicon>>, Failure> {
-        Lexicon::of(&self.access(cluster)?).map_err(|reason| Failure::new(Exit::Config, reason))
+    pub fn schema_cache(&self, cluster: &ConnectionArgs) -> Result<Option<Arc<SchemaCache>>, CliError> {
+        SchemaCache::for_cluster(&self.connection_config(cluster)?)
+            .map_err(|reason| CliError::new(ExitStatus::Config, reason))
     }
 }

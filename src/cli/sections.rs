@@ -2,7 +2,7 @@
 //!
 //! Invariant: each command of the program is in one group (tested).
 
-use crate::common::language::manual::{self, Section};
+use crate::common::language::manual::{self, ManualSection};
 use clap::Command;
 use clap::builder::Styles;
 use std::fmt::Write as _;
@@ -12,11 +12,11 @@ use textwrap::{Options, WordSplitter};
 const WIDTH: usize = 90;
 
 /// The groups of the program's own commands.
-pub const SECTIONS: &[Section] = &[
-    Section { title: "Run a cluster", commands: &["up", "serve", "ctl", "data"] },
-    Section { title: "Look at a cluster", commands: &["attach", "status", "open", "clusters"] },
-    Section { title: "Records", commands: &["produce", "consume", "sql", "copy", "resend"] },
-    Section {
+pub const SECTIONS: &[ManualSection] = &[
+    ManualSection { title: "Run a cluster", commands: &["up", "serve", "ctl", "data"] },
+    ManualSection { title: "Look at a cluster", commands: &["attach", "status", "open", "clusters"] },
+    ManualSection { title: "Records", commands: &["produce", "consume", "sql", "copy", "resend"] },
+    ManualSection {
         title: "Operate a cluster",
         commands: &[
             "topics",
@@ -33,8 +33,8 @@ pub const SECTIONS: &[Section] = &[
             "quotas",
         ],
     },
-    Section { title: "Learn", commands: &["play", "demos", "sim", "replay"] },
-    Section { title: "This program", commands: &["completions", "man", "help"] },
+    ManualSection { title: "Learn", commands: &["play", "demos", "sim", "replay"] },
+    ManualSection { title: "This program", commands: &["completions", "man", "help"] },
 ];
 
 /// The notes below the groups of the program's commands.
@@ -45,25 +45,25 @@ const NOTES: [&str; 2] = [
 ];
 
 /// The program's help, in groups.
-pub fn program(command: Command) -> Command {
-    let notes = NOTES.map(|note| format!("\n{}\n", textwrap::fill(note, wrapped(WIDTH)))).concat();
-    grouped(command, SECTIONS, &notes)
+pub fn program_help(command: Command) -> Command {
+    let notes = NOTES.map(|note| format!("\n{}\n", textwrap::fill(note, wrap_options(WIDTH)))).concat();
+    grouped_help(command, SECTIONS, &notes)
 }
 
 /// The help of `ctl`, in groups, with the commands that it does not have.
-pub fn ctl(command: Command) -> Command {
+pub fn ctl_help(command: Command) -> Command {
     let console = manual::SECTIONS.last().map(|section| section.commands.join(", ")).unwrap_or_default();
     let note = format!("Only in the console, at its `:` prompt: {console}.");
-    grouped(command, manual::SECTIONS, &format!("\n{}\n", textwrap::fill(&note, wrapped(WIDTH))))
+    grouped_help(command, manual::SECTIONS, &format!("\n{}\n", textwrap::fill(&note, wrap_options(WIDTH))))
 }
 
 /// Lines of so many columns. Words with hyphens stay whole.
-pub fn wrapped(width: usize) -> Options<'static> {
+pub fn wrap_options(width: usize) -> Options<'static> {
     Options::new(width).word_splitter(WordSplitter::NoHyphenation)
 }
 
 /// A command whose help lists its subcommands in groups, with a note below them.
-fn grouped(command: Command, sections: &[Section], note: &str) -> Command {
+fn grouped_help(command: Command, sections: &[ManualSection], note: &str) -> Command {
     let styles = Styles::styled();
     let (header, literal) = (styles.get_header(), styles.get_literal());
     let is_shown =
@@ -81,7 +81,7 @@ fn grouped(command: Command, sections: &[Section], note: &str) -> Command {
         let _ = writeln!(list, "{header}{}:{header:#}", section.title);
         for name in names {
             let about = summary(&command, name);
-            let text = textwrap::fill(&about, wrapped(WIDTH - indent.len()));
+            let text = textwrap::fill(&about, wrap_options(WIDTH - indent.len()));
             let text = text.replace('\n', &format!("\n{indent}"));
             let _ = writeln!(list, "  {literal}{name}{literal:#}{}  {text}", " ".repeat(width - name.len()));
         }
@@ -111,9 +111,9 @@ mod tests {
         let grammar = grammar();
         let mut commands: Vec<&str> = grammar.get_subcommands().map(Command::get_name).collect();
         commands.push("help");
-        let mut grouped: Vec<&str> = SECTIONS.iter().flat_map(|section| section.commands).copied().collect();
+        let mut grouped_help: Vec<&str> = SECTIONS.iter().flat_map(|section| section.commands).copied().collect();
         commands.sort_unstable();
-        grouped.sort_unstable();
-        assert_eq!(commands, grouped);
+        grouped_help.sort_unstable();
+        assert_eq!(commands, grouped_help);
     }
 }

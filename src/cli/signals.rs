@@ -12,13 +12,13 @@ use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Wrappers pass on what the terminal has sent already: within so long it is the same signal.
-const SAME_WITHIN: Duration = Duration::from_millis(300);
+const DUPLICATE_WINDOW: Duration = Duration::from_millis(300);
 
 /// Becomes true when the process is asked to end.
 ///
 /// # Errors
 /// If the operating system gives no thread or no signal handler.
-pub fn ending_signal() -> io::Result<Arc<AtomicBool>> {
+pub fn shutdown_flag() -> io::Result<Arc<AtomicBool>> {
     let is_ending = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&is_ending);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -44,7 +44,7 @@ pub fn ending_signal() -> io::Result<Arc<AtomicBool>> {
                     _ = of_terminal => SignalKind::hangup(),
                 };
                 let first = *first.get_or_insert_with(Instant::now);
-                if flag.swap(true, Ordering::AcqRel) && first.elapsed() > SAME_WITHIN {
+                if flag.swap(true, Ordering::AcqRel) && first.elapsed() > DUPLICATE_WINDOW {
                     // The exit code that a shell returns for a signal.
                     std::process::exit(128 + kind.as_raw_value());
                 }
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nohup_is_seen() {
+    fn nohup_is_detected() {
         assert!(is_hangup_ignored("Name:\tkafkarium\nSigIgn:\t0000000000001001\n"));
         assert!(!is_hangup_ignored("Name:\tkafkarium\nSigIgn:\t0000000000001000\n"));
     }

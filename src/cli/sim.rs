@@ -1,12 +1,12 @@
 //! `kafkarium sim`: runs seeds of the simulator without a display, and prints for each failure the command that repeats
 //! it.
 
-use crate::cli::exit::{Exit, Failure, Outcome};
+use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::world::{WorldArgs, read_plan};
-use crate::cli::{hunt, output};
+use crate::cli::{mutant_search, output};
 use crate::cluster::hosts::sim::run::mutants::SEEDS_MAX;
 use crate::cluster::hosts::sim::run::plan_file::PlanFile;
-use crate::cluster::hosts::sim::run::{self, Options, Report, shrink};
+use crate::cluster::hosts::sim::run::{self, RunReport, SimOptions, shrink};
 use crate::common::escape;
 use crate::common::picture::ledger;
 use crate::engine::mutant::Mutant;
@@ -20,21 +20,21 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-/// So many runs at most does it take to make a plan small.
+/// The most runs to shrink a plan.
 const SHRINK_TRIES_MAX: usize = 200;
 
 /// How often the progress is printed.
-const PROGRESS_EVERY: Duration = Duration::from_millis(250);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The default number of seeds.
 const SEEDS_DEFAULT: u64 = 100;
 
-/// What the hunt for all mutants has no use for.
-const ALL_HAVE_NONE: [&str; 8] = ["mutant", "plan", "twice", "log", "hashes", "shrink", "emit_plan", "emit_demo"];
+/// The options that conflict with `--mutants`.
+const MUTANTS_CONFLICTS: [&str; 8] = ["mutant", "plan", "twice", "log", "hashes", "shrink", "emit_plan", "emit_demo"];
 
 /// Run simulated clusters with random faults, and check every rule after every step.
 #[derive(Debug, Clone, Args)]
-pub struct Sim {
+pub struct SimArgs {
     /// Number of seeds to run [default: 100; with --seed 1]
     #[arg(long, value_name = "N")]
     pub seeds: Option<u64>,
@@ -68,76 +68,76 @@ pub struct Sim {
     #[arg(long, value_name = "FILE")]
     pub emit_demo: Option<PathBuf>,
     /// List the planted bugs (mutants); with --write, find a failing seed for each
-    #[arg(long, conflicts_with_all = ALL_HAVE_NONE)]
+    #[arg(long, conflicts_with_all = MUTANTS_CONFLICTS)]
     pub mutants: bool,
     /// Write the table of mutants and their failing seeds to this file
     #[arg(long, value_name = "FILE", requires = "mutants")]
     pub write: Option<PathBuf>,
 }
 
-impl Sim {
+impl SimArgs {
     /// Runs the seeds; fails if a rule was broken.
-    pub fn run(&self) -> Outcome {
-        let hunted = self.seed.unwrap_or(1)..self.seed.unwrap_or(1).saturating_add(self.seeds.unwrap_or(SEEDS_MAX));
+    pub fn run(&self) -> CliResult {
+        let seed_range = self.seed.unwrap_or(1)..self.seed.unwrap_or(1).saturating_add(self.seeds.unwrap_or(SEEDS_MAX));
         match (&self.write, &self.plan, self.world.mutant) {
-            (Some(table), ..) => return hunt::run_all(self.options(0), &hunted, self.jobs(), table),
-            _ if self.mutants => return hunt::list(),
+            (Some(table), ..) => return mutant_search::run_all(self.options(0), &seed_range, self.jobs(), table),
+            _ if self.mutants => return mutant_search::list(),
             (_, Some(file), _) => return self.run_plan(file),
-            (_, _, Some(mutant)) if self.seed.is_none() => return self.hunt(mutant, &hunted),
+            (_, _, Some(mutant)) if self.seed.is_none() => return self.search_mutant(mutant, &seed_range),
             _ => {}
         }
-        let tally = run(self)?;
-        match tally.failed.first() {
-            None if self.seeds == Some(1) || self.seed.is_some() => self.keep_seed(tally.last, None),
+        let summary = run(self)?;
+        match summary.failed.first() {
+            None if self.seeds == Some(1) || self.seed.is_some() => self.save_seed(summary.last, None),
             None => Ok(()),
             Some((seed, rule)) => {
-                self.keep_seed(*seed, Some(rule))?;
-                Err(Failure { exit: Exit::Failed, reason: String::new() })
+                self.save_seed(*seed, Some(rule))?;
+                Err(CliError { exit: ExitStatus::Failed, reason: String::new() })
             }
         }
     }
 
-    fn options(&self, seed: u64) -> Options {
-        self.world.over(Options { log: self.log, ..Options::of(seed) })
+    fn options(&self, seed: u64) -> SimOptions {
+        self.world.apply_to(SimOptions { log: self.log, ..SimOptions::for_seed(seed) })
     }
 
     /// Runs seeds until a planted bug is found, and keeps the run that shows it.
-    fn hunt(&self, mutant: Mutant, seeds: &std::ops::Range<u64>) -> Outcome {
+    fn search_mutant(&self, mutant: Mutant, seeds: &std::ops::Range<u64>) -> CliResult {
         if self.twice || self.hashes {
             let reason = "--twice and --hashes are for seeds that are named: add --seed";
-            return Err(Failure::new(Exit::Usage, reason));
+            return Err(CliError::new(ExitStatus::Usage, reason));
         }
-        let hunts = hunt::run(&[mutant], self.options(0), seeds, 1)?;
-        if let Some((seed, rule)) = hunts.iter().find_map(|hunt| hunt.found) {
-            output::text(&self.again(seed))?;
-            self.keep_seed(seed, Some(rule))?;
+        let results = mutant_search::run(&[mutant], self.options(0), seeds, 1)?;
+        if let Some((seed, rule)) = results.iter().find_map(|result| result.found) {
+            output::print_text(&self.repro_commands(seed))?;
+            self.save_seed(seed, Some(rule))?;
         }
-        hunt::all_found(&hunts)
+        mutant_search::check_all_found(&results)
     }
 
     /// Runs the plan of a file.
-    fn run_plan(&self, path: &Path) -> Outcome {
+    fn run_plan(&self, path: &Path) -> CliResult {
         let mut file = read_plan(path)?;
-        file.options = self.world.over(Options { log: self.log, ..file.options });
-        let report = file.run().finish();
-        let mut text = format!("seed {} hash {:016x} happenings {}\n", report.seed, report.hash, report.happenings);
-        text.push_str(&counted(&report.counts));
+        file.options = self.world.apply_to(SimOptions { log: self.log, ..file.options });
+        let report = file.to_run().finish();
+        let mut text = format!("seed {} hash {:016x} happenings {}\n", report.seed, report.hash, report.trace_lines);
+        text.push_str(&format_counts(&report.counts));
         if file.options.may_lose_records {
-            text.push_str(&report.account.as_ref().map(told_of_records).unwrap_or_default());
+            text.push_str(&report.ledger.as_ref().map(format_ledger).unwrap_or_default());
         }
         let Some(failure) = report.failure else {
-            output::text(&(text + "every rule held"))?;
-            return self.keep(file, None);
+            output::print_text(&(text + "every rule held"))?;
+            return self.save_plan(file, None);
         };
-        output::text(&format!("{text}{failure}"))?;
-        let (path, words) = (path.display(), self.world.words());
-        output::text(&format!("look at it: kafkarium replay --plan {path}{words} --at violation"))?;
-        self.keep(file, Some(failure.violation.rule))?;
-        Err(Failure::new(Exit::Failed, format!("{path}: {} is broken", failure.violation.rule)))
+        output::print_text(&format!("{text}{failure}"))?;
+        let (path, flags) = (path.display(), self.world.to_flags());
+        output::print_text(&format!("look at it: kafkarium replay --plan {path}{flags} --at violation"))?;
+        self.save_plan(file, Some(failure.violation.rule))?;
+        Err(CliError::new(ExitStatus::Failed, format!("{path}: {} is broken", failure.violation.rule)))
     }
 
     /// Shrinks the plan of a run if that was asked for, and writes it where it was asked for.
-    fn keep(&self, mut file: PlanFile, broken: Option<&'static str>) -> Outcome {
+    fn save_plan(&self, mut file: PlanFile, broken: Option<&'static str>) -> CliResult {
         file.options.log = false;
         if let Some(rule) = broken.filter(|_| self.shrink) {
             let fails = |plan: &_| shrink::broken_rule(file.options, plan) == Some(rule);
@@ -146,27 +146,27 @@ impl Sim {
             let (before, after) = (file.plan.faults.len(), small.faults.len());
             let seconds = began.elapsed().as_secs_f64();
             file.plan = small;
-            let told = format!("{after} of {before} faults are needed ({tries} runs, {seconds:.1} s):\n");
-            output::text(&(told + &file.write()))?;
+            let message = format!("{after} of {before} faults are needed ({tries} runs, {seconds:.1} s):\n");
+            output::print_text(&(message + &file.to_text()))?;
         }
         let write = |path: &Path, text: String| {
-            fs::write(path, text).map_err(|error| Failure::new(Exit::Io, format!("{}: {error}", path.display())))
+            fs::write(path, text).map_err(|error| CliError::new(ExitStatus::Io, format!("{}: {error}", path.display())))
         };
         if let Some(path) = &self.emit_plan {
-            write(path, file.write())?;
+            write(path, file.to_text())?;
         }
         if let Some(path) = &self.emit_demo {
-            write(path, file.demo(&file.run().finish()))?;
+            write(path, file.to_lesson(&file.to_run().finish()))?;
         }
         Ok(())
     }
 
     /// What was asked for about the first seed that failed, or the only one that ran.
-    fn keep_seed(&self, seed: u64, broken: Option<&'static str>) -> Outcome {
+    fn save_seed(&self, seed: u64, broken: Option<&'static str>) -> CliResult {
         if !self.shrink && self.emit_plan.is_none() && self.emit_demo.is_none() {
             return Ok(());
         }
-        self.keep(PlanFile::of_seed(Options { log: false, ..self.options(seed) }), broken)
+        self.save_plan(PlanFile::from_seed(SimOptions { log: false, ..self.options(seed) }), broken)
     }
 
     fn jobs(&self) -> usize {
@@ -174,17 +174,17 @@ impl Sim {
     }
 
     /// The commands that repeat and show the run of a seed.
-    fn again(&self, seed: u64) -> String {
-        let words = self.world.words();
+    fn repro_commands(&self, seed: u64) -> String {
+        let flags = self.world.to_flags();
         format!(
-            "run it again: kafkarium sim --seed {seed} --seeds 1{words}\n\
-             look at it:   kafkarium replay {seed}{words} --at violation\n"
+            "run it again: kafkarium sim --seed {seed} --seeds 1{flags}\n\
+             look at it:   kafkarium replay {seed}{flags} --at violation\n"
         )
     }
 }
 
 /// What happened in runs, one kind a line.
-fn counted(counts: &SortedMap<&'static str, u64>) -> String {
+fn format_counts(counts: &SortedMap<&'static str, u64>) -> String {
     let mut text = String::new();
     for (what, count) in counts {
         writeln!(text, "{count:>10} {what}").expect("a string takes everything");
@@ -193,7 +193,7 @@ fn counted(counts: &SortedMap<&'static str, u64>) -> String {
 }
 
 /// What became of the clients' records, where some may be lost.
-fn told_of_records(account: &ledger::Report) -> String {
+fn format_ledger(account: &ledger::LedgerReport) -> String {
     let counts = &account.counts;
     let lost = match &account.lost {
         None => "none lost".to_owned(),
@@ -207,7 +207,7 @@ fn told_of_records(account: &ledger::Report) -> String {
 
 /// What came of all runs so far.
 #[derive(Default)]
-struct Tally {
+struct SimSummary {
     counts: SortedMap<&'static str, u64>,
     done: u64,
     /// The last seed that was run.
@@ -219,9 +219,9 @@ struct Tally {
     hash: u64,
 }
 
-impl Tally {
-    /// Adds a run, and prints its failure; `agrees`: a second run was the same.
-    fn take(&mut self, args: &Sim, report: &Report, agrees: bool) -> Outcome {
+impl SimSummary {
+    /// Adds a run, and prints its failure; `is_deterministic`: a second run was the same.
+    fn add(&mut self, args: &SimArgs, report: &RunReport, is_deterministic: bool) -> CliResult {
         self.done += 1;
         self.last = report.seed;
         self.virtual_ms += report.virtual_ms;
@@ -230,24 +230,24 @@ impl Tally {
         for (what, count) in &report.counts {
             *self.counts.entry(what).or_default() += count;
         }
-        let (seed, happenings) = (report.seed, report.happenings);
+        let (seed, event_count) = (report.seed, report.trace_lines);
         if args.hashes || args.log {
-            output::text(&format!("seed {seed} hash {:016x} happenings {happenings}", report.hash))?;
+            output::print_text(&format!("seed {seed} hash {:016x} happenings {event_count}", report.hash))?;
         }
-        if !agrees {
-            output::text(&format!("seed {seed}: two runs differ"))?;
+        if !is_deterministic {
+            output::print_text(&format!("seed {seed}: two runs differ"))?;
             self.failed.push((seed, "determinism"));
         }
         if let Some(failure) = &report.failure {
             self.failed.push((seed, failure.violation.rule));
-            let again = args.again(seed);
-            output::text(&format!("seed {seed} failed after {happenings} happenings:\n{failure}\n{again}\n"))?;
+            let again = args.repro_commands(seed);
+            output::print_text(&format!("seed {seed} failed after {event_count} happenings:\n{failure}\n{again}\n"))?;
         }
         Ok(())
     }
 
     /// The summary.
-    fn text(&self, began: Instant) -> String {
+    fn to_text(&self, began: Instant) -> String {
         let seconds = began.elapsed().as_secs_f64();
         let a_minute = f64::from(u32::try_from(self.done).unwrap_or(u32::MAX)) * 60.0 / seconds;
         let a_second = f64::from(u32::try_from(self.virtual_ms / 1_000).unwrap_or(u32::MAX)) / seconds;
@@ -259,18 +259,18 @@ impl Tally {
         format!(
             "{}{done} seeds in {seconds:.1} s, {a_minute:.0} a minute, {a_second:.0} virtual seconds a second, \
              {acked} batches acknowledged, hash {hash:016x}\n{verdict}",
-            counted(&self.counts)
+            format_counts(&self.counts)
         )
     }
 }
 
 /// Runs the seeds, and prints the results.
-fn run(args: &Sim) -> Result<Tally, Failure> {
+fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
     let first = args.seed.unwrap_or(1);
     let count = args.seeds.unwrap_or(if args.seed.is_some() { 1 } else { SEEDS_DEFAULT });
     let began = Instant::now();
     let next = AtomicU64::new(first);
-    let mut tally = Tally::default();
+    let mut summary = SimSummary::default();
     std::thread::scope(|scope| {
         let (sender, reports) = mpsc::channel();
         for _ in 0..args.jobs().max(1) {
@@ -285,45 +285,47 @@ fn run(args: &Sim) -> Result<Tally, Failure> {
             });
         }
         drop(sender);
-        let mut progress = Progress::new(count);
-        for (report, agrees) in in_order(first, reports) {
-            if args.hashes || args.log || !agrees || report.failure.is_some() {
+        let mut progress = ProgressLine::new(count);
+        for (report, is_deterministic) in sort_by_seed(first, reports) {
+            if args.hashes || args.log || !is_deterministic || report.failure.is_some() {
                 progress.clear();
             }
-            tally.take(args, &report, agrees)?;
-            progress.tell(tally.done, tally.failed.len());
+            summary.add(args, &report, is_deterministic)?;
+            progress.update(summary.done, summary.failed.len());
         }
         progress.clear();
-        Ok::<(), Failure>(())
+        Ok::<(), CliError>(())
     })?;
-    tally.failed.order();
-    tally.failed.dedup_by_key(|(seed, _)| *seed);
-    output::text(&tally.text(began))?;
-    Ok(tally)
+    summary.failed.order();
+    summary.failed.dedup_by_key(|(seed, _)| *seed);
+    output::print_text(&summary.to_text(began))?;
+    Ok(summary)
 }
 
 /// The progress line on a terminal; nothing without one.
-struct Progress {
+struct ProgressLine {
     seeds: u64,
     began: Instant,
-    told: Option<Instant>,
+    printed_at: Option<Instant>,
     is_shown: bool,
 }
 
-impl Progress {
-    fn new(seeds: u64) -> Progress {
-        Progress { seeds, began: Instant::now(), told: None, is_shown: false }
+impl ProgressLine {
+    fn new(seeds: u64) -> ProgressLine {
+        ProgressLine { seeds, began: Instant::now(), printed_at: None, is_shown: false }
     }
 
     /// So many are done.
-    fn tell(&mut self, done: u64, failed: usize) {
-        if !io::stderr().is_terminal() || self.told.is_some_and(|told| told.elapsed() < PROGRESS_EVERY) {
+    fn update(&mut self, done: u64, failed: usize) {
+        if !io::stderr().is_terminal()
+            || self.printed_at.is_some_and(|printed_at| printed_at.elapsed() < PROGRESS_INTERVAL)
+        {
             return;
         }
         let seconds = self.began.elapsed().as_secs();
         let left = self.seeds.saturating_sub(done) * seconds / done.max(1);
         escape::progress(&format!("{done} of {} seeds, {failed} failed, about {left} s to go", self.seeds));
-        (self.told, self.is_shown) = (Some(Instant::now()), true);
+        (self.printed_at, self.is_shown) = (Some(Instant::now()), true);
     }
 
     /// Other lines come now.
@@ -335,11 +337,14 @@ impl Progress {
 }
 
 /// Reports in the order of their seeds, whichever is done first.
-fn in_order(first: u64, reports: impl IntoIterator<Item = (Report, bool)>) -> impl Iterator<Item = (Report, bool)> {
-    let mut early: SortedMap<u64, (Report, bool)> = SortedMap::new();
+fn sort_by_seed(
+    first: u64,
+    reports: impl IntoIterator<Item = (RunReport, bool)>,
+) -> impl Iterator<Item = (RunReport, bool)> {
+    let mut early: SortedMap<u64, (RunReport, bool)> = SortedMap::new();
     let mut next = first;
-    reports.into_iter().flat_map(move |(report, agrees)| {
-        early.insert(report.seed, (report, agrees));
+    reports.into_iter().flat_map(move |(report, is_deterministic)| {
+        early.insert(report.seed, (report, is_deterministic));
         let mut due = Vec::new();
         while let Some(report) = early.remove(&next) {
             next += 1;
@@ -350,8 +355,8 @@ fn in_order(first: u64, reports: impl IntoIterator<Item = (Report, bool)>) -> im
 }
 
 /// Runs a seed, or twice; whether both runs were the same.
-fn run_one(args: &Sim, seed: u64) -> (Report, bool) {
+fn run_one(args: &SimArgs, seed: u64) -> (RunReport, bool) {
     let report = run::run(args.options(seed));
-    let agrees = !args.twice || run::run(args.options(seed)).hash == report.hash;
-    (report, agrees)
+    let is_deterministic = !args.twice || run::run(args.options(seed)).hash == report.hash;
+    (report, is_deterministic)
 }

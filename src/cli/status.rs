@@ -2,48 +2,50 @@
 //!
 //! Not here: what counts as healthy (`hosts::attached`).
 
-use super::attach::{self, LookArgs};
-use super::exit::{Exit, Failure, Outcome};
-use super::output::{self, Format};
-use super::remote::Bootstrap;
-use crate::cluster::hosts::attached::Health;
+use super::attach::{self, PollArgs};
+use super::connection::ConnectionArgs;
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::output::{self, OutputFormat};
+use crate::cluster::hosts::attached::ClusterHealth;
 use crate::common::language::Reply;
 use clap::Args;
 use std::time::Duration;
 
 /// Arguments of `status`.
 #[derive(Debug, Args)]
-pub struct Status {
+pub struct StatusArgs {
     #[command(flatten)]
-    cluster: Bootstrap,
+    cluster: ConnectionArgs,
     #[command(flatten)]
-    looks: LookArgs,
+    looks: PollArgs,
     /// The timeout for the brokers' responses
     #[arg(long, value_name = "DURATION", default_value = "5s", help_heading = "Connection")]
-    #[arg(value_parser = crate::common::language::values::duration)]
+    #[arg(value_parser = crate::common::language::values::parse_duration)]
     within: Duration,
     /// The format of the result
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = Format::Text, help_heading = "Output")]
-    output: Format,
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
+    output: OutputFormat,
 }
 
-impl Status {
+impl StatusArgs {
     /// Checks the cluster once and prints the result.
-    pub fn run(&self) -> Outcome {
-        let cluster = attach::open(&self.cluster, None, self.looks.budget, false)?;
-        cluster.wait_seen(self.within);
-        let (health, told) = cluster.status();
-        match (&told, self.output) {
-            (Reply::Done { data, .. }, Format::Json) => output::json(data)?,
-            (_, Format::Text) if health != Health::Silent => output::text(&attach::words(&told))?,
+    pub fn run(&self) -> CliResult {
+        let cluster = attach::open_attached(&self.cluster, None, self.looks.budget, false)?;
+        cluster.wait_for_brokers(self.within);
+        let (health, reply) = cluster.status();
+        match (&reply, self.output) {
+            (Reply::Done { data, .. }, OutputFormat::Json) => output::print_json(data)?,
+            (_, OutputFormat::Text) if health != ClusterHealth::Unreachable => {
+                output::print_text(&attach::reply_text(&reply))?
+            }
             _ => {}
         }
-        let reason = if self.output == Format::Json { String::new() } else { attach::words(&told) };
+        let reason = if self.output == OutputFormat::Json { String::new() } else { attach::reply_text(&reply) };
         match health {
-            Health::Healthy => Ok(()),
+            ClusterHealth::Healthy => Ok(()),
             // The result was printed already.
-            Health::Degraded => Err(Failure::new(Exit::Failed, "")),
-            Health::Silent => Err(Failure::new(Exit::NobodyThere, reason)),
+            ClusterHealth::Degraded => Err(CliError::new(ExitStatus::Failed, "")),
+            ClusterHealth::Unreachable => Err(CliError::new(ExitStatus::Unreachable, reason)),
         }
     }
 }

@@ -2,29 +2,29 @@
 //!
 //! Not here: the requests (`common::admin`).
 
-use super::exit::Outcome;
-use super::output::Format;
-use super::remote::Bootstrap;
+use super::connection::ConnectionArgs;
+use super::exit::CliResult;
+use super::output::OutputFormat;
 use crate::common::language::{Command, TopicCommand};
 use clap::Args;
 
 /// Arguments of `topics`.
 #[derive(Debug, Args)]
-pub struct Topics {
+pub struct TopicsArgs {
     #[command(flatten)]
-    cluster: Bootstrap,
+    cluster: ConnectionArgs,
     /// The format of the result
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = Format::Text, global = true)]
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, global = true)]
     #[arg(help_heading = "Output")]
-    output: Format,
+    output: OutputFormat,
     /// What to do.
     #[command(subcommand)]
     verb: TopicCommand,
 }
 
-impl Topics {
-    /// Does it.
-    pub fn run(&self) -> Outcome {
-        self.cluster.carry_out(&Command::Topic(self.verb.clone()), self.output)
+impl TopicsArgs {
+    /// Runs the subcommand.
+    pub fn run(&self) -> CliResult {
+        self.cluster.execute(&Command::Topic(self.verb.clone()), self.output)
     }
 }

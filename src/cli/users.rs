@@ -3,14 +3,14 @@
 //! Invariant: a password comes from standard input or a file, never from the command line, which other users of the
 //! machine can read.
 //!
-//! Not here: the requests (`common::admin::accounts`).
+//! Not here: the requests (`common::admin::scram_users`).
 
-use super::exit::{Exit, Failure, Outcome};
+use super::exit::{CliError, CliResult, ExitStatus};
 use super::output;
-use super::spoken::Spoken;
-use crate::client::sasl::Mechanism;
+use super::remote_args::RemoteArgs;
+use crate::client::sasl::SaslMechanism;
 use crate::client::secret::Secret;
-use crate::common::admin::accounts::{self, ITERATIONS};
+use crate::common::admin::scram_users::{self, DEFAULT_ITERATIONS};
 use crate::common::language::{Command, CredentialCommand, UserCommand};
 use crate::common::picture::view::NewPassword;
 use clap::{Subcommand, ValueEnum};
@@ -19,11 +19,11 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 
 /// Arguments of `users`.
-pub type Users = Spoken<Verb>;
+pub type UsersArgs = RemoteArgs<UsersSubcommand>;
 
 /// A verb.
 #[derive(Debug, Subcommand)]
-pub enum Verb {
+pub enum UsersSubcommand {
     /// One of the command language.
     #[command(flatten)]
     Spoken(CredentialCommand),
@@ -35,17 +35,17 @@ pub enum Verb {
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
         /// The SASL mechanism
-        #[arg(long, value_enum, default_value_t = Kept::Sha512)]
-        mechanism: Kept,
+        #[arg(long, value_enum, default_value_t = MechanismArg::Sha512)]
+        mechanism: MechanismArg,
         /// The number of SCRAM iterations
-        #[arg(long, value_name = "N", default_value_t = ITERATIONS)]
+        #[arg(long, value_name = "N", default_value_t = DEFAULT_ITERATIONS)]
         iterations: NonZeroU32,
     },
 }
 
 /// The SCRAM mechanisms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Kept {
+pub enum MechanismArg {
     /// SCRAM-SHA-256
     #[value(name = "SCRAM-SHA-256")]
     Sha256,
@@ -54,47 +54,49 @@ pub enum Kept {
     Sha512,
 }
 
-impl Kept {
-    fn mechanism(self) -> Mechanism {
+impl MechanismArg {
+    fn mechanism(self) -> SaslMechanism {
         match self {
-            Kept::Sha256 => Mechanism::ScramSha256,
-            Kept::Sha512 => Mechanism::ScramSha512,
+            MechanismArg::Sha256 => SaslMechanism::ScramSha256,
+            MechanismArg::Sha512 => SaslMechanism::ScramSha512,
         }
     }
 }
 
 /// The password, without the end of its line.
-fn password(file: Option<&PathBuf>) -> Result<Secret, Failure> {
+fn read_password(file: Option<&PathBuf>) -> Result<Secret, CliError> {
     let mut text = String::new();
     match file {
         Some(path) => {
             let read = std::fs::read_to_string(path);
-            text = read.map_err(|error| Failure::new(Exit::NoInput, format!("{}: {error}", path.display())))?;
+            text = read.map_err(|error| CliError::new(ExitStatus::NoInput, format!("{}: {error}", path.display())))?;
         }
         None if std::io::stdin().is_terminal() => {
             let how = "the password is read from standard input or --password-file: `pass show app | kafkarium users add app`";
-            return Err(Failure::new(Exit::Usage, how));
+            return Err(CliError::new(ExitStatus::Usage, how));
         }
         None => _ = std::io::stdin().read_to_string(&mut text)?,
     }
     match text.trim_end_matches(['\r', '\n']) {
-        "" => Err(Failure::new(Exit::Usage, "the password is empty")),
+        "" => Err(CliError::new(ExitStatus::Usage, "the password is empty")),
         text => Ok(Secret::from(text)),
     }
 }
 
-impl Users {
-    /// Does it.
-    pub fn run(&self) -> Outcome {
+impl UsersArgs {
+    /// Runs the subcommand.
+    pub fn run(&self) -> CliResult {
         let (name, password_file, mechanism, iterations) = match &self.verb {
-            Verb::Spoken(verb) => {
-                return self.cluster.carry_out(&Command::User(UserCommand::Scram(verb.clone())), self.output);
+            UsersSubcommand::Spoken(verb) => {
+                return self.cluster.execute(&Command::User(UserCommand::Scram(verb.clone())), self.output);
             }
-            Verb::Add { name, password_file, mechanism, iterations } => (name, password_file, mechanism, iterations),
+            UsersSubcommand::Add { name, password_file, mechanism, iterations } => {
+                (name, password_file, mechanism, iterations)
+            }
         };
-        self.cluster.may_change()?;
-        let password = password(password_file.as_ref())?;
+        self.cluster.check_writable()?;
+        let password = read_password(password_file.as_ref())?;
         let new = NewPassword { user: name.clone(), mechanism: mechanism.mechanism(), password };
-        output::reply(accounts::set(&new, *iterations, &mut self.cluster.reach()?), self.output)
+        output::print_reply(scram_users::run_set_password(&new, *iterations, &mut self.cluster.connect()?), self.output)
     }
 }

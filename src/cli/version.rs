@@ -7,23 +7,23 @@
 /// The version of Kafka whose rules the engine follows.
 pub const ENGINE_LEVEL: &str = "Apache Kafka 4.x";
 /// The release of Kafka whose messages the codec supports.
-pub const MESSAGES_OF: &str = "4.1.0";
+pub const PROTOCOL_VERSION: &str = "4.1.0";
 const KAFKA_PROTOCOL: &str = "0.18.0";
 const REDB: &str = "4.6.0";
 
 /// Records per second for progress messages. A build without optimisation is marked, because it is several times
 /// slower.
-pub fn rate(records_per_s: f64) -> String {
+pub fn format_rate(records_per_s: f64) -> String {
     format!("{records_per_s:.0}/s{}", if cfg!(debug_assertions) { " (debug build)" } else { "" })
 }
 
 /// The text of `--version`, after the program's name.
-pub fn long() -> String {
+pub fn long_version() -> String {
     let build =
         if cfg!(debug_assertions) { "\nbuild: debug; `cargo run --release` is several times faster" } else { "" };
     format!(
         "{}\nengine: the rules of {ENGINE_LEVEL}, {} APIs\n\
-         messages: Apache Kafka {MESSAGES_OF} (kafka-protocol {KAFKA_PROTOCOL})\nstorage: redb {REDB}{build}",
+         messages: Apache Kafka {PROTOCOL_VERSION} (kafka-protocol {KAFKA_PROTOCOL})\nstorage: redb {REDB}{build}",
         env!("CARGO_PKG_VERSION"),
         crate::protocol::api::ApiKey::ALL.len(),
     )
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_told_is_what_is_linked() {
+    fn the_reported_versions_are_those_of_the_lock_file() {
         let lock = include_str!("../../Cargo.lock");
         for (name, version) in [("kafka-protocol", KAFKA_PROTOCOL), ("redb", REDB)] {
             assert!(lock.contains(&format!("name = \"{name}\"\nversion = \"{version}\"")), "{name} {version}");

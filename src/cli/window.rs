@@ -7,47 +7,47 @@
 use std::time::Duration;
 
 /// What is on its way at first.
-const FIRST_BYTES: usize = 512 << 10;
+const INITIAL_BYTES: usize = 512 << 10;
 /// ... at least,
-const LEAST_BYTES: usize = 128 << 10;
+const MIN_BYTES: usize = 128 << 10;
 /// ... and at most: more would only fill memory.
-const MOST_BYTES: usize = 64 << 20;
+const MAX_BYTES: usize = 64 << 20;
 /// Acknowledgements that come within this time allow more.
-const QUICK: Duration = Duration::from_secs(1);
+const FAST_ACK: Duration = Duration::from_secs(1);
 /// Those that take longer than this ask for less.
-const SLOW: Duration = Duration::from_secs(3);
+const SLOW_ACK: Duration = Duration::from_secs(3);
 
-/// See the module.
+/// An adaptive limit for the bytes of records in flight.
 #[derive(Debug)]
-pub struct Window {
+pub struct SendWindow {
     size: usize,
-    under_way: usize,
+    in_flight: usize,
 }
 
-impl Default for Window {
-    fn default() -> Window {
-        Window { size: FIRST_BYTES, under_way: 0 }
+impl Default for SendWindow {
+    fn default() -> SendWindow {
+        SendWindow { size: INITIAL_BYTES, in_flight: 0 }
     }
 }
 
-impl Window {
+impl SendWindow {
     /// Whether another record may be taken, however large.
-    pub fn has_room(&self) -> bool {
-        self.under_way < self.size
+    pub fn has_capacity(&self) -> bool {
+        self.in_flight < self.size
     }
 
     /// A record of so many bytes is on its way.
-    pub fn sent(&mut self, bytes: usize) {
-        self.under_way += bytes;
+    pub fn on_sent(&mut self, bytes: usize) {
+        self.in_flight += bytes;
     }
 
     /// A record has ended, after so long.
-    pub fn ended(&mut self, bytes: usize, after: Duration) {
-        self.under_way -= bytes;
-        if after <= QUICK {
-            self.size = (self.size + bytes).min(MOST_BYTES);
-        } else if after > SLOW {
-            self.size = self.size.saturating_sub(bytes).max(LEAST_BYTES);
+    pub fn on_completed(&mut self, bytes: usize, after: Duration) {
+        self.in_flight -= bytes;
+        if after <= FAST_ACK {
+            self.size = (self.size + bytes).min(MAX_BYTES);
+        } else if after > SLOW_ACK {
+            self.size = self.size.saturating_sub(bytes).max(MIN_BYTES);
         }
     }
 }
@@ -57,26 +57,26 @@ mod tests {
     use super::*;
 
     /// Fills the window again and again with records of 1 KiB over a line of so many bytes a second.
-    fn settled(bytes_a_second: usize) -> usize {
-        let mut window = Window::default();
+    fn settled_size(bytes_a_second: usize) -> usize {
+        let mut window = SendWindow::default();
         for _ in 0..20 {
             let mut sent = 0;
-            while window.has_room() {
-                window.sent(1 << 10);
+            while window.has_capacity() {
+                window.on_sent(1 << 10);
                 sent += 1;
             }
             let after = Duration::from_secs_f64((sent << 10) as f64 / bytes_a_second as f64);
-            (0..sent).for_each(|_| window.ended(1 << 10, after));
+            (0..sent).for_each(|_| window.on_completed(1 << 10, after));
         }
         window.size
     }
 
     #[test]
-    fn what_is_on_its_way_is_a_few_seconds_of_the_line() {
+    fn the_window_settles_at_a_few_seconds_of_bandwidth() {
         for bytes_a_second in [100_000, 200_000, 600_000, 5_000_000] {
-            let seconds = settled(bytes_a_second) as f64 / bytes_a_second as f64;
+            let seconds = settled_size(bytes_a_second) as f64 / bytes_a_second as f64;
             assert!((0.5..=4.0).contains(&seconds), "{seconds} s at {bytes_a_second}");
         }
-        assert_eq!(settled(500_000_000), MOST_BYTES);
+        assert_eq!(settled_size(500_000_000), MAX_BYTES);
     }
 }

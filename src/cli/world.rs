@@ -3,20 +3,20 @@
 //!
 //! Not here: the seed and the fault plan, which each command defines itself.
 
-use super::exit::{Exit, Failure};
-use super::hunt;
-use super::input::Page;
+use super::exit::{CliError, ExitStatus};
+use super::input::TextFile;
+use super::mutant_search;
 use crate::cluster::hosts::sim::run::plan_file::PlanFile;
-use crate::cluster::hosts::sim::run::{BROKERS, Options, SECONDS};
+use crate::cluster::hosts::sim::run::{BROKERS, SECONDS, SimOptions};
 use crate::engine::mutant::Mutant;
 use clap::Args;
 use std::path::Path;
 
-/// See the module.
+/// The options of a simulated cluster besides the seed.
 #[derive(Debug, Clone, Copy, Args)]
 pub struct WorldArgs {
     /// Number of brokers, 3 to 9 [default: chosen by the seed]
-    #[arg(long, value_name = "N", value_parser = brokers, help_heading = "Simulated cluster")]
+    #[arg(long, value_name = "N", value_parser = parse_brokers, help_heading = "Simulated cluster")]
     pub brokers: Option<i32>,
     /// How long faults are injected, in virtual seconds [default: 20]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(SECONDS), help_heading = "Simulated cluster")]
@@ -34,14 +34,14 @@ pub struct WorldArgs {
     #[arg(long, help_heading = "Simulated cluster")]
     pub codec: bool,
     /// Plant a historical bug in every broker; without --seed, `sim` runs seeds until a rule finds it
-    #[arg(long, value_name = "NAME", value_parser = hunt::by_name, help_heading = "Simulated cluster")]
+    #[arg(long, value_name = "NAME", value_parser = mutant_search::parse_mutant, help_heading = "Simulated cluster")]
     pub mutant: Option<Mutant>,
 }
 
 impl WorldArgs {
     /// The same simulated cluster with the options of the command line.
-    pub fn over(&self, options: Options) -> Options {
-        Options {
+    pub fn apply_to(&self, options: SimOptions) -> SimOptions {
+        SimOptions {
             brokers: self.brokers.or(options.brokers),
             seconds: self.seconds.or(options.seconds),
             has_transfers: self.transfers || options.has_transfers,
@@ -54,8 +54,8 @@ impl WorldArgs {
     }
 
     /// The words of the command line that ask for it, each after a space.
-    pub fn words(&self) -> String {
-        let words = [
+    pub fn to_flags(&self) -> String {
+        let flags = [
             self.brokers.map(|brokers| format!(" --brokers {brokers}")),
             self.seconds.map(|seconds| format!(" --seconds {seconds}")),
             self.transfers.then(|| " --transfers".to_owned()),
@@ -64,7 +64,7 @@ impl WorldArgs {
             self.codec.then(|| " --codec".to_owned()),
             self.mutant.map(|mutant| format!(" --mutant {}", mutant.name())),
         ];
-        words.into_iter().flatten().collect()
+        flags.into_iter().flatten().collect()
     }
 }
 
@@ -72,12 +72,13 @@ impl WorldArgs {
 ///
 /// # Errors
 /// If there is no such file, or it is none.
-pub fn read_plan(path: &Path) -> Result<PlanFile, Failure> {
-    let page = Page::read(path)?;
-    PlanFile::read(&page.text).map_err(|reason| Failure::new(Exit::Usage, format!("{}: {reason}", path.display())))
+pub fn read_plan(path: &Path) -> Result<PlanFile, CliError> {
+    let page = TextFile::read(path)?;
+    PlanFile::parse(&page.text)
+        .map_err(|reason| CliError::new(ExitStatus::Usage, format!("{}: {reason}", path.display())))
 }
 
-fn brokers(text: &str) -> Result<i32, String> {
+fn parse_brokers(text: &str) -> Result<i32, String> {
     let count = text.parse::<u64>().ok().filter(|count| BROKERS.contains(count));
     let count = count.and_then(|count| i32::try_from(count).ok());
     count.ok_or_else(|| {

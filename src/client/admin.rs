@@ -1,6 +1,6 @@
 //! One admin request and its response, repeated while the error is retriable.
 
-use crate::client::{Answer, Call, Machine, Target, Turn};
+use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 
 /// Wait before a repetition, in milliseconds.
@@ -8,57 +8,57 @@ const RETRY_BACKOFF_MS: u64 = 100;
 /// How long to wait for a response, in milliseconds.
 const TIMEOUT_MS: u64 = 10_000;
 
-/// See the module.
+/// One admin request, which is retried until it gets a response or its deadline passes.
 #[derive(Debug, Clone)]
-pub struct Admin {
+pub struct AdminCall {
     request: Request,
-    to: Target,
-    give_up_at_ms: u64,
+    to: RequestTarget,
+    deadline_ms: u64,
     not_before_ms: u64,
     call: u64,
-    is_asked: bool,
+    is_in_flight: bool,
     /// How it ended, once it has.
     pub outcome: Option<Result<Response, String>>,
 }
 
-impl Admin {
+impl AdminCall {
     /// A request that is repeated until a moment.
-    pub fn new(to: Target, request: Request, give_up_at_ms: u64) -> Admin {
-        Admin { request, to, give_up_at_ms, not_before_ms: 0, call: 0, is_asked: false, outcome: None }
+    pub fn new(to: RequestTarget, request: Request, deadline_ms: u64) -> AdminCall {
+        AdminCall { request, to, deadline_ms, not_before_ms: 0, call: 0, is_in_flight: false, outcome: None }
     }
 }
 
-impl Machine for Admin {
-    fn turn(&mut self, now_ms: u64) -> Turn {
-        let mut turn = Turn::default();
-        if self.outcome.is_some() || self.is_asked {
-            return turn;
+impl Client for AdminCall {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = Output::default();
+        if self.outcome.is_some() || self.is_in_flight {
+            return output;
         }
         if now_ms < self.not_before_ms {
-            turn.wake(self.not_before_ms);
-            return turn;
+            output.wake_at(self.not_before_ms);
+            return output;
         }
         self.call += 1;
-        self.is_asked = true;
-        turn.calls.push(Call {
+        self.is_in_flight = true;
+        output.requests.push(OutgoingRequest {
             id: self.call,
             to: self.to,
             request: self.request.clone(),
             timeout_ms: TIMEOUT_MS,
-            expects_answer: true,
+            expects_response: true,
         });
-        turn
+        output
     }
 
-    fn answer(&mut self, now_ms: u64, call: u64, answer: Answer) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
         if call != self.call {
             return;
         }
-        self.is_asked = false;
-        match answer {
-            Answer::Response(response) => self.outcome = Some(Ok(*response)),
-            Answer::Failed(reason) if now_ms >= self.give_up_at_ms => self.outcome = Some(Err(reason)),
-            Answer::Failed(_) => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
+        self.is_in_flight = false;
+        match result {
+            RequestResult::Response(response) => self.outcome = Some(Ok(*response)),
+            RequestResult::Failed(reason) if now_ms >= self.deadline_ms => self.outcome = Some(Err(reason)),
+            RequestResult::Failed(_) => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
         }
     }
 }

@@ -9,7 +9,7 @@
 use crate::protocol::records::Record;
 
 /// How a framework names the headers that it adds.
-struct Names {
+struct DeadLetterHeaders {
     topic: &'static str,
     partition: &'static str,
     /// Every header with this prefix is about the error.
@@ -18,29 +18,29 @@ struct Names {
 
 /// In this order: Kafka Connect (and Debezium, which runs in it), Kafka Streams (KIP-1034), Spring Kafka's retry topics and its others, Quarkus
 /// (SmallRye), Spring Cloud Stream and many consumers' own. Retry topics come before the others: they name the first topic of all.
-const KNOWN: [Names; 6] = [
-    Names {
+const FRAMEWORK_HEADERS: [DeadLetterHeaders; 6] = [
+    DeadLetterHeaders {
         topic: "__connect.errors.topic",
         partition: "__connect.errors.partition",
         prefixes: &["__connect.errors."],
     },
-    Names {
+    DeadLetterHeaders {
         topic: "__streams.errors.topic",
         partition: "__streams.errors.partition",
         prefixes: &["__streams.errors."],
     },
-    Names {
+    DeadLetterHeaders {
         topic: "kafka_original-topic",
         partition: "kafka_original-partition",
         prefixes: &["kafka_original-", "kafka_exception-", "kafka_key-exception-", "springDeserializerException"],
     },
-    Names {
+    DeadLetterHeaders {
         topic: "kafka_dlt-original-topic",
         partition: "kafka_dlt-original-partition",
         prefixes: &["kafka_dlt-", "retry_topic-"],
     },
-    Names { topic: "dead-letter-topic", partition: "dead-letter-partition", prefixes: &["dead-letter-"] },
-    Names {
+    DeadLetterHeaders { topic: "dead-letter-topic", partition: "dead-letter-partition", prefixes: &["dead-letter-"] },
+    DeadLetterHeaders {
         topic: "x-original-topic",
         partition: "x-original-partition",
         prefixes: &["x-original-", "x-exception-", "x-error"],
@@ -49,29 +49,31 @@ const KNOWN: [Names; 6] = [
 
 /// The origin of a record in a dead letter topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Origin {
+pub struct DeadLetterOrigin {
     pub topic: String,
     /// The partition, if known.
     pub partition: Option<i32>,
 }
 
-impl Origin {
+impl DeadLetterOrigin {
     /// The origin in a record's headers. The first match counts, because it was there before a later failure.
-    pub fn of<'a>(headers: impl Iterator<Item = (&'a str, &'a [u8])> + Clone) -> Option<Origin> {
+    pub fn from_headers<'a>(headers: impl Iterator<Item = (&'a str, &'a [u8])> + Clone) -> Option<DeadLetterOrigin> {
         let find = |name: &str| headers.clone().find(|(known, _)| *known == name).map(|(_, value)| value);
-        let (names, topic) = KNOWN.iter().find_map(|names| Some((names, find(names.topic)?)))?;
+        let (names, topic) = FRAMEWORK_HEADERS.iter().find_map(|names| Some((names, find(names.topic)?)))?;
         let topic = std::str::from_utf8(topic).ok().filter(|topic| !topic.is_empty())?;
-        Some(Origin { topic: topic.to_owned(), partition: find(names.partition).and_then(number) })
+        Some(DeadLetterOrigin { topic: topic.to_owned(), partition: find(names.partition).and_then(parse_partition) })
     }
 
     /// The origin of a record.
-    pub fn of_record(record: &Record) -> Option<Origin> {
-        Origin::of(record.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref().unwrap_or_default())))
+    pub fn from_record(record: &Record) -> Option<DeadLetterOrigin> {
+        DeadLetterOrigin::from_headers(
+            record.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref().unwrap_or_default())),
+        )
     }
 }
 
 /// A partition, as digits or as an integer of four bytes.
-fn number(value: &[u8]) -> Option<i32> {
+fn parse_partition(value: &[u8]) -> Option<i32> {
     let digits = std::str::from_utf8(value).ok().and_then(|text| text.parse().ok());
     // No topic has so many partitions that the first byte is used, so four letters are not a number.
     let integer = || value.try_into().ok().filter(|bytes: &[u8; 4]| bytes[0] == 0).map(i32::from_be_bytes);
@@ -79,82 +81,82 @@ fn number(value: &[u8]) -> Option<i32> {
 }
 
 /// Whether a header is about the error, and was not in the original record.
-pub fn is_about_error(name: &str) -> bool {
-    KNOWN.iter().flat_map(|names| names.prefixes).any(|prefix| name.starts_with(prefix))
+pub fn is_error_header(name: &str) -> bool {
+    FRAMEWORK_HEADERS.iter().flat_map(|names| names.prefixes).any(|prefix| name.starts_with(prefix))
 }
 
 /// The processed records of a partition, also if earlier ones are missing: an offset, and ranges after it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Done {
+pub struct ProcessedOffsets {
     /// All records before this offset are processed.
     pub before: i64,
     /// The first offset of each range, and the offset after it; in order, with a gap before each.
-    beyond: Vec<(i64, i64)>,
+    ranges: Vec<(i64, i64)>,
 }
 
-impl Done {
-    /// Everything before an offset, and the ranges of a note; `None` if the text is no such note.
-    pub fn new(before: i64, note: &str) -> Option<Done> {
-        let Some(note) = note.strip_prefix(NOTE) else {
-            return note.is_empty().then(|| Done::at(before));
+impl ProcessedOffsets {
+    /// Everything before an offset, and the ranges in commit metadata; `None` if the text is other metadata.
+    pub fn new(before: i64, metadata: &str) -> Option<ProcessedOffsets> {
+        let Some(metadata) = metadata.strip_prefix(METADATA_PREFIX) else {
+            return metadata.is_empty().then(|| ProcessedOffsets::up_to(before));
         };
         let number = |text: &str| i64::from_str_radix(text, 16).ok().filter(|number| *number >= 0);
-        let (mut end, mut beyond) = (before, Vec::new());
-        for word in note.split_whitespace() {
-            let (gap, length) = word.split_once(',')?;
+        let (mut end, mut ranges) = (before, Vec::new());
+        for entry in metadata.split_whitespace() {
+            let (gap, length) = entry.split_once(',')?;
             let first = end.checked_add(number(gap)?)?;
             end = first.checked_add(number(length)?)?;
-            beyond.push((first, end));
+            ranges.push((first, end));
         }
-        Some(Done { before, beyond })
+        Some(ProcessedOffsets { before, ranges })
     }
 
-    fn at(before: i64) -> Done {
-        Done { before, beyond: Vec::new() }
+    fn up_to(before: i64) -> ProcessedOffsets {
+        ProcessedOffsets { before, ranges: Vec::new() }
     }
 
     /// Whether a record was dealt with.
-    pub fn has(&self, offset: i64) -> bool {
-        offset < self.before || self.beyond.iter().any(|(first, end)| (*first..*end).contains(&offset))
+    pub fn contains(&self, offset: i64) -> bool {
+        offset < self.before || self.ranges.iter().any(|(first, end)| (*first..*end).contains(&offset))
     }
 
     /// Adds a range of offsets that are processed or have no records.
     pub fn add(&mut self, first: i64, end: i64) {
         let (mut first, mut end) = (first, end);
         // Those that it touches become one with it.
-        self.beyond.retain(|stretch| {
-            let is_apart = stretch.1 < first || stretch.0 > end;
+        self.ranges.retain(|range| {
+            let is_apart = range.1 < first || range.0 > end;
             if !is_apart {
-                (first, end) = (first.min(stretch.0), end.max(stretch.1));
+                (first, end) = (first.min(range.0), end.max(range.1));
             }
             is_apart
         });
         if first <= self.before {
             self.before = self.before.max(end);
         } else if first < end {
-            let at = self.beyond.partition_point(|stretch| stretch.0 < first);
-            self.beyond.insert(at, (first, end));
+            let at = self.ranges.partition_point(|range| range.0 < first);
+            self.ranges.insert(at, (first, end));
         }
     }
 
-    /// The metadata for the committed offset, for [`Done::new`].
-    pub fn note(&self) -> String {
-        if self.beyond.is_empty() {
+    /// The metadata for the committed offset, for [`ProcessedOffsets::new`].
+    pub fn to_metadata(&self) -> String {
+        if self.ranges.is_empty() {
             return String::new();
         }
         let mut end = self.before;
-        let stretch = |(first, next): &(i64, i64)| {
-            let word = format!(" {:x},{:x}", first - end, next - first);
+        let range = |(first, next): &(i64, i64)| {
+            let entry = format!(" {:x},{:x}", first - end, next - first);
             end = *next;
-            word
+            entry
         };
-        let words: String = self.beyond.iter().map(stretch).collect();
-        format!("{NOTE}{words}")
+        let entries: String = self.ranges.iter().map(range).collect();
+        format!("{METADATA_PREFIX}{entries}")
     }
 }
 
-/// The prefix of a note.
-const NOTE: &str = "kafkarium-done-1";
+/// The prefix of the commit metadata.
+const METADATA_PREFIX: &str = "kafkarium-done-1";
 
 #[cfg(test)]
 mod tests {
@@ -164,11 +166,11 @@ mod tests {
     use proptest::prelude::*;
 
     fn origin(headers: &[(&str, &[u8])]) -> Option<(String, Option<i32>)> {
-        Origin::of(headers.iter().copied()).map(|origin| (origin.topic, origin.partition))
+        DeadLetterOrigin::from_headers(headers.iter().copied()).map(|origin| (origin.topic, origin.partition))
     }
 
     #[test]
-    fn every_framework_says_where_a_record_came_from() {
+    fn the_origin_is_read_from_the_headers_of_every_framework() {
         let orders = |partition| Some(("orders".to_owned(), partition));
         type Headers<'a> = &'a [(&'a str, &'a [u8])];
         let cases: [(Headers<'_>, _); 10] = [
@@ -186,12 +188,12 @@ mod tests {
             (&[("source", b"web")], None),
             (&[("__connect.errors.topic", b"")], None),
         ];
-        for (headers, told) in cases {
-            assert_eq!(origin(headers), told, "{headers:?}");
+        for (headers, expected) in cases {
+            assert_eq!(origin(headers), expected, "{headers:?}");
         }
         let headers = vec![("dead-letter-topic".to_owned(), Some(Bytes::from_static(b"orders")))];
         let record = Record { headers, ..Record::default() };
-        assert_eq!(Origin::of_record(&record).map(|origin| origin.topic), Some("orders".to_owned()));
+        assert_eq!(DeadLetterOrigin::from_record(&record).map(|origin| origin.topic), Some("orders".to_owned()));
     }
 
     #[test]
@@ -199,10 +201,10 @@ mod tests {
         for name in
             ["__connect.errors.exception.stacktrace", "kafka_dlt-exception-fqcn", "x-exception-message", "x-error"]
         {
-            assert!(is_about_error(name), "{name}");
+            assert!(is_error_header(name), "{name}");
         }
         for name in ["source", "traceparent", "__TypeId__", "x-request-id", "kafka_correlationId"] {
-            assert!(!is_about_error(name), "{name}");
+            assert!(!is_error_header(name), "{name}");
         }
     }
 
@@ -211,24 +213,24 @@ mod tests {
         #[test]
         fn what_was_dealt_with_is_known_whatever_the_order(
             before in 0..20_i64,
-            stretches in proptest::collection::vec((0..80_i64, 0..6_i64), 0..20),
+            ranges in proptest::collection::vec((0..80_i64, 0..6_i64), 0..20),
         ) {
-            let (mut done, mut plain) = (Done::at(before), (0..before).collect::<SortedSet<i64>>());
-            for (first, length) in stretches {
+            let (mut done, mut plain) = (ProcessedOffsets::up_to(before), (0..before).collect::<SortedSet<i64>>());
+            for (first, length) in ranges {
                 done.add(first, first + length);
                 plain.extend(first..first + length);
-                let known: SortedSet<i64> = (0..100).filter(|offset| done.has(*offset)).collect();
+                let known: SortedSet<i64> = (0..100).filter(|offset| done.contains(*offset)).collect();
                 prop_assert_eq!(&known, &plain);
-                prop_assert!(!done.has(done.before), "the offset is the first that is not");
-                prop_assert_eq!(Done::new(done.before, &done.note()), Some(done.clone()));
+                prop_assert!(!done.contains(done.before), "the offset is the first that is not");
+                prop_assert_eq!(ProcessedOffsets::new(done.before, &done.to_metadata()), Some(done.clone()));
             }
         }
     }
 
     #[test]
-    fn a_note_of_somebody_elses_is_not_read() {
-        for note in ["hello", "kafkarium-done-1 5", "kafkarium-done-1 x,1", "kafkarium-done-1 1,-1"] {
-            assert_eq!(Done::new(5, note), None, "{note}");
+    fn foreign_commit_metadata_is_not_read() {
+        for metadata in ["hello", "kafkarium-done-1 5", "kafkarium-done-1 x,1", "kafkarium-done-1 1,-1"] {
+            assert_eq!(ProcessedOffsets::new(5, metadata), None, "{metadata}");
         }
     }
 }

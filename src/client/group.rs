@@ -2,29 +2,29 @@
 //! records.
 //!
 //! Invariants: a record is returned only while its partition is assigned. A commit never exceeds the records that the
-//! caller has reported as processed ([`GroupConsumer::processed`]), so a record can be read twice but is never skipped.
+//! caller has reported as processed ([`GroupConsumer::mark_processed`]), so a record can be read twice but is never skipped.
 //! A start position without a committed offset is committed too, so that the next member starts there as well.
 //!
 //! Not here: the group protocol (`member`) and reading (`consumer`).
 
-use crate::client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, Reset, Start};
-use crate::client::member::{Event, Member, MemberOptions, Position};
+use crate::client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset, StartOffset};
+use crate::client::member::{GroupMember, MemberEvent, MemberOptions, OffsetAndEpoch};
 use crate::client::metadata::TopicPartition;
-use crate::client::{Answer, Machine, Turn};
+use crate::client::{Client, Output, RequestResult};
 use crate::sorted::SortedMap;
 use std::collections::VecDeque;
 
-/// See the module.
+/// A consumer in a group: it fetches the partitions that are assigned to its member, and commits processed offsets.
 #[derive(Debug, Clone)]
 pub struct GroupConsumer {
-    member: Member,
+    member: GroupMember,
     consumer: Consumer,
-    reset: Reset,
+    reset: OffsetReset,
     /// Read, and not handed out yet.
-    held: VecDeque<ConsumerRecord>,
+    buffered: VecDeque<ConsumerRecord>,
     /// The positions after the records that the caller has taken, to commit them when they are processed.
-    taken: SortedMap<TopicPartition, Position>,
-    events: Vec<Event>,
+    taken: SortedMap<TopicPartition, OffsetAndEpoch>,
+    events: Vec<MemberEvent>,
     errors: Vec<String>,
     is_paused: bool,
 }
@@ -34,9 +34,9 @@ impl GroupConsumer {
     pub fn new(member: MemberOptions, options: ConsumerOptions) -> GroupConsumer {
         GroupConsumer {
             reset: options.reset,
-            member: Member::new(member),
+            member: GroupMember::new(member),
             consumer: Consumer::unassigned(options),
-            held: VecDeque::new(),
+            buffered: VecDeque::new(),
             taken: SortedMap::new(),
             events: Vec::new(),
             errors: Vec::new(),
@@ -45,23 +45,23 @@ impl GroupConsumer {
     }
 
     /// While paused, it requests no more records, but stays a member. Earlier requests still return records.
-    pub fn pause(&mut self, is_paused: bool) {
+    pub fn set_paused(&mut self, is_paused: bool) {
         self.is_paused = is_paused;
     }
 
-    /// Returns records up to a limit, in order within a partition. Call [`processed`](GroupConsumer::processed) for
-    /// earlier ones first.
+    /// Returns records up to a limit, in order within a partition. Call [`GroupConsumer::mark_processed`] for earlier
+    /// ones first.
     pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
-        self.held.extend(self.consumer.take_records());
-        let records: Vec<ConsumerRecord> = self.held.drain(..limit.min(self.held.len())).collect();
-        let mut ahead: SortedMap<&TopicPartition, Position> = SortedMap::new();
-        for waiting in self.held.iter().rev() {
-            let position = Position { offset: waiting.record.offset, leader_epoch: waiting.leader_epoch };
+        self.buffered.extend(self.consumer.take_records());
+        let records: Vec<ConsumerRecord> = self.buffered.drain(..limit.min(self.buffered.len())).collect();
+        let mut ahead: SortedMap<&TopicPartition, OffsetAndEpoch> = SortedMap::new();
+        for waiting in self.buffered.iter().rev() {
+            let position = OffsetAndEpoch { offset: waiting.record.offset, leader_epoch: waiting.leader_epoch };
             ahead.insert(&waiting.partition, position);
         }
         for partition in self.member.owned() {
             let read = self.consumer.position(partition);
-            let end = read.map(|(offset, leader_epoch)| Position { offset, leader_epoch });
+            let end = read.map(|(offset, leader_epoch)| OffsetAndEpoch { offset, leader_epoch });
             if let Some(position) = ahead.get(partition).copied().or(end) {
                 self.taken.insert(partition.clone(), position);
             }
@@ -69,8 +69,8 @@ impl GroupConsumer {
         records
     }
 
-    /// Notes that the records from the last call are processed, and can be committed.
-    pub fn processed(&mut self) {
+    /// Marks the records from the last call as processed, so that they can be committed.
+    pub fn mark_processed(&mut self) {
         for (partition, position) in std::mem::take(&mut self.taken) {
             self.member.processed(&partition, position);
         }
@@ -82,7 +82,7 @@ impl GroupConsumer {
     }
 
     /// The events of its membership since the last call, in order.
-    pub fn take_events(&mut self) -> Vec<Event> {
+    pub fn take_events(&mut self) -> Vec<MemberEvent> {
         std::mem::take(&mut self.events)
     }
 
@@ -94,18 +94,18 @@ impl GroupConsumer {
     }
 
     /// Sets what to do without a valid committed offset.
-    pub fn set_reset(&mut self, reset: Reset) {
+    pub fn set_reset(&mut self, reset: OffsetReset) {
         self.reset = reset;
         self.consumer.set_reset(reset);
     }
 
-    /// Leaves the group; see [`Member::leave`].
+    /// Leaves the group; see [`GroupMember::leave`].
     pub fn leave(&mut self, now_ms: u64, within_ms: u64) {
         self.member.leave(now_ms, within_ms);
     }
 
     /// The membership.
-    pub fn member(&self) -> &Member {
+    pub fn member(&self) -> &GroupMember {
         &self.member
     }
 
@@ -117,7 +117,7 @@ impl GroupConsumer {
     /// Whether the assigned partitions were read to their last known end, and all records were returned.
     pub fn is_at_end(&self) -> bool {
         let known = self.consumer.positions().count();
-        self.held.is_empty() && known > 0 && known == self.member.owned().len() && self.consumer.is_at_end()
+        self.buffered.is_empty() && known > 0 && known == self.member.owned().len() && self.consumer.is_at_end()
     }
 
     /// Whether the leaders of all assigned partitions have reported, since a time in milliseconds, that no transaction
@@ -126,31 +126,31 @@ impl GroupConsumer {
         self.consumer.is_settled_since(at_ms)
     }
 
-    fn follow_the_group(&mut self) {
+    fn handle_member_events(&mut self) {
         for event in self.member.take_events() {
             match &event {
-                Event::Assigned(places) => self.take_over(places),
-                Event::Revoked(partitions) | Event::Lost(partitions) => {
-                    self.held.extend(self.consumer.take_records());
-                    self.held.retain(|read| !partitions.contains(&read.partition));
+                MemberEvent::Assigned(assigned) => self.assign_partitions(assigned),
+                MemberEvent::Revoked(partitions) | MemberEvent::Lost(partitions) => {
+                    self.buffered.extend(self.consumer.take_records());
+                    self.buffered.retain(|read| !partitions.contains(&read.partition));
                     partitions.iter().for_each(|partition| self.consumer.revoke(partition));
                 }
-                Event::Joined { .. } | Event::Trouble(_) => {}
+                MemberEvent::Joined { .. } | MemberEvent::Warning(_) => {}
             }
             self.events.push(event);
         }
     }
 
-    fn take_over(&mut self, places: &SortedMap<TopicPartition, Option<Position>>) {
-        for (partition, committed) in places {
+    fn assign_partitions(&mut self, assigned: &SortedMap<TopicPartition, Option<OffsetAndEpoch>>) {
+        for (partition, committed) in assigned {
             // Records that were taken before the partition was revoked do not count.
             self.taken.remove(partition);
             let leader_epoch = committed.map_or(-1, |position| position.leader_epoch);
             let start = match (committed, self.reset) {
-                (Some(position), _) => Start::Offset(position.offset),
-                (None, Reset::Earliest) => Start::Earliest,
-                (None, Reset::Latest) => Start::Latest,
-                (None, Reset::Fail) => {
+                (Some(position), _) => StartOffset::Offset(position.offset),
+                (None, OffsetReset::Earliest) => StartOffset::Earliest,
+                (None, OffsetReset::Latest) => StartOffset::Latest,
+                (None, OffsetReset::Fail) => {
                     self.errors.push(format!("{partition}: no offset is committed for it, and no start is given"));
                     continue;
                 }
@@ -160,28 +160,28 @@ impl GroupConsumer {
     }
 }
 
-impl Machine for GroupConsumer {
-    fn turn(&mut self, now_ms: u64) -> Turn {
-        let mut turn = self.member.turn(now_ms);
-        self.follow_the_group();
-        let mut reading = if self.is_paused { Turn::default() } else { self.consumer.turn(now_ms) };
+impl Client for GroupConsumer {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = self.member.poll(now_ms);
+        self.handle_member_events();
+        let mut reading = if self.is_paused { Output::default() } else { self.consumer.poll(now_ms) };
         // Each has numbers of its own for its calls: even ones are the member's.
-        turn.calls.iter_mut().for_each(|call| call.id *= 2);
-        reading.calls.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
-        turn.calls.append(&mut reading.calls);
-        turn.addresses.append(&mut reading.addresses);
+        output.requests.iter_mut().for_each(|call| call.id *= 2);
+        reading.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
+        output.requests.append(&mut reading.requests);
+        output.addresses.append(&mut reading.addresses);
         if let Some(at_ms) = reading.wake_at_ms {
-            turn.wake(at_ms);
+            output.wake_at(at_ms);
         }
-        turn
+        output
     }
 
-    fn answer(&mut self, now_ms: u64, call: u64, answer: Answer) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
         if call.is_multiple_of(2) {
-            self.member.answer(now_ms, call / 2, answer);
-            self.follow_the_group();
+            self.member.on_result(now_ms, call / 2, result);
+            self.handle_member_events();
         } else {
-            self.consumer.answer(now_ms, call / 2, answer);
+            self.consumer.on_result(now_ms, call / 2, result);
         }
     }
 }

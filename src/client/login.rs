@@ -6,7 +6,7 @@
 //!
 //! Not here: the mechanisms (`sasl`), and when a login is due.
 
-use super::sasl::{Breach, Credentials, Exchange, Mechanism};
+use super::sasl::{Credentials, SaslError, SaslExchange, SaslMechanism};
 use crate::protocol::error::ErrorCode;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{
@@ -26,76 +26,78 @@ const RESPONSE_HEADER: i16 = 0;
 
 /// Why a login failed, without secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Refusal {
+pub enum LoginError {
     /// The listener does not have the mechanism; those that it has.
-    Mechanism(Mechanism, Vec<String>),
-    /// The broker does not accept us; its words.
+    UnsupportedMechanism(SaslMechanism, Vec<String>),
+    /// The broker rejects the credentials, with its message.
     Denied(String),
     /// The authentication failed.
-    Breach(Breach),
+    Sasl(SaslError),
     /// An invalid response, or one with another error.
-    Broken(String),
+    InvalidResponse(String),
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for LoginError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Refusal::Mechanism(wanted, offered) if offered.is_empty() => write!(f, "it does not offer {wanted}"),
-            Refusal::Mechanism(wanted, offered) => {
-                write!(f, "it does not offer {wanted}, but {}", offered.join(", "))
+            LoginError::UnsupportedMechanism(requested, offered) if offered.is_empty() => {
+                write!(f, "it does not offer {requested}")
             }
-            Refusal::Denied(reason) => write!(f, "login refused: {reason}"),
-            Refusal::Breach(breach) => breach.fmt(f),
-            Refusal::Broken(reason) => f.write_str(reason),
+            LoginError::UnsupportedMechanism(requested, offered) => {
+                write!(f, "it does not offer {requested}, but {}", offered.join(", "))
+            }
+            LoginError::Denied(reason) => write!(f, "login refused: {reason}"),
+            LoginError::Sasl(error) => error.fmt(f),
+            LoginError::InvalidResponse(reason) => f.write_str(reason),
         }
     }
 }
 
-impl From<Breach> for Refusal {
-    fn from(breach: Breach) -> Refusal {
-        Refusal::Breach(breach)
+impl From<SaslError> for LoginError {
+    fn from(error: SaslError) -> LoginError {
+        LoginError::Sasl(error)
     }
 }
 
 /// The validity of a login.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Session {
+pub struct LoginSession {
     /// How long it is valid, in milliseconds; `None`: as long as the connection.
     pub lifetime_ms: Option<u64>,
 }
 
-/// See the module.
-pub struct Login {
-    mechanism: Mechanism,
-    exchange: Exchange,
+/// A client's SASL login on one connection: creates the requests, and handles the responses.
+pub struct SaslLogin {
+    mechanism: SaslMechanism,
+    exchange: SaslExchange,
     client_id: String,
     version: i16,
     /// The next message; `None` before the mechanism is selected.
     next: Option<Vec<u8>>,
 }
 
-impl fmt::Debug for Login {
+impl fmt::Debug for SaslLogin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The next message can contain the password.
         f.debug_struct("Login").field("mechanism", &self.mechanism).finish_non_exhaustive()
     }
 }
 
-impl Login {
-    /// Starts a login. `newest_version` is the broker's latest version of `SaslAuthenticate`; `nonce` is as for [`Exchange::new`].
+impl SaslLogin {
+    /// Starts a login. `newest_version` is the broker's latest version of `SaslAuthenticate`; `nonce` is as for [`SaslExchange::new`].
     ///
     /// # Errors
     /// If the mechanism needs another type of credentials.
     pub fn new(
-        mechanism: Mechanism,
+        mechanism: SaslMechanism,
         credentials: &Credentials,
         nonce: &str,
         client_id: &str,
         newest_version: i16,
-    ) -> Result<Login, Refusal> {
-        let exchange = Exchange::new(mechanism, credentials, nonce)?;
+    ) -> Result<SaslLogin, LoginError> {
+        let exchange = SaslExchange::new(mechanism, credentials, nonce)?;
         let version = newest_version.clamp(0, AUTHENTICATE_VERSION);
-        Ok(Login { mechanism, exchange, client_id: client_id.to_owned(), version, next: None })
+        Ok(SaslLogin { mechanism, exchange, client_id: client_id.to_owned(), version, next: None })
     }
 
     /// The next request, with its length and correlation id.
@@ -115,9 +117,9 @@ impl Login {
                 let mechanism = StrBytes::from_static_str(self.mechanism.name());
                 SaslHandshakeRequest::default().with_mechanism(mechanism).encode(&mut body, version)
             }
-            Some(said) => {
-                let said = Bytes::copy_from_slice(said);
-                SaslAuthenticateRequest::default().with_auth_bytes(said).encode(&mut body, version)
+            Some(auth_bytes) => {
+                let auth_bytes = Bytes::copy_from_slice(auth_bytes);
+                SaslAuthenticateRequest::default().with_auth_bytes(auth_bytes).encode(&mut body, version)
             }
         });
         encoded.expect("texts of less than 32 KiB in versions that are known");
@@ -131,34 +133,35 @@ impl Login {
     ///
     /// # Errors
     /// Why the login failed.
-    pub fn answer(&mut self, mut frame: Bytes) -> Result<Option<Session>, Refusal> {
-        let broken = |_| Refusal::Broken("the broker's answer to a login cannot be read".to_owned());
+    pub fn on_response(&mut self, mut frame: Bytes) -> Result<Option<LoginSession>, LoginError> {
+        let broken = |_| LoginError::InvalidResponse("the broker's answer to a login cannot be read".to_owned());
         ResponseHeader::decode(&mut frame, RESPONSE_HEADER).map_err(broken)?;
         if self.next.is_none() {
-            let answer = SaslHandshakeResponse::decode(&mut frame, HANDSHAKE_VERSION).map_err(broken)?;
-            return match ErrorCode::from_code(answer.error_code) {
+            let response = SaslHandshakeResponse::decode(&mut frame, HANDSHAKE_VERSION).map_err(broken)?;
+            return match ErrorCode::from_code(response.error_code) {
                 ErrorCode::None => {
-                    self.next = Some(self.exchange.first().to_vec());
+                    self.next = Some(self.exchange.first_message().to_vec());
                     Ok(None)
                 }
                 ErrorCode::UnsupportedSaslMechanism => {
-                    let offered = answer.mechanisms.iter().map(ToString::to_string).collect();
-                    Err(Refusal::Mechanism(self.mechanism, offered))
+                    let offered = response.mechanisms.iter().map(ToString::to_string).collect();
+                    Err(LoginError::UnsupportedMechanism(self.mechanism, offered))
                 }
-                error => Err(Refusal::Broken(error.to_string())),
+                error => Err(LoginError::InvalidResponse(error.to_string())),
             };
         }
-        let answer = SaslAuthenticateResponse::decode(&mut frame, self.version).map_err(broken)?;
-        let error = ErrorCode::from_code(answer.error_code);
+        let response = SaslAuthenticateResponse::decode(&mut frame, self.version).map_err(broken)?;
+        let error = ErrorCode::from_code(response.error_code);
         if !error.is_none() {
-            let words = answer.error_message.map(|words| words.to_string()).filter(|words| !words.is_empty());
-            let words = words.unwrap_or_else(|| error.to_string());
-            let reason = self.exchange.reason().map(|reason| format!("{words} ({reason})"));
-            return Err(Refusal::Denied(reason.unwrap_or(words)));
+            let message =
+                response.error_message.map(|message| message.to_string()).filter(|message| !message.is_empty());
+            let message = message.unwrap_or_else(|| error.to_string());
+            let reason = self.exchange.rejection_reason().map(|reason| format!("{message} ({reason})"));
+            return Err(LoginError::Denied(reason.unwrap_or(message)));
         }
-        self.next = self.exchange.answer(&answer.auth_bytes)?;
-        let lifetime_ms = u64::try_from(answer.session_lifetime_ms).ok().filter(|lifetime_ms| *lifetime_ms > 0);
-        Ok(self.next.is_none().then_some(Session { lifetime_ms }))
+        self.next = self.exchange.evaluate_challenge(&response.auth_bytes)?;
+        let lifetime_ms = u64::try_from(response.session_lifetime_ms).ok().filter(|lifetime_ms| *lifetime_ms > 0);
+        Ok(self.next.is_none().then_some(LoginSession { lifetime_ms }))
     }
 }
 
@@ -166,14 +169,14 @@ impl Login {
 mod tests {
     use super::*;
 
-    fn login(mechanism: Mechanism) -> Login {
+    fn login(mechanism: SaslMechanism) -> SaslLogin {
         let credentials =
             Credentials::Password { user: "ada".to_owned(), password: "hunter2".into(), is_delegation_token: false };
-        Login::new(mechanism, &credentials, "nonce", "test", 2).expect("fits")
+        SaslLogin::new(mechanism, &credentials, "nonce", "test", 2).expect("fits")
     }
 
     /// A response in the format of a broker.
-    fn answer(body: &impl Encodable, version: i16) -> Bytes {
+    fn response(body: &impl Encodable, version: i16) -> Bytes {
         let mut frame = BytesMut::new();
         ResponseHeader::default().encode(&mut frame, RESPONSE_HEADER).expect("encodes");
         body.encode(&mut frame, version).expect("encodes");
@@ -181,30 +184,30 @@ mod tests {
     }
 
     #[test]
-    fn a_mechanism_is_agreed_on_first_and_then_the_exchange_goes_on() {
-        let mut login = login(Mechanism::Plain);
+    fn the_handshake_comes_before_the_exchange() {
+        let mut login = login(SaslMechanism::Plain);
         let request = login.request(7);
         assert_eq!(&request[4..12], [0, 17, 0, 1, 0, 0, 0, 7], "SaslHandshake, version 1, number 7");
         assert!(request.ends_with(b"\0\x05PLAIN"));
-        assert_eq!(login.answer(answer(&SaslHandshakeResponse::default(), 1)), Ok(None));
+        assert_eq!(login.on_response(response(&SaslHandshakeResponse::default(), 1)), Ok(None));
         assert!(login.request(8).ends_with(b"\0ada\0hunter2"));
         let accepted = SaslAuthenticateResponse::default().with_session_lifetime_ms(60_000);
-        assert_eq!(login.answer(answer(&accepted, 1)), Ok(Some(Session { lifetime_ms: Some(60_000) })));
+        assert_eq!(login.on_response(response(&accepted, 1)), Ok(Some(LoginSession { lifetime_ms: Some(60_000) })));
     }
 
     #[test]
-    fn refusals_say_what_the_broker_said_and_no_secret() {
-        let mut first = login(Mechanism::ScramSha256);
+    fn login_errors_have_the_brokers_message_and_no_secret() {
+        let mut first = login(SaslMechanism::ScramSha256);
         let offered = SaslHandshakeResponse::default().with_error_code(33).with_mechanisms(vec!["PLAIN".into()]);
-        let refused = first.answer(answer(&offered, 1)).expect_err("not offered");
+        let refused = first.on_response(response(&offered, 1)).expect_err("not offered");
         assert_eq!(refused.to_string(), "it does not offer SCRAM-SHA-256, but PLAIN");
-        let mut second = login(Mechanism::Plain);
-        second.answer(answer(&SaslHandshakeResponse::default(), 1)).expect("agreed");
-        let words = Some(StrBytes::from_static_str("Authentication failed"));
-        let denied = SaslAuthenticateResponse::default().with_error_code(58).with_error_message(words);
-        let refused = second.answer(answer(&denied, 1)).expect_err("denied");
+        let mut second = login(SaslMechanism::Plain);
+        second.on_response(response(&SaslHandshakeResponse::default(), 1)).expect("agreed");
+        let message = Some(StrBytes::from_static_str("Authentication failed"));
+        let denied = SaslAuthenticateResponse::default().with_error_code(58).with_error_message(message);
+        let refused = second.on_response(response(&denied, 1)).expect_err("denied");
         assert_eq!(refused.to_string(), "login refused: Authentication failed");
         assert_eq!(format!("{second:?}"), "Login { mechanism: Plain, .. }");
-        assert!(matches!(login(Mechanism::Plain).answer(Bytes::new()), Err(Refusal::Broken(_))));
+        assert!(matches!(login(SaslMechanism::Plain).on_response(Bytes::new()), Err(LoginError::InvalidResponse(_))));
     }
 }

@@ -10,7 +10,7 @@ use kafka_protocol::protocol::StrBytes;
 use serde::{Deserialize, Serialize};
 
 /// The highest age of metadata while people watch and add partitions by hand, in milliseconds.
-pub const WATCHED_MAX_AGE_MS: u64 = 10_000;
+pub const INTERACTIVE_MAX_AGE_MS: u64 = 10_000;
 
 /// A partition, by its topic's name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -39,15 +39,15 @@ pub fn topic_name(name: &str) -> TopicName {
     TopicName(StrBytes::from_string(name.to_owned()))
 }
 
-/// See the module.
+/// A client's cache of partition leaders, topic ids and topic errors.
 #[derive(Debug, Clone, Default)]
-pub struct Metadata {
+pub struct MetadataCache {
     leaders: SortedMap<TopicPartition, (Option<BrokerId>, i32)>,
     errors: SortedMap<String, ErrorCode>,
     ids: SortedMap<String, uuid::Uuid>,
 }
 
-impl Metadata {
+impl MetadataCache {
     /// Requests topics; `None` for all.
     pub fn request(topics: Option<&[String]>, create: bool) -> Request {
         let topic = |name: &String| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
@@ -92,7 +92,7 @@ impl Metadata {
     }
 
     /// Applies a leader from an error response (KIP-951); true if it is newer than the known one.
-    pub fn hint(&mut self, partition: &TopicPartition, leader: BrokerId, epoch: i32) -> bool {
+    pub fn apply_leader_hint(&mut self, partition: &TopicPartition, leader: BrokerId, epoch: i32) -> bool {
         match self.leaders.get_mut(partition) {
             Some(known) if epoch > known.1 => {
                 *known = (Some(leader), epoch);
@@ -124,7 +124,7 @@ impl Metadata {
 }
 
 /// The partition of a key: Kafka's default (murmur2 of the key, without its sign, by the number of partitions).
-pub fn partition_of_key(key: &[u8], partitions: i32) -> i32 {
+pub fn partition_for_key(key: &[u8], partitions: i32) -> i32 {
     let hash = murmur2(key) & 0x7FFF_FFFF;
     i32::try_from(hash % u32::try_from(partitions.max(1)).expect("a positive count")).expect("below the count")
 }
@@ -142,8 +142,8 @@ fn murmur2(data: &[u8]) -> u32 {
     }
     let rest = chunks.remainder();
     if !rest.is_empty() {
-        for (place, byte) in rest.iter().enumerate() {
-            hash ^= u32::from(*byte) << (8 * place);
+        for (index, byte) in rest.iter().enumerate() {
+            hash ^= u32::from(*byte) << (8 * index);
         }
         hash = hash.wrapping_mul(M);
     }
@@ -169,7 +169,7 @@ mod tests {
         ];
         for (key, hash) in known {
             assert_eq!(murmur2(key).cast_signed(), hash, "{key:?}");
-            assert!((0..6).contains(&partition_of_key(key, 6)));
+            assert!((0..6).contains(&partition_for_key(key, 6)));
         }
     }
 }

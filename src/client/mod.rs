@@ -1,5 +1,5 @@
 //! Clients as pure state machines: producer, consumer, group member and admin calls, without sockets and clocks. A driver passes responses and the
-//! time to a machine, and sends the requests that it returns. The same machines run over TCP (`common/admin/dial/mod.rs`) and in the simulator.
+//! time to a machine, and sends the requests that it returns. The same machines run over TCP (`common/admin/net/mod.rs`) and in the simulator.
 //!
 //! Not here: API versions. A machine uses the newest version without topic ids; the driver converts to a version that both sides support.
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
@@ -17,16 +17,16 @@ pub mod producer;
 pub mod sasl;
 pub mod secret;
 pub mod share;
-pub mod throttled;
+pub mod throttle;
 pub mod transaction;
 
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::ids::BrokerId;
 
-/// The receiver of a call.
+/// The receiver of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Target {
+pub enum RequestTarget {
     /// Any broker that responds.
     Any,
     /// This one.
@@ -38,51 +38,51 @@ pub enum Target {
 
 /// A request that a state machine sends.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Call {
+pub struct OutgoingRequest {
     /// Its id, which the state machine never repeats.
     pub id: u64,
     /// The receiver.
-    pub to: Target,
+    pub to: RequestTarget,
     pub request: Request,
     /// How long to wait for the response, in milliseconds.
     pub timeout_ms: u64,
     /// Whether there is a response at all (not for Produce with acks=0).
-    pub expects_answer: bool,
+    pub expects_response: bool,
 }
 
-/// How a call ended.
+/// How a request ended.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Answer {
+pub enum RequestResult {
     /// With a response.
     Response(Box<Response>),
-    /// Without: refused, reset, timed out; in words.
+    /// Without a response (refused, reset or timed out), with the reason.
     Failed(String),
 }
 
-/// The output of a state machine after a turn.
+/// The output of [`Client::poll`].
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Turn {
+pub struct Output {
     /// Requests to send.
-    pub calls: Vec<Call>,
+    pub requests: Vec<OutgoingRequest>,
     /// When its next timer expires, in milliseconds of the driver's clock.
     pub wake_at_ms: Option<u64>,
-    /// Brokers with new addresses, for [`Target::Broker`].
+    /// Brokers with new addresses, for [`RequestTarget::Broker`].
     pub addresses: Vec<(BrokerId, String, u16)>,
 }
 
-impl Turn {
+impl Output {
     /// Adds a timer. The earliest one counts.
-    pub fn wake(&mut self, at_ms: u64) {
+    pub fn wake_at(&mut self, at_ms: u64) {
         self.wake_at_ms = Some(self.wake_at_ms.map_or(at_ms, |earlier| earlier.min(at_ms)));
     }
 }
 
 /// A client that is driven from outside.
-pub trait Machine {
-    /// Lets it continue: at the start, at the time that it has returned, and after any input.
-    fn turn(&mut self, now_ms: u64) -> Turn;
-    /// Hands it the end of a call.
-    fn answer(&mut self, now_ms: u64, call: u64, answer: Answer);
+pub trait Client {
+    /// Advances the client. The driver calls it at the start, at the returned wake time, and after any input.
+    fn poll(&mut self, now_ms: u64) -> Output;
+    /// Handles the result of the request with this id.
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult);
 }
 
 /// The newest version of an API for our state machines' requests: the last one with topic names.

@@ -12,7 +12,7 @@
 //! nonce.
 
 use super::secret::Secret;
-pub use crate::protocol::sasl::Mechanism;
+pub use crate::protocol::sasl::SaslMechanism;
 use crate::protocol::sasl::{ITERATIONS_MIN, ScramHash, scram_field as field};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -44,167 +44,178 @@ pub enum Credentials {
 
 /// Why authentication failed, without secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Breach {
+pub enum SaslError {
     /// The mechanism needs another type of credentials.
-    Unfit(Mechanism),
+    WrongCredentials(SaslMechanism),
     /// The server's message does not fit the mechanism's state; with a description.
-    Unexpected(&'static str),
+    UnexpectedMessage(&'static str),
     /// The server refuses, with the mechanism's error.
-    Refused(String),
+    Rejected(String),
     /// The server accepts the login but does not know the password, so it is not the right one.
-    Impostor,
+    InvalidServerProof,
 }
 
-impl fmt::Display for Breach {
+impl fmt::Display for SaslError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Breach::Unfit(Mechanism::OauthBearer) => f.write_str("OAUTHBEARER needs a token"),
-            Breach::Unfit(mechanism) => write!(f, "{mechanism} needs a name and a password"),
-            Breach::Unexpected(what) => write!(f, "the broker's answer does not fit the mechanism: {what}"),
-            Breach::Refused(reason) => f.write_str(reason),
-            Breach::Impostor => {
+            SaslError::WrongCredentials(SaslMechanism::OauthBearer) => f.write_str("OAUTHBEARER needs a token"),
+            SaslError::WrongCredentials(mechanism) => write!(f, "{mechanism} needs a name and a password"),
+            SaslError::UnexpectedMessage(what) => write!(f, "the broker's answer does not fit the mechanism: {what}"),
+            SaslError::Rejected(reason) => f.write_str(reason),
+            SaslError::InvalidServerProof => {
                 f.write_str("the broker did not prove that it knows the password: it may be an impostor")
             }
         }
     }
 }
 
-enum State {
+enum ExchangeState {
     /// The exchange is complete: an empty response means success.
-    Told,
+    PasswordSent,
     /// A token was sent: an empty response means success, and a refusal has a reason first.
-    Shown,
+    TokenSent,
     /// The server's reason for refusing the token; its error follows.
-    Refused(String),
+    TokenRejected(String),
     /// The first message of SCRAM was sent.
-    Scram {
+    ScramFirstSent {
         hash: ScramHash,
         password: Secret,
         nonce: String,
         first_bare: String,
     },
     /// The client's proof was sent: the server's proof has to follow.
-    Proven {
+    ProofSent {
         server: hmac::Key,
         messages: String,
     },
-    Over,
+    Done,
 }
 
-pub struct Exchange {
-    first: Vec<u8>,
-    state: State,
+pub struct SaslExchange {
+    first_message: Vec<u8>,
+    state: ExchangeState,
 }
 
-impl fmt::Debug for Exchange {
+impl fmt::Debug for SaslExchange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The first message can contain the password.
         f.debug_struct("Exchange").finish_non_exhaustive()
     }
 }
 
-impl Exchange {
+impl SaslExchange {
     /// Starts an exchange. `nonce` has to be unpredictable, printable, without commas, and new each time.
     ///
     /// # Errors
     /// If the mechanism needs another type of credentials.
-    pub fn new(mechanism: Mechanism, credentials: &Credentials, nonce: &str) -> Result<Exchange, Breach> {
-        let (first, state) = match (mechanism, credentials) {
-            (Mechanism::Plain, Credentials::Password { user, password, .. }) => {
-                (format!("\0{user}\0{}", password.reveal()).into_bytes(), State::Told)
+    pub fn new(mechanism: SaslMechanism, credentials: &Credentials, nonce: &str) -> Result<SaslExchange, SaslError> {
+        let (first_message, state) = match (mechanism, credentials) {
+            (SaslMechanism::Plain, Credentials::Password { user, password, .. }) => {
+                (format!("\0{user}\0{}", password.reveal()).into_bytes(), ExchangeState::PasswordSent)
             }
-            (Mechanism::OauthBearer, Credentials::Token { token, extensions }) => {
+            (SaslMechanism::OauthBearer, Credentials::Token { token, extensions }) => {
                 let extensions = extensions.iter().map(|(name, value)| format!("\u{1}{name}={value}"));
                 let extensions = extensions.collect::<String>();
-                let first = format!("n,,\u{1}auth=Bearer {}{extensions}\u{1}\u{1}", token.reveal());
-                (first.into_bytes(), State::Shown)
+                let first_message = format!("n,,\u{1}auth=Bearer {}{extensions}\u{1}\u{1}", token.reveal());
+                (first_message.into_bytes(), ExchangeState::TokenSent)
             }
             (_, Credentials::Password { user, password, is_delegation_token }) => {
-                let hash = mechanism.scram().ok_or(Breach::Unfit(mechanism))?;
+                let hash = mechanism.scram_hash().ok_or(SaslError::WrongCredentials(mechanism))?;
                 let user = user.replace('=', "=3D").replace(',', "=2C");
                 let extension = if *is_delegation_token { ",tokenauth=true" } else { "" };
                 let first_bare = format!("n={user},r={nonce}{extension}");
-                let first = format!("n,,{first_bare}").into_bytes();
-                (first, State::Scram { hash, password: password.clone(), nonce: nonce.to_owned(), first_bare })
+                let first_message = format!("n,,{first_bare}").into_bytes();
+                (
+                    first_message,
+                    ExchangeState::ScramFirstSent {
+                        hash,
+                        password: password.clone(),
+                        nonce: nonce.to_owned(),
+                        first_bare,
+                    },
+                )
             }
-            (_, Credentials::Token { .. }) => return Err(Breach::Unfit(mechanism)),
+            (_, Credentials::Token { .. }) => return Err(SaslError::WrongCredentials(mechanism)),
         };
-        Ok(Exchange { first, state })
+        Ok(SaslExchange { first_message, state })
     }
 
     /// The first message.
-    pub fn first(&self) -> &[u8] {
-        &self.first
+    pub fn first_message(&self) -> &[u8] {
+        &self.first_message
     }
 
     /// Handles a message from the server. Returns the next message; `None` if the authentication has succeeded.
     ///
     /// # Errors
     /// Why the authentication failed.
-    pub fn answer(&mut self, said: &[u8]) -> Result<Option<Vec<u8>>, Breach> {
-        match std::mem::replace(&mut self.state, State::Over) {
-            State::Told | State::Shown if said.is_empty() => Ok(None),
-            State::Shown => {
+    pub fn evaluate_challenge(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, SaslError> {
+        match std::mem::replace(&mut self.state, ExchangeState::Done) {
+            ExchangeState::PasswordSent | ExchangeState::TokenSent if challenge.is_empty() => Ok(None),
+            ExchangeState::TokenSent => {
                 // RFC 7628, 3.2.3: the client answers the reason with one byte, and then gets the refusal.
-                self.state = State::Refused(String::from_utf8_lossy(said).into_owned());
+                self.state = ExchangeState::TokenRejected(String::from_utf8_lossy(challenge).into_owned());
                 Ok(Some(vec![1]))
             }
-            State::Refused(reason) => Err(Breach::Refused(reason)),
-            State::Scram { hash, password, nonce, first_bare } => {
-                let (last, state) = prove(hash, &password, &nonce, &first_bare, said)?;
+            ExchangeState::TokenRejected(reason) => Err(SaslError::Rejected(reason)),
+            ExchangeState::ScramFirstSent { hash, password, nonce, first_bare } => {
+                let (last, state) = scram_client_final(hash, &password, &nonce, &first_bare, challenge)?;
                 self.state = state;
                 Ok(Some(last))
             }
-            State::Proven { server, messages } => {
-                if let Some(reason) = field(said, "e") {
-                    return Err(Breach::Refused(reason.to_owned()));
+            ExchangeState::ProofSent { server, messages } => {
+                if let Some(reason) = field(challenge, "e") {
+                    return Err(SaslError::Rejected(reason.to_owned()));
                 }
-                let signature = field(said, "v").and_then(|text| BASE64_STANDARD.decode(text).ok());
-                let signature = signature.ok_or(Breach::Unexpected("it lacks its proof"))?;
-                hmac::verify(&server, messages.as_bytes(), &signature).map_err(|_| Breach::Impostor)?;
+                let signature = field(challenge, "v").and_then(|text| BASE64_STANDARD.decode(text).ok());
+                let signature = signature.ok_or(SaslError::UnexpectedMessage("it lacks its proof"))?;
+                hmac::verify(&server, messages.as_bytes(), &signature).map_err(|_| SaslError::InvalidServerProof)?;
                 Ok(None)
             }
-            State::Told | State::Over => Err(Breach::Unexpected("there is nothing left to say")),
+            ExchangeState::PasswordSent | ExchangeState::Done => {
+                Err(SaslError::UnexpectedMessage("there is nothing left to say"))
+            }
         }
     }
 
     /// The server's reason for a refusal, if it was sent before that.
-    pub fn reason(&self) -> Option<&str> {
-        if let State::Refused(reason) = &self.state { Some(reason) } else { None }
+    pub fn rejection_reason(&self) -> Option<&str> {
+        if let ExchangeState::TokenRejected(reason) = &self.state { Some(reason) } else { None }
     }
 }
 
 /// The client's last message of SCRAM, and the state after it.
-fn prove(
+fn scram_client_final(
     hash: ScramHash,
     password: &Secret,
     nonce: &str,
     first_bare: &str,
-    said: &[u8],
-) -> Result<(Vec<u8>, State), Breach> {
-    if let Some(reason) = field(said, "e") {
-        return Err(Breach::Refused(reason.to_owned()));
+    challenge: &[u8],
+) -> Result<(Vec<u8>, ExchangeState), SaslError> {
+    if let Some(reason) = field(challenge, "e") {
+        return Err(SaslError::Rejected(reason.to_owned()));
     }
-    let both = field(said, "r").filter(|both| both.len() > nonce.len() && both.starts_with(nonce));
-    let both = both.ok_or(Breach::Unexpected("its nonce does not begin with the client's"))?;
-    let salt = field(said, "s").and_then(|text| BASE64_STANDARD.decode(text).ok());
-    let salt = salt.ok_or(Breach::Unexpected("it has no salt"))?;
-    let iterations = field(said, "i").and_then(|text| text.parse::<u32>().ok());
+    let both = field(challenge, "r").filter(|both| both.len() > nonce.len() && both.starts_with(nonce));
+    let both = both.ok_or(SaslError::UnexpectedMessage("its nonce does not begin with the client's"))?;
+    let salt = field(challenge, "s").and_then(|text| BASE64_STANDARD.decode(text).ok());
+    let salt = salt.ok_or(SaslError::UnexpectedMessage("it has no salt"))?;
+    let iterations = field(challenge, "i").and_then(|text| text.parse::<u32>().ok());
     let iterations = iterations.filter(|rounds| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(rounds));
     let iterations = iterations.and_then(NonZeroU32::new);
-    let iterations = iterations.ok_or(Breach::Unexpected("its number of iterations is not from 4096 to 1000000"))?;
-    let salted = hash.salted(password.reveal(), &salt, iterations);
+    let iterations =
+        iterations.ok_or(SaslError::UnexpectedMessage("its number of iterations is not from 4096 to 1000000"))?;
+    let salted = hash.salted_password(password.reveal(), &salt, iterations);
     // `biws` is the header `n,,` of the first message.
     let without_proof = format!("c=biws,r={both}");
-    let said = std::str::from_utf8(said).map_err(|_| Breach::Unexpected("it is no text"))?;
-    let messages = format!("{first_bare},{said},{without_proof}");
+    let challenge = std::str::from_utf8(challenge).map_err(|_| SaslError::UnexpectedMessage("it is no text"))?;
+    let messages = format!("{first_bare},{challenge},{without_proof}");
     let client_key = hash.hmac(&salted, b"Client Key");
-    let stored_key = hash.of(client_key.as_ref());
+    let stored_key = hash.digest(client_key.as_ref());
     let signature = hash.hmac(stored_key.as_ref(), messages.as_bytes());
     let proof: Vec<u8> = client_key.as_ref().iter().zip(signature.as_ref()).map(|(key, sign)| key ^ sign).collect();
     let last = format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)).into_bytes();
-    let server = hash.key(hash.hmac(&salted, b"Server Key").as_ref());
-    Ok((last, State::Proven { server, messages }))
+    let server = hash.hmac_key(hash.hmac(&salted, b"Server Key").as_ref());
+    Ok((last, ExchangeState::ProofSent { server, messages }))
 }
 
 #[cfg(test)]
@@ -223,31 +234,32 @@ mod tests {
     const NONCE: &str = "rOprNGfwEbeRWgbNEkqO";
     const CHALLENGE: &str = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
 
-    fn scram() -> Exchange {
-        Exchange::new(Mechanism::ScramSha256, &password("user", "pencil"), NONCE).expect("the right credentials")
+    fn scram() -> SaslExchange {
+        SaslExchange::new(SaslMechanism::ScramSha256, &password("user", "pencil"), NONCE)
+            .expect("the right credentials")
     }
 
     #[test]
-    fn scram_says_what_the_rfc_has() {
+    fn scram_messages_match_the_rfc() {
         let mut exchange = scram();
-        assert_eq!(text(exchange.first()), format!("n,,n=user,r={NONCE}"));
-        let last = exchange.answer(CHALLENGE.as_bytes()).expect("a challenge").expect("a proof");
+        assert_eq!(text(exchange.first_message()), format!("n,,n=user,r={NONCE}"));
+        let last = exchange.evaluate_challenge(CHALLENGE.as_bytes()).expect("a challenge").expect("a proof");
         assert_eq!(
             text(&last),
             "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="
         );
-        assert_eq!(exchange.answer(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Ok(None));
+        assert_eq!(exchange.evaluate_challenge(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Ok(None));
     }
 
     #[test]
     fn a_server_that_does_not_know_the_password_is_refused() {
         let mut exchange = scram();
-        exchange.answer(CHALLENGE.as_bytes()).expect("a challenge");
+        exchange.evaluate_challenge(CHALLENGE.as_bytes()).expect("a challenge");
         let other = format!("v={}", BASE64_STANDARD.encode([7; 32]));
-        assert_eq!(exchange.answer(other.as_bytes()), Err(Breach::Impostor));
+        assert_eq!(exchange.evaluate_challenge(other.as_bytes()), Err(SaslError::InvalidServerProof));
         let mut exchange = scram();
-        exchange.answer(CHALLENGE.as_bytes()).expect("a challenge");
-        assert_eq!(exchange.answer(b""), Err(Breach::Unexpected("it lacks its proof")));
+        exchange.evaluate_challenge(CHALLENGE.as_bytes()).expect("a challenge");
+        assert_eq!(exchange.evaluate_challenge(b""), Err(SaslError::UnexpectedMessage("it lacks its proof")));
     }
 
     #[test]
@@ -260,37 +272,37 @@ mod tests {
             (format!("r={NONCE},s=AAAA,i=4096"), "nonce"),
             ("e=unknown-user".to_owned(), "unknown-user"),
         ] {
-            let refused = scram().answer(challenge.as_bytes()).expect_err(&challenge);
+            let refused = scram().evaluate_challenge(challenge.as_bytes()).expect_err(&challenge);
             assert!(refused.to_string().contains(reason), "{challenge}: {refused}");
         }
     }
 
     #[test]
-    fn names_are_escaped_and_delegation_tokens_say_so() {
-        let exchange = Exchange::new(Mechanism::ScramSha512, &password("a=b,c", "x"), "n").expect("fits");
-        assert_eq!(text(exchange.first()), "n,,n=a=3Db=2Cc,r=n");
+    fn names_are_escaped_and_delegation_tokens_are_marked() {
+        let exchange = SaslExchange::new(SaslMechanism::ScramSha512, &password("a=b,c", "x"), "n").expect("fits");
+        assert_eq!(text(exchange.first_message()), "n,,n=a=3Db=2Cc,r=n");
         let token = Credentials::Password { user: "id".to_owned(), password: "hmac".into(), is_delegation_token: true };
-        let exchange = Exchange::new(Mechanism::ScramSha512, &token, "n").expect("fits");
-        assert_eq!(text(exchange.first()), "n,,n=id,r=n,tokenauth=true");
+        let exchange = SaslExchange::new(SaslMechanism::ScramSha512, &token, "n").expect("fits");
+        assert_eq!(text(exchange.first_message()), "n,,n=id,r=n,tokenauth=true");
     }
 
     #[test]
-    fn plain_tells_the_password_and_debug_output_does_not() {
-        let mut exchange = Exchange::new(Mechanism::Plain, &password("ada", "hunter2"), "").expect("fits");
-        assert_eq!(exchange.first(), b"\0ada\0hunter2");
+    fn plain_sends_the_password_and_debug_output_hides_it() {
+        let mut exchange = SaslExchange::new(SaslMechanism::Plain, &password("ada", "hunter2"), "").expect("fits");
+        assert_eq!(exchange.first_message(), b"\0ada\0hunter2");
         assert!(!format!("{exchange:?} {:?}", password("ada", "hunter2")).contains("hunter2"));
-        assert_eq!(exchange.answer(b""), Ok(None));
+        assert_eq!(exchange.evaluate_challenge(b""), Ok(None));
     }
 
     #[test]
     fn a_token_is_refused_with_the_servers_reason() {
         let extensions = vec![("logicalCluster".to_owned(), "lkc-1".to_owned())];
         let token = Credentials::Token { token: "abc".into(), extensions };
-        let mut exchange = Exchange::new(Mechanism::OauthBearer, &token, "").expect("fits");
-        assert_eq!(exchange.first(), b"n,,\x01auth=Bearer abc\x01logicalCluster=lkc-1\x01\x01");
-        assert_eq!(exchange.answer(br#"{"status":"invalid_token"}"#), Ok(Some(vec![1])));
-        assert_eq!(exchange.reason(), Some(r#"{"status":"invalid_token"}"#));
-        let unfit = Exchange::new(Mechanism::ScramSha256, &token, "").expect_err("no password");
+        let mut exchange = SaslExchange::new(SaslMechanism::OauthBearer, &token, "").expect("fits");
+        assert_eq!(exchange.first_message(), b"n,,\x01auth=Bearer abc\x01logicalCluster=lkc-1\x01\x01");
+        assert_eq!(exchange.evaluate_challenge(br#"{"status":"invalid_token"}"#), Ok(Some(vec![1])));
+        assert_eq!(exchange.rejection_reason(), Some(r#"{"status":"invalid_token"}"#));
+        let unfit = SaslExchange::new(SaslMechanism::ScramSha256, &token, "").expect_err("no password");
         assert_eq!(unfit.to_string(), "SCRAM-SHA-256 needs a name and a password");
     }
 }

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-/// See the module.
+/// A password, token or passphrase that `Debug` hides.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Secret(String);
 

@@ -10,8 +10,8 @@
 //! Not here: how long records are processed.
 
 use crate::client::consumer::ConsumerRecord;
-use crate::client::metadata::{Metadata, TopicPartition, topic_name};
-use crate::client::{Answer, Call, Machine, Target, Turn};
+use crate::client::metadata::{MetadataCache, TopicPartition, topic_name};
+use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use crate::protocol::batch::Batch;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
@@ -35,13 +35,13 @@ const MIN_BYTES: i32 = 1;
 /// The maximum size of a fetch response, in bytes.
 const MAX_BYTES: i32 = 1 << 20;
 /// After this many responses without records there are none: at first a leader still reads the group's state.
-const EMPTY_ANSWERS: u32 = 3;
+const EMPTY_RESPONSES_MAX: u32 = 3;
 /// The epoch that ends a session or a membership.
-const ENDS: i32 = -1;
+const FINAL_EPOCH: i32 = -1;
 
 /// The options of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareOptions {
+pub struct ShareConsumerOptions {
     pub group: String,
     /// The member id, unique for each member.
     pub member: String,
@@ -59,7 +59,7 @@ pub struct ShareOptions {
 
 /// The type of an acknowledgement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Word {
+pub enum AcknowledgeType {
     /// The record was processed.
     Accept = 1,
     /// Returns it for another member.
@@ -70,118 +70,118 @@ pub enum Word {
 
 /// Records that the member has acquired.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Delivered {
+pub struct AcquiredRange {
     pub partition: TopicPartition,
     /// The topic's id.
     pub topic: Uuid,
     pub first: i64,
     pub last: i64,
     /// The delivery count, with this delivery.
-    pub count: i16,
+    pub delivery_count: i16,
     /// The broker that delivered them.
     pub broker: BrokerId,
     /// The number of the member's session.
     pub session: u64,
     /// The time of the request for them, in milliseconds.
-    pub asked_ms: u64,
+    pub requested_ms: u64,
     /// The time until which the member certainly holds them, in milliseconds.
     pub until_ms: u64,
 }
 
 /// The result of an acknowledgement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum AckOutcome {
     /// It is stored.
-    Kept,
+    Stored,
     /// It is invalid: another member has the record, or will get it.
-    Void,
+    Invalid,
     /// The result is unknown.
     Unknown,
 }
 
 /// An acknowledgement with its result.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Settled {
-    pub of: Delivered,
-    pub word: Word,
-    pub fate: Fate,
+pub struct AckResult {
+    pub range: AcquiredRange,
+    pub ack_type: AcknowledgeType,
+    pub outcome: AckOutcome,
     /// The time of the response, in milliseconds.
     pub at_ms: u64,
 }
 
 /// An acknowledgement, and whether it was sent.
-type Saying = (Delivered, Word);
+type PendingAck = (AcquiredRange, AcknowledgeType);
 
 #[derive(Debug, Clone)]
-enum Pending {
+enum PendingRequest {
     Coordinator,
     Metadata,
     Heartbeat(i32),
     /// To a leader in a session, with acknowledgements.
-    Session {
+    ShareSessionState {
         broker: BrokerId,
         session: u64,
-        said: Vec<Saying>,
-        asked_ms: u64,
+        acks: Vec<PendingAck>,
+        requested_ms: u64,
         /// Whether the request ends the session.
         ends: bool,
     },
 }
 
 #[derive(Debug, Clone, Default)]
-struct Session {
+struct ShareSessionState {
     number: u64,
     epoch: i32,
     /// The partitions of the session that the leader knows.
     known: SortedSet<TopicPartition>,
-    is_asking: bool,
+    is_in_flight: bool,
     not_before_ms: u64,
     /// The number of consecutive responses without records.
-    empty_answers: u32,
+    empty_responses: u32,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Leaving {
-    No,
-    Begun,
-    Gone,
+enum LeaveState {
+    Staying,
+    InProgress,
+    Left,
 }
 
-/// See the module.
+/// A member of a share group that fetches records and acknowledges them.
 #[derive(Debug, Clone)]
 pub struct ShareConsumer {
-    options: ShareOptions,
-    calls: SortedMap<u64, Pending>,
+    options: ShareConsumerOptions,
+    calls: SortedMap<u64, PendingRequest>,
     last_call: u64,
     last_session: u64,
     coordinator: Option<BrokerId>,
     not_before_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
-    metadata: Metadata,
+    metadata: MetadataCache,
     /// When to request metadata; `None` while it is current.
     metadata_at_ms: Option<u64>,
     epoch: i32,
-    beats_at_ms: u64,
+    heartbeat_at_ms: u64,
     /// Its last heartbeat got a response. Otherwise an assignment may be lost, and it requests a full response.
-    is_heard: bool,
+    has_heartbeat_response: bool,
     assigned: SortedSet<(Uuid, i32)>,
-    sessions: SortedMap<BrokerId, Session>,
+    sessions: SortedMap<BrokerId, ShareSessionState>,
     /// Records that it has acquired and not acknowledged.
-    held: Vec<Delivered>,
-    sayings: Vec<Saying>,
+    unacknowledged: Vec<AcquiredRange>,
+    pending_acks: Vec<PendingAck>,
     /// It has enough records, and only acknowledges.
     is_full: bool,
-    leaving: Leaving,
-    delivered: Vec<Delivered>,
+    leaving: LeaveState,
+    delivered: Vec<AcquiredRange>,
     records: Vec<ConsumerRecord>,
-    settled: Vec<Settled>,
+    ack_results: Vec<AckResult>,
     errors: Vec<String>,
 }
 
 impl ShareConsumer {
     /// A member that has not joined yet. Its requests are numbered from `last_call` on, because another member may have
     /// used its connections before.
-    pub fn new(options: ShareOptions, last_call: u64) -> ShareConsumer {
+    pub fn new(options: ShareConsumerOptions, last_call: u64) -> ShareConsumer {
         ShareConsumer {
             options,
             calls: SortedMap::new(),
@@ -190,20 +190,20 @@ impl ShareConsumer {
             coordinator: None,
             not_before_ms: 0,
             addresses: Vec::new(),
-            metadata: Metadata::default(),
+            metadata: MetadataCache::default(),
             metadata_at_ms: Some(0),
             epoch: 0,
-            beats_at_ms: 0,
-            is_heard: false,
+            heartbeat_at_ms: 0,
+            has_heartbeat_response: false,
             assigned: SortedSet::new(),
             sessions: SortedMap::new(),
-            held: Vec::new(),
-            sayings: Vec::new(),
+            unacknowledged: Vec::new(),
+            pending_acks: Vec::new(),
             is_full: false,
-            leaving: Leaving::No,
+            leaving: LeaveState::Staying,
             delivered: Vec::new(),
             records: Vec::new(),
-            settled: Vec::new(),
+            ack_results: Vec::new(),
             errors: Vec::new(),
         }
     }
@@ -219,12 +219,12 @@ impl ShareConsumer {
     }
 
     /// The records that it has acquired since the last call.
-    pub fn take_delivered(&mut self) -> Vec<Delivered> {
+    pub fn take_acquired(&mut self) -> Vec<AcquiredRange> {
         std::mem::take(&mut self.delivered)
     }
 
     /// The content of acquired records: fewer than their offsets if some are no longer in the log.
-    pub fn take_records(&mut self, of: &Delivered) -> Vec<ConsumerRecord> {
+    pub fn take_records(&mut self, of: &AcquiredRange) -> Vec<ConsumerRecord> {
         let is_in = |one: &mut ConsumerRecord| {
             one.partition == of.partition && (of.first..=of.last).contains(&one.record.offset)
         };
@@ -248,13 +248,13 @@ impl ShareConsumer {
 
     /// Whether it holds no records, and several responses of each leader were empty.
     pub fn is_idle(&self) -> bool {
-        let is_dry = |session: &Session| session.empty_answers >= EMPTY_ANSWERS;
-        self.held.is_empty() && !self.sessions.is_empty() && self.sessions.values().all(is_dry)
+        let is_dry = |session: &ShareSessionState| session.empty_responses >= EMPTY_RESPONSES_MAX;
+        self.unacknowledged.is_empty() && !self.sessions.is_empty() && self.sessions.values().all(is_dry)
     }
 
     /// The results of acknowledgements since the last call.
-    pub fn take_settled(&mut self) -> Vec<Settled> {
-        std::mem::take(&mut self.settled)
+    pub fn take_ack_results(&mut self) -> Vec<AckResult> {
+        std::mem::take(&mut self.ack_results)
     }
 
     /// Errors that a correct cluster never returns.
@@ -263,8 +263,8 @@ impl ShareConsumer {
     }
 
     /// Records that it has acquired and not acknowledged.
-    pub fn held(&self) -> &[Delivered] {
-        &self.held
+    pub fn unacknowledged(&self) -> &[AcquiredRange] {
+        &self.unacknowledged
     }
 
     /// Sets whether it has enough records. It still acknowledges those that it holds.
@@ -273,47 +273,47 @@ impl ShareConsumer {
     }
 
     /// Acknowledges records: a complete delivery, or a part of it.
-    pub fn acknowledge(&mut self, of: &Delivered, word: Word) {
-        let is_in = |held: &Delivered| {
-            (held.session, held.asked_ms) == (of.session, of.asked_ms)
-                && held.partition == of.partition
-                && held.first <= of.first
-                && of.last <= held.last
+    pub fn acknowledge(&mut self, of: &AcquiredRange, ack_type: AcknowledgeType) {
+        let is_in = |unacknowledged: &AcquiredRange| {
+            (unacknowledged.session, unacknowledged.requested_ms) == (of.session, of.requested_ms)
+                && unacknowledged.partition == of.partition
+                && unacknowledged.first <= of.first
+                && of.last <= unacknowledged.last
         };
-        let Some(place) = self.held.iter().position(is_in) else { return };
-        let held = self.held.remove(place);
-        if held.first < of.first {
-            self.held.push(Delivered { last: of.first - 1, ..held.clone() });
+        let Some(index) = self.unacknowledged.iter().position(is_in) else { return };
+        let unacknowledged = self.unacknowledged.remove(index);
+        if unacknowledged.first < of.first {
+            self.unacknowledged.push(AcquiredRange { last: of.first - 1, ..unacknowledged.clone() });
         }
-        if of.last < held.last {
-            self.held.push(Delivered { first: of.last + 1, ..held });
+        if of.last < unacknowledged.last {
+            self.unacknowledged.push(AcquiredRange { first: of.last + 1, ..unacknowledged });
         }
-        self.sayings.push((of.clone(), word));
+        self.pending_acks.push((of.clone(), ack_type));
     }
 
     /// Ends without leaving the group: returns the results that were not taken yet.
-    pub fn abandon(mut self, now_ms: u64) -> Vec<Settled> {
+    pub fn abandon(mut self, now_ms: u64) -> Vec<AckResult> {
         for (_, pending) in std::mem::take(&mut self.calls) {
-            if let Pending::Session { said, .. } = pending {
-                self.settle(now_ms, said, |_| Fate::Unknown);
+            if let PendingRequest::ShareSessionState { acks, .. } = pending {
+                self.complete_acks(now_ms, acks, |_| AckOutcome::Unknown);
             }
         }
-        self.settled
+        self.ack_results
     }
 
     /// Releases its records, and leaves the group.
     pub fn leave(&mut self) {
-        if self.leaving == Leaving::No {
-            self.leaving = Leaving::Begun;
+        if self.leaving == LeaveState::Staying {
+            self.leaving = LeaveState::InProgress;
         }
     }
 
     /// Whether it has left.
-    pub fn is_gone(&self) -> bool {
-        self.leaving == Leaving::Gone
+    pub fn has_left(&self) -> bool {
+        self.leaving == LeaveState::Left
     }
 
-    fn call(&mut self, turn: &mut Turn, to: Target, request: Request, pending: Pending) {
+    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
         let waits_ms = match &request {
             Request::ShareFetch(_) => u64::from(self.options.max_wait_ms),
             _ => 0,
@@ -321,61 +321,63 @@ impl ShareConsumer {
         self.last_call += 1;
         self.calls.insert(self.last_call, pending);
         let timeout_ms = self.options.request_timeout_ms + waits_ms;
-        turn.calls.push(Call { id: self.last_call, to, request, timeout_ms, expects_answer: true });
+        output.requests.push(OutgoingRequest { id: self.last_call, to, request, timeout_ms, expects_response: true });
     }
 
-    fn find_coordinator(&mut self, now_ms: u64, turn: &mut Turn) {
-        if self.coordinator.is_some() || self.calls.values().any(|pending| matches!(pending, Pending::Coordinator)) {
+    fn find_coordinator(&mut self, now_ms: u64, output: &mut Output) {
+        if self.coordinator.is_some()
+            || self.calls.values().any(|pending| matches!(pending, PendingRequest::Coordinator))
+        {
             return;
         }
         if now_ms < self.not_before_ms {
-            return turn.wake(self.not_before_ms);
+            return output.wake_at(self.not_before_ms);
         }
         let key = StrBytes::from_string(self.options.group.clone());
         let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![key]);
-        self.call(turn, Target::Any, Request::FindCoordinator(request), Pending::Coordinator);
+        self.send_request(output, RequestTarget::Any, Request::FindCoordinator(request), PendingRequest::Coordinator);
     }
 
-    fn look_around(&mut self, now_ms: u64, turn: &mut Turn) {
+    fn refresh_metadata(&mut self, now_ms: u64, output: &mut Output) {
         let Some(at_ms) = self.metadata_at_ms else { return };
-        if self.calls.values().any(|pending| matches!(pending, Pending::Metadata)) {
+        if self.calls.values().any(|pending| matches!(pending, PendingRequest::Metadata)) {
             return;
         }
         if now_ms < at_ms {
-            return turn.wake(at_ms);
+            return output.wake_at(at_ms);
         }
         self.metadata_at_ms = None;
-        let request = Metadata::request(Some(&self.options.topics), false);
-        self.call(turn, Target::Any, request, Pending::Metadata);
+        let request = MetadataCache::request(Some(&self.options.topics), false);
+        self.send_request(output, RequestTarget::Any, request, PendingRequest::Metadata);
     }
 
-    fn beat(&mut self, now_ms: u64, turn: &mut Turn) {
+    fn send_heartbeat(&mut self, now_ms: u64, output: &mut Output) {
         let Some(coordinator) = self.coordinator else { return };
-        if self.calls.values().any(|pending| matches!(pending, Pending::Heartbeat(_))) {
+        if self.calls.values().any(|pending| matches!(pending, PendingRequest::Heartbeat(_))) {
             return;
         }
-        let is_last = self.leaving == Leaving::Begun;
+        let is_last = self.leaving == LeaveState::InProgress;
         if is_last && self.epoch == 0 {
-            self.leaving = Leaving::Gone;
+            self.leaving = LeaveState::Left;
             return;
         }
         // First it releases its records.
-        let at_ms = if is_last { self.not_before_ms } else { self.beats_at_ms };
+        let at_ms = if is_last { self.not_before_ms } else { self.heartbeat_at_ms };
         if is_last && !self.sessions.is_empty() {
             return;
         }
         if now_ms < at_ms {
-            return turn.wake(at_ms);
+            return output.wake_at(at_ms);
         }
         let topics = || self.options.topics.iter().map(|name| topic_name(name)).collect();
-        let epoch = if is_last { ENDS } else { self.epoch };
+        let epoch = if is_last { FINAL_EPOCH } else { self.epoch };
         let request = ShareGroupHeartbeatRequest::default()
             .with_group_id(self.group())
             .with_member_id(StrBytes::from_string(self.options.member.clone()))
             .with_member_epoch(epoch)
-            .with_subscribed_topic_names((epoch == 0 || (epoch > 0 && !self.is_heard)).then(topics));
-        let to = Target::Coordinator(coordinator);
-        self.call(turn, to, Request::ShareGroupHeartbeat(request), Pending::Heartbeat(epoch));
+            .with_subscribed_topic_names((epoch == 0 || (epoch > 0 && !self.has_heartbeat_response)).then(topics));
+        let to = RequestTarget::Coordinator(coordinator);
+        self.send_request(output, to, Request::ShareGroupHeartbeat(request), PendingRequest::Heartbeat(epoch));
     }
 
     fn group(&self) -> GroupId {
@@ -383,31 +385,31 @@ impl ShareConsumer {
     }
 
     /// The partitions that it reads from each broker, for known leaders.
-    fn places(&self) -> SortedMap<BrokerId, SortedSet<TopicPartition>> {
-        let mut places: SortedMap<BrokerId, SortedSet<TopicPartition>> = SortedMap::new();
+    fn partitions_by_leader(&self) -> SortedMap<BrokerId, SortedSet<TopicPartition>> {
+        let mut by_leader: SortedMap<BrokerId, SortedSet<TopicPartition>> = SortedMap::new();
         for (topic, number) in self.assigned.iter() {
             let Some(name) = self.metadata.name_of(*topic) else { continue };
             let partition = TopicPartition::new(name, *number);
             if let Some(leader) = self.metadata.leader(&partition) {
-                places.entry(leader).or_default().insert(partition);
+                by_leader.entry(leader).or_default().insert(partition);
             }
         }
-        places
+        by_leader
     }
 
     /// Fetches from each leader, and acknowledges its records.
-    fn read(&mut self, now_ms: u64, turn: &mut Turn) {
-        let mut places = self.places();
-        if places.values().map(SortedSet::len).sum::<usize>() < self.assigned.len() {
+    fn poll_sessions(&mut self, now_ms: u64, output: &mut Output) {
+        let mut by_leader = self.partitions_by_leader();
+        if by_leader.values().map(SortedSet::len).sum::<usize>() < self.assigned.len() {
             // Some partitions have no leader, or an unknown one.
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
         }
         for broker in self.sessions.keys().copied().collect::<Vec<_>>() {
-            places.entry(broker).or_default();
+            by_leader.entry(broker).or_default();
         }
-        for (broker, wanted) in places {
-            let is_last = self.leaving == Leaving::Begun || wanted.is_empty();
-            if is_last && self.sessions.get(&broker).is_none_or(|session| session.epoch == 0 && !session.is_asking) {
+        for (broker, assigned) in by_leader {
+            let is_last = self.leaving == LeaveState::InProgress || assigned.is_empty();
+            if is_last && self.sessions.get(&broker).is_none_or(|session| session.epoch == 0 && !session.is_in_flight) {
                 self.end_session(now_ms, broker);
                 continue;
             }
@@ -416,35 +418,42 @@ impl ShareConsumer {
                 self.sessions.insert(broker, session);
             }
             let session = &self.sessions[&broker];
-            if session.is_asking {
+            if session.is_in_flight {
                 continue;
             }
             if now_ms < session.not_before_ms {
-                turn.wake(session.not_before_ms);
+                output.wake_at(session.not_before_ms);
                 continue;
             }
             let number = session.number;
-            let (said, others): (Vec<Saying>, Vec<Saying>) =
-                std::mem::take(&mut self.sayings).into_iter().partition(|(of, _)| of.session == number);
-            self.sayings = others;
+            let (acks, others): (Vec<PendingAck>, Vec<PendingAck>) =
+                std::mem::take(&mut self.pending_acks).into_iter().partition(|(of, _)| of.session == number);
+            self.pending_acks = others;
             if is_last || self.is_full {
-                if is_last || !said.is_empty() {
-                    self.tell(now_ms, turn, broker, said, is_last);
+                if is_last || !acks.is_empty() {
+                    self.send_acknowledge(now_ms, output, broker, acks, is_last);
                 }
             } else {
-                self.ask(now_ms, turn, broker, said, wanted);
+                self.send_fetch(now_ms, output, broker, acks, assigned);
             }
         }
     }
 
     /// Sends acknowledgements without fetching.
-    fn tell(&mut self, now_ms: u64, turn: &mut Turn, broker: BrokerId, said: Vec<Saying>, is_last: bool) {
+    fn send_acknowledge(
+        &mut self,
+        now_ms: u64,
+        output: &mut Output,
+        broker: BrokerId,
+        acks: Vec<PendingAck>,
+        is_last: bool,
+    ) {
         let mut topics: SortedMap<Uuid, SortedMap<i32, Vec<acknowledge::AcknowledgementBatch>>> = SortedMap::new();
-        for (of, word) in &said {
+        for (of, ack_type) in &acks {
             let batch = acknowledge::AcknowledgementBatch::default()
                 .with_first_offset(of.first)
                 .with_last_offset(of.last)
-                .with_acknowledge_types(vec![*word as i8]);
+                .with_acknowledge_types(vec![*ack_type as i8]);
             topics.entry(of.topic).or_default().entry(of.partition.partition).or_default().push(batch);
         }
         let partition = |(number, mut batches): (i32, Vec<acknowledge::AcknowledgementBatch>)| {
@@ -458,41 +467,42 @@ impl ShareConsumer {
             acknowledge::AcknowledgeTopic::default().with_topic_id(id).with_partitions(partitions)
         };
         let session = self.sessions.get_mut(&broker).expect("a session that has begun");
-        session.is_asking = true;
-        let (number, epoch) = (session.number, if is_last { ENDS } else { session.epoch });
+        session.is_in_flight = true;
+        let (number, epoch) = (session.number, if is_last { FINAL_EPOCH } else { session.epoch });
         if is_last {
             // The leader releases records that are not acknowledged.
-            self.lose(number);
+            self.drop_session_records(number);
         }
         let request = ShareAcknowledgeRequest::default()
             .with_group_id(Some(self.group()))
             .with_member_id(Some(StrBytes::from_string(self.options.member.clone())))
             .with_share_session_epoch(epoch)
             .with_topics(topics.into_iter().map(topic).collect());
-        let pending = Pending::Session { broker, session: number, said, asked_ms: now_ms, ends: is_last };
-        self.call(turn, Target::Broker(broker), Request::ShareAcknowledge(request), pending);
+        let pending =
+            PendingRequest::ShareSessionState { broker, session: number, acks, requested_ms: now_ms, ends: is_last };
+        self.send_request(output, RequestTarget::Broker(broker), Request::ShareAcknowledge(request), pending);
     }
 
     /// Fetches records, with acknowledgements of others.
-    fn ask(
+    fn send_fetch(
         &mut self,
         now_ms: u64,
-        turn: &mut Turn,
+        output: &mut Output,
         broker: BrokerId,
-        said: Vec<Saying>,
-        wanted: SortedSet<TopicPartition>,
+        acks: Vec<PendingAck>,
+        assigned: SortedSet<TopicPartition>,
     ) {
         let id_of = |partition: &TopicPartition| self.metadata.id_of(&partition.topic).unwrap_or_default();
         let session = &self.sessions[&broker];
         let mut topics: SortedMap<Uuid, SortedMap<i32, Vec<fetch::AcknowledgementBatch>>> = SortedMap::new();
-        for partition in wanted.difference(&session.known) {
+        for partition in assigned.difference(&session.known) {
             topics.entry(id_of(partition)).or_default().entry(partition.partition).or_default();
         }
-        for (of, word) in &said {
+        for (of, ack_type) in &acks {
             let batch = fetch::AcknowledgementBatch::default()
                 .with_first_offset(of.first)
                 .with_last_offset(of.last)
-                .with_acknowledge_types(vec![*word as i8]);
+                .with_acknowledge_types(vec![*ack_type as i8]);
             topics.entry(of.topic).or_default().entry(of.partition.partition).or_default().push(batch);
         }
         let partition = |(number, mut batches): (i32, Vec<fetch::AcknowledgementBatch>)| {
@@ -503,7 +513,7 @@ impl ShareConsumer {
             let partitions = partitions.into_iter().map(partition).collect();
             fetch::FetchTopic::default().with_topic_id(id).with_partitions(partitions)
         };
-        let forgotten = session.known.difference(&wanted).map(|partition| {
+        let forgotten = session.known.difference(&assigned).map(|partition| {
             fetch::ForgottenTopic::default().with_topic_id(id_of(partition)).with_partitions(vec![partition.partition])
         });
         let request = ShareFetchRequest::default()
@@ -518,66 +528,72 @@ impl ShareConsumer {
             .with_topics(topics.into_iter().map(topic).collect())
             .with_forgotten_topics_data(forgotten.collect());
         let session = self.sessions.get_mut(&broker).expect("just seen");
-        (session.is_asking, session.known) = (true, wanted);
-        let pending = Pending::Session { broker, session: session.number, said, asked_ms: now_ms, ends: false };
-        self.call(turn, Target::Broker(broker), Request::ShareFetch(request), pending);
+        (session.is_in_flight, session.known) = (true, assigned);
+        let pending = PendingRequest::ShareSessionState {
+            broker,
+            session: session.number,
+            acks,
+            requested_ms: now_ms,
+            ends: false,
+        };
+        self.send_request(output, RequestTarget::Broker(broker), Request::ShareFetch(request), pending);
     }
 
-    fn next_session(&mut self) -> Session {
+    fn next_session(&mut self) -> ShareSessionState {
         self.last_session += 1;
-        Session { number: self.last_session, ..Session::default() }
+        ShareSessionState { number: self.last_session, ..ShareSessionState::default() }
     }
 
     /// Drops all records of a session.
-    fn lose(&mut self, session: u64) {
-        self.held.retain(|of| of.session != session);
-        let (held, records) = (&self.held, &mut self.records);
-        let is_in = |of: &Delivered, one: &ConsumerRecord| {
+    fn drop_session_records(&mut self, session: u64) {
+        self.unacknowledged.retain(|of| of.session != session);
+        let (unacknowledged, records) = (&self.unacknowledged, &mut self.records);
+        let is_in = |of: &AcquiredRange, one: &ConsumerRecord| {
             of.partition == one.partition && (of.first..=of.last).contains(&one.record.offset)
         };
-        records.retain(|one| held.iter().any(|of| is_in(of, one)));
+        records.retain(|one| unacknowledged.iter().any(|of| is_in(of, one)));
     }
 
     /// The records of an ended session are no longer its own.
     fn end_session(&mut self, now_ms: u64, broker: BrokerId) {
-        let Some(Session { number, .. }) = self.sessions.remove(&broker) else { return };
-        self.lose(number);
-        let (void, others): (Vec<Saying>, Vec<Saying>) =
-            std::mem::take(&mut self.sayings).into_iter().partition(|(of, _)| of.session == number);
-        self.sayings = others;
-        self.settle(now_ms, void, |_| Fate::Void);
+        let Some(ShareSessionState { number, .. }) = self.sessions.remove(&broker) else { return };
+        self.drop_session_records(number);
+        let (void, others): (Vec<PendingAck>, Vec<PendingAck>) =
+            std::mem::take(&mut self.pending_acks).into_iter().partition(|(of, _)| of.session == number);
+        self.pending_acks = others;
+        self.complete_acks(now_ms, void, |_| AckOutcome::Invalid);
     }
 
-    fn settle(&mut self, now_ms: u64, said: Vec<Saying>, fate: impl Fn(&Delivered) -> Fate) {
-        for (of, word) in said {
-            let fate = match fate(&of) {
+    fn complete_acks(&mut self, now_ms: u64, acks: Vec<PendingAck>, outcome: impl Fn(&AcquiredRange) -> AckOutcome) {
+        for (range, ack_type) in acks {
+            let outcome = match outcome(&range) {
                 // After the lock's expiry, Kafka also confirms records that other members have finished.
-                Fate::Kept if now_ms >= of.until_ms => Fate::Unknown,
-                fate => fate,
+                AckOutcome::Stored if now_ms >= range.until_ms => AckOutcome::Unknown,
+                outcome => outcome,
             };
-            self.settled.push(Settled { of, word, fate, at_ms: now_ms });
+            self.ack_results.push(AckResult { range, ack_type, outcome, at_ms: now_ms });
         }
     }
 
     fn on_heartbeat(&mut self, now_ms: u64, epoch: i32, response: Option<ShareGroupHeartbeatResponse>) {
-        self.is_heard = response.as_ref().is_some_and(|response| response.error_code == 0);
+        self.has_heartbeat_response = response.as_ref().is_some_and(|response| response.error_code == 0);
         let Some(response) = response else {
             self.coordinator = None;
             self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             return;
         };
-        self.beats_at_ms = now_ms + RETRY_BACKOFF_MS;
+        self.heartbeat_at_ms = now_ms + RETRY_BACKOFF_MS;
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::CoordinatorLoadInProgress => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => {
                 self.coordinator = None;
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             }
-            _ if epoch == ENDS => self.leaving = Leaving::Gone,
+            _ if epoch == FINAL_EPOCH => self.leaving = LeaveState::Left,
             ErrorCode::None => {
                 self.epoch = response.member_epoch;
                 let interval_ms = u64::try_from(response.heartbeat_interval_ms).unwrap_or(0);
-                self.beats_at_ms = now_ms + interval_ms.max(RETRY_BACKOFF_MS);
+                self.heartbeat_at_ms = now_ms + interval_ms.max(RETRY_BACKOFF_MS);
                 if let Some(assignment) = response.assignment {
                     let topics = assignment.topic_partitions.into_iter();
                     let ids = topics.flat_map(|topic| topic.partitions.into_iter().map(move |id| (topic.topic_id, id)));
@@ -594,49 +610,51 @@ impl ShareConsumer {
     }
 
     /// Handles a leader's response, or its absence.
-    fn on_session(&mut self, now_ms: u64, pending: Pending, response: Option<Response>) {
-        let Pending::Session { broker, session: number, said, asked_ms, ends } = pending else { return };
+    fn on_session_response(&mut self, now_ms: u64, pending: PendingRequest, response: Option<Response>) {
+        let PendingRequest::ShareSessionState { broker, session: number, acks, requested_ms, ends } = pending else {
+            return;
+        };
         let wait_ms = response.as_ref().map_or(0, Response::throttled_ms);
-        let (error, told) = match response {
+        let (error, codes) = match response {
             None => (ErrorCode::NetworkException, SortedMap::new()),
             Some(Response::ShareAcknowledge(response)) => {
                 let topics = response.responses.iter();
-                let told = topics.flat_map(|topic| {
+                let codes = topics.flat_map(|topic| {
                     topic.partitions.iter().map(|of| ((topic.topic_id, of.partition_index), of.error_code))
                 });
-                (ErrorCode::from_code(response.error_code), told.collect::<SortedMap<_, _>>())
+                (ErrorCode::from_code(response.error_code), codes.collect::<SortedMap<_, _>>())
             }
             Some(Response::ShareFetch(response)) => {
                 let topics = response.responses.iter();
-                let told = topics.flat_map(|topic| {
+                let codes = topics.flat_map(|topic| {
                     topic.partitions.iter().map(|of| ((topic.topic_id, of.partition_index), of.acknowledge_error_code))
                 });
-                let told = told.collect::<SortedMap<_, _>>();
+                let codes = codes.collect::<SortedMap<_, _>>();
                 if response.error_code == 0 {
-                    let had = self.held.len();
-                    self.receive(now_ms, broker, number, asked_ms, &response);
-                    let is_empty = self.held.len() == had;
+                    let had = self.unacknowledged.len();
+                    self.collect_acquired(now_ms, broker, number, requested_ms, &response);
+                    let is_empty = self.unacknowledged.len() == had;
                     if let Some(session) = self.sessions.get_mut(&broker) {
-                        session.empty_answers = if is_empty { session.empty_answers + 1 } else { 0 };
+                        session.empty_responses = if is_empty { session.empty_responses + 1 } else { 0 };
                     }
                 }
-                (ErrorCode::from_code(response.error_code), told)
+                (ErrorCode::from_code(response.error_code), codes)
             }
             Some(_) => (ErrorCode::UnknownServerError, SortedMap::new()),
         };
-        self.settle(now_ms, said, |of| {
-            let told = told.get(&(of.topic, of.partition.partition)).map(|code| ErrorCode::from_code(*code));
-            match (error, told) {
-                (ErrorCode::None, Some(ErrorCode::None)) => Fate::Kept,
+        self.complete_acks(now_ms, acks, |of| {
+            let codes = codes.get(&(of.topic, of.partition.partition)).map(|code| ErrorCode::from_code(*code));
+            match (error, codes) {
+                (ErrorCode::None, Some(ErrorCode::None)) => AckOutcome::Stored,
                 // Any other error may come after it was written.
-                (ErrorCode::None, Some(ErrorCode::InvalidRecordState)) => Fate::Void,
-                (ErrorCode::None | ErrorCode::NetworkException, _) => Fate::Unknown,
-                _ => Fate::Void,
+                (ErrorCode::None, Some(ErrorCode::InvalidRecordState)) => AckOutcome::Invalid,
+                (ErrorCode::None | ErrorCode::NetworkException, _) => AckOutcome::Unknown,
+                _ => AckOutcome::Invalid,
             }
         });
         if error.is_none() && !ends {
             if let Some(session) = self.sessions.get_mut(&broker) {
-                session.is_asking = false;
+                session.is_in_flight = false;
                 session.not_before_ms = session.not_before_ms.max(now_ms + wait_ms);
                 session.epoch = session.epoch.checked_add(1).unwrap_or(1);
             }
@@ -645,33 +663,40 @@ impl ShareConsumer {
         self.end_session(now_ms, broker);
         if !ends {
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
-            let again = Session { not_before_ms: now_ms + RETRY_BACKOFF_MS, ..self.next_session() };
+            let again = ShareSessionState { not_before_ms: now_ms + RETRY_BACKOFF_MS, ..self.next_session() };
             self.sessions.insert(broker, again);
         }
     }
 
     /// Records that a leader delivers again, since it has a new epoch: the member no longer has them from before.
-    fn forget_earlier(&mut self, now_ms: u64, again: &Delivered) {
-        let is_other = |of: &Delivered| {
+    fn drop_redelivered(&mut self, now_ms: u64, again: &AcquiredRange) {
+        let is_other = |of: &AcquiredRange| {
             of.partition != again.partition || of.topic != again.topic || of.last < again.first || again.last < of.first
         };
-        let rest = |of: Delivered| {
-            let before = (of.first < again.first).then(|| Delivered { last: again.first - 1, ..of.clone() });
-            let after = (again.last < of.last).then(|| Delivered { first: again.last + 1, ..of });
+        let rest = |of: AcquiredRange| {
+            let before = (of.first < again.first).then(|| AcquiredRange { last: again.first - 1, ..of.clone() });
+            let after = (again.last < of.last).then(|| AcquiredRange { first: again.last + 1, ..of });
             [before, after].into_iter().flatten()
         };
-        let (kept, cut) = std::mem::take(&mut self.held).into_iter().partition(is_other);
-        self.held = kept;
-        self.held.extend(cut.into_iter().flat_map(rest));
-        let (kept, void) = std::mem::take(&mut self.sayings).into_iter().partition(|(of, _)| is_other(of));
-        self.sayings = kept;
-        self.settle(now_ms, void, |_| Fate::Void);
+        let (remaining, cut) = std::mem::take(&mut self.unacknowledged).into_iter().partition(is_other);
+        self.unacknowledged = remaining;
+        self.unacknowledged.extend(cut.into_iter().flat_map(rest));
+        let (remaining, void) = std::mem::take(&mut self.pending_acks).into_iter().partition(|(of, _)| is_other(of));
+        self.pending_acks = remaining;
+        self.complete_acks(now_ms, void, |_| AckOutcome::Invalid);
     }
 
-    fn receive(&mut self, now_ms: u64, broker: BrokerId, session: u64, asked_ms: u64, response: &ShareFetchResponse) {
+    fn collect_acquired(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        session: u64,
+        requested_ms: u64,
+        response: &ShareFetchResponse,
+    ) {
         // Clocks differ: the member certainly holds the records for nine tenths of the lock's duration.
         let lock_ms = u64::try_from(response.acquisition_lock_timeout_ms).unwrap_or(0);
-        let until_ms = asked_ms + lock_ms * 9 / 10;
+        let until_ms = requested_ms + lock_ms * 9 / 10;
         for topic in &response.responses {
             let Some(name) = self.metadata.name_of(topic.topic_id).map(str::to_owned) else { continue };
             for of in &topic.partitions {
@@ -694,13 +719,23 @@ impl ShareConsumer {
                         self.errors.push(format!("{first} to {last} of {partition} without the records"));
                     }
                     if self.options.keeps_records {
-                        self.keep_records(&partition, first..=last, &batches);
+                        self.store_records(&partition, first..=last, &batches);
                     }
-                    let (partition, count) = (partition.clone(), given.delivery_count);
+                    let (partition, delivery_count) = (partition.clone(), given.delivery_count);
                     let topic = topic.topic_id;
-                    let of = Delivered { partition, topic, first, last, count, broker, session, asked_ms, until_ms };
-                    self.forget_earlier(now_ms, &of);
-                    self.held.push(of.clone());
+                    let of = AcquiredRange {
+                        partition,
+                        topic,
+                        first,
+                        last,
+                        delivery_count,
+                        broker,
+                        session,
+                        requested_ms,
+                        until_ms,
+                    };
+                    self.drop_redelivered(now_ms, &of);
+                    self.unacknowledged.push(of.clone());
                     self.delivered.push(of);
                 }
             }
@@ -708,7 +743,7 @@ impl ShareConsumer {
     }
 
     /// Keeps the content of acquired records. It replaces any earlier content of these offsets.
-    fn keep_records(&mut self, partition: &TopicPartition, given: RangeInclusive<i64>, batches: &[Batch]) {
+    fn store_records(&mut self, partition: &TopicPartition, given: RangeInclusive<i64>, batches: &[Batch]) {
         self.records.retain(|one| one.partition != *partition || !given.contains(&one.record.offset));
         for batch in batches {
             let (base, leader_epoch) = (batch.header.base_offset, batch.header.leader_epoch);
@@ -717,9 +752,9 @@ impl ShareConsumer {
             }
             match records::decode(batch) {
                 Ok(decoded) => {
-                    let wanted = decoded.into_iter().filter(|record| given.contains(&record.offset));
+                    let assigned = decoded.into_iter().filter(|record| given.contains(&record.offset));
                     let known = |record| ConsumerRecord { partition: partition.clone(), record, leader_epoch };
-                    self.records.extend(wanted.map(known));
+                    self.records.extend(assigned.map(known));
                 }
                 Err(error) => self.errors.push(format!("{partition} at {base}: {error}")),
             }
@@ -727,27 +762,27 @@ impl ShareConsumer {
     }
 }
 
-impl Machine for ShareConsumer {
-    fn turn(&mut self, now_ms: u64) -> Turn {
-        let mut turn = Turn { addresses: std::mem::take(&mut self.addresses), ..Turn::default() };
-        if self.is_gone() {
-            return turn;
+impl Client for ShareConsumer {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+        if self.has_left() {
+            return output;
         }
-        self.find_coordinator(now_ms, &mut turn);
-        self.read(now_ms, &mut turn);
-        self.look_around(now_ms, &mut turn);
-        self.beat(now_ms, &mut turn);
-        turn
+        self.find_coordinator(now_ms, &mut output);
+        self.poll_sessions(now_ms, &mut output);
+        self.refresh_metadata(now_ms, &mut output);
+        self.send_heartbeat(now_ms, &mut output);
+        output
     }
 
-    fn answer(&mut self, now_ms: u64, call: u64, answer: Answer) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
         let Some(pending) = self.calls.remove(&call) else { return };
-        let response = match answer {
-            Answer::Response(response) => Some(*response),
-            Answer::Failed(_) => None,
+        let response = match result {
+            RequestResult::Response(response) => Some(*response),
+            RequestResult::Failed(_) => None,
         };
         match pending {
-            Pending::Coordinator => {
+            PendingRequest::Coordinator => {
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
                 let Some(Response::FindCoordinator(response)) = response else { return };
                 let found = response.coordinators.into_iter().find(|found| found.error_code == 0);
@@ -758,21 +793,21 @@ impl Machine for ShareConsumer {
                     self.not_before_ms = now_ms;
                 }
             }
-            Pending::Metadata => match response {
+            PendingRequest::Metadata => match response {
                 Some(response) => {
                     let addresses = self.metadata.update(&response);
                     self.addresses.extend(addresses);
                 }
                 None => self.metadata_at_ms = Some(now_ms + RETRY_BACKOFF_MS),
             },
-            Pending::Heartbeat(epoch) => {
+            PendingRequest::Heartbeat(epoch) => {
                 let response = match response {
                     Some(Response::ShareGroupHeartbeat(response)) => Some(response),
                     _ => None,
                 };
                 self.on_heartbeat(now_ms, epoch, response);
             }
-            pending @ Pending::Session { .. } => self.on_session(now_ms, pending, response),
+            pending @ PendingRequest::ShareSessionState { .. } => self.on_session_response(now_ms, pending, response),
         }
     }
 }

@@ -2,7 +2,7 @@
 //! (`tests/it/tidy.rs` checks the imports):
 //!
 //! - [`escape`]: standard output and error, and text that a terminal or a spreadsheet would run.
-//! - [`link`]: links between brokers, with their faults.
+//! - [`link_faults`]: links between brokers, with their faults.
 //! - [`files`]: text files and tables from users.
 //! - [`language`]: the command language.
 //! - [`placement`]: which broker gets which replica.
@@ -16,7 +16,7 @@ pub mod escape;
 pub mod files;
 pub mod language;
 pub mod lessons;
-pub mod link;
+pub mod link_faults;
 pub mod picture;
 pub mod placement;
 pub mod schemas;

@@ -3,13 +3,13 @@
 //! Kafka's, except the replication factors and `min.insync.replicas`, which depend on the number of brokers, so that a
 //! new cluster is safe.
 
-use crate::engine::access::acl::Settings;
-use crate::engine::access::delegation::TokenSettings;
+use crate::engine::access::acl::AccessConfig;
+use crate::engine::access::delegation::DelegationTokenConfig;
+use crate::engine::access::jwt::JwtValidator;
 use crate::engine::access::random::RandomKey;
-use crate::engine::access::signed::SignedTokens;
 use crate::engine::group::consumer::assignor::Assignor;
 use crate::engine::mutant::Mutant;
-use crate::engine::quota::rate::Windows;
+use crate::engine::quota::rate::QuotaWindows;
 use crate::protocol::ids::{BrokerId, DirectoryId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl MigrationPolicy {
     pub const NAMES: [&'static str; 4] = ["bidirectional", "upgrade", "downgrade", "disabled"];
 
     /// The policy with a name, in any case.
-    pub fn by_name(name: &str) -> Option<MigrationPolicy> {
+    pub fn from_name(name: &str) -> Option<MigrationPolicy> {
         let all = [
             MigrationPolicy::Bidirectional,
             MigrationPolicy::Upgrade,
@@ -68,37 +68,37 @@ impl MigrationPolicy {
     }
 }
 
-/// Settings for clients.
+/// The brokers' settings about clients: quotas, telemetry, replica selection and tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct ClientSettings {
+pub struct ClientFacingConfig {
     /// `quota.window.num` and `quota.window.size.seconds`.
-    pub quota: Windows,
+    pub quota: QuotaWindows,
     /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
-    pub controller_quota: Windows,
+    pub controller_quota: QuotaWindows,
     /// `telemetry.max.bytes`: for one push of metrics.
     pub telemetry_max_bytes: i32,
     /// Whether `replica.selector.class` is the RackAwareReplicaSelector: consumers read from the replica in their rack (KIP-392).
     pub selects_by_rack: bool,
     /// `delegation.token.*`.
-    pub tokens: TokenSettings,
+    pub tokens: DelegationTokenConfig,
     /// The keys from `sasl.oauthbearer.jwks.endpoint.url`, which the host reads; `None`: OAUTHBEARER tokens are unsigned.
     #[serde(skip)]
-    pub signed_tokens: Option<Arc<SignedTokens>>,
+    pub jwt_validator: Option<Arc<JwtValidator>>,
     /// Makes nonces and the ids of delegation tokens unpredictable. Not in recordings.
     #[serde(skip)]
     pub random_key: RandomKey,
 }
 
-impl Default for ClientSettings {
-    fn default() -> ClientSettings {
-        ClientSettings {
-            quota: Windows::default(),
-            controller_quota: Windows::default(),
+impl Default for ClientFacingConfig {
+    fn default() -> ClientFacingConfig {
+        ClientFacingConfig {
+            quota: QuotaWindows::default(),
+            controller_quota: QuotaWindows::default(),
             telemetry_max_bytes: 1_048_576,
             selects_by_rack: false,
-            tokens: TokenSettings::default(),
-            signed_tokens: None,
+            tokens: DelegationTokenConfig::default(),
+            jwt_validator: None,
             random_key: RandomKey::default(),
         }
     }
@@ -107,7 +107,7 @@ impl Default for ClientSettings {
 /// Limits for the timeouts of groups: `group.share.min.heartbeat.interval.ms` and similar ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct GroupBounds {
+pub struct GroupTimeoutBounds {
     /// `max.heartbeat.interval.ms`.
     pub max_heartbeat_interval_ms: u64,
     /// `max.session.timeout.ms`.
@@ -118,9 +118,9 @@ pub struct GroupBounds {
     pub min_session_timeout_ms: u64,
 }
 
-impl GroupBounds {
-    fn preset(timing: Timing) -> GroupBounds {
-        GroupBounds {
+impl GroupTimeoutBounds {
+    fn preset(timing: Timing) -> GroupTimeoutBounds {
+        GroupTimeoutBounds {
             max_heartbeat_interval_ms: 15_000,
             max_session_timeout_ms: 60_000,
             min_heartbeat_interval_ms: timing.pick(100, 5_000),
@@ -129,9 +129,9 @@ impl GroupBounds {
     }
 }
 
-impl Default for GroupBounds {
-    fn default() -> GroupBounds {
-        GroupBounds::preset(Timing::default())
+impl Default for GroupTimeoutBounds {
+    fn default() -> GroupTimeoutBounds {
+        GroupTimeoutBounds::preset(Timing::default())
     }
 }
 
@@ -140,7 +140,7 @@ impl Default for GroupBounds {
 #[serde(default)]
 pub struct ShareGroupConfig {
     /// The limits for a group's timeouts.
-    pub bounds: GroupBounds,
+    pub bounds: GroupTimeoutBounds,
     /// `group.share.delivery.count.limit`.
     pub delivery_count_limit: u64,
     /// `group.share.heartbeat.interval.ms`.
@@ -168,7 +168,7 @@ pub struct ShareGroupConfig {
 impl ShareGroupConfig {
     fn preset(timing: Timing, brokers: usize) -> ShareGroupConfig {
         ShareGroupConfig {
-            bounds: GroupBounds::preset(timing),
+            bounds: GroupTimeoutBounds::preset(timing),
             delivery_count_limit: 5,
             heartbeat_interval_ms: timing.pick(500, 5_000),
             max_sessions: 2_000,
@@ -197,7 +197,7 @@ pub struct StreamsGroupConfig {
     /// Whether a new cluster supports Streams groups (`streams.version`). Simulated ones do not, so that existing seeds stay valid.
     pub is_on: bool,
     /// The limits for a group's timeouts.
-    pub bounds: GroupBounds,
+    pub bounds: GroupTimeoutBounds,
     /// `group.streams.heartbeat.interval.ms`.
     pub heartbeat_interval_ms: u64,
     /// `group.streams.session.timeout.ms`.
@@ -216,7 +216,7 @@ impl StreamsGroupConfig {
     fn preset(timing: Timing) -> StreamsGroupConfig {
         StreamsGroupConfig {
             is_on: false,
-            bounds: GroupBounds::preset(timing),
+            bounds: GroupTimeoutBounds::preset(timing),
             heartbeat_interval_ms: timing.pick(500, 5_000),
             session_timeout_ms: timing.pick(10_000, 45_000),
             max_size: 2_147_483_647,
@@ -271,7 +271,8 @@ pub struct ClusterConfig {
     pub own_retention_check_interval_ms: u64,
     /// The maximum number of partitions that a broker or the controller handles in one step, so that heartbeats are not
     /// delayed. It is lower in simulated clusters.
-    pub portion: usize,
+    #[serde(rename = "portion")]
+    pub partitions_per_step: usize,
     /// How many log directories each broker has (`log.dirs`).
     pub log_dirs: u8,
     /// `log.cleaner.backoff.ms`: how long the cleaner waits if no log needs compaction.
@@ -327,14 +328,14 @@ pub struct ClusterConfig {
     /// Groups of Kafka Streams.
     pub streams: StreamsGroupConfig,
     /// The settings for clients.
-    pub clients: ClientSettings,
+    pub clients: ClientFacingConfig,
     /// Settings without a field, by Kafka's name: the brokers' static configuration. DescribeConfigs returns them, and
     /// topics inherit them where the broker's key is a topic key's default.
     pub properties: crate::sorted::SortedMap<String, String>,
     /// `authorizer.class.name`: whether ACLs are checked.
     pub has_authorizer: bool,
     /// `super.users`, `allow.everyone.if.no.acl.found` and `connections.max.reauth.ms`.
-    pub access: Settings,
+    pub access: AccessConfig,
     pub ssl_principal_mapping_rules: String,
     /// A planted bug, in a simulated cluster: see [`ClusterConfig::with_mutant`].
     #[serde(skip)]
@@ -370,7 +371,7 @@ impl ClusterConfig {
             fetch_session_slots: 1_000,
             retention_check_interval_ms: 300_000,
             own_retention_check_interval_ms: timing.pick(1_000, 300_000),
-            portion: 100,
+            partitions_per_step: 100,
             log_dirs: 1,
             cleaner_backoff_ms: timing.pick(1_000, 15_000),
             cleaner_enabled: true,
@@ -411,10 +412,10 @@ impl ClusterConfig {
             transactional_id_expiration_ms: 604_800_000,
             share: ShareGroupConfig::preset(timing, brokers),
             streams: StreamsGroupConfig::preset(timing),
-            clients: ClientSettings::default(),
+            clients: ClientFacingConfig::default(),
             properties: crate::sorted::SortedMap::new(),
             has_authorizer: false,
-            access: Settings::default(),
+            access: AccessConfig::default(),
             ssl_principal_mapping_rules: "DEFAULT".to_owned(),
             mutant: None,
         }
@@ -429,7 +430,7 @@ impl ClusterConfig {
     }
 
     /// Whether this bug is planted.
-    pub fn has(&self, mutant: Mutant) -> bool {
+    pub fn has_mutant(&self, mutant: Mutant) -> bool {
         self.mutant == Some(mutant)
     }
 }

@@ -14,9 +14,9 @@
 //!    writes, and another one none: only writes in the same directory are in order. A synced step is synced in every
 //!    directory that it wrote to.
 
-use crate::engine::access::Arrival;
-use crate::engine::access::signed::SignedTokens;
-use crate::engine::lost;
+use crate::engine::access::ConnectionInfo;
+use crate::engine::access::jwt::JwtValidator;
+use crate::engine::data_loss;
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::{Event, EventId, EventKind};
 use crate::engine::prng::Prng;
@@ -44,11 +44,11 @@ pub enum Input {
     Request { token: RequestToken, connection: ConnectionId, header: RequestHeader, request: Request },
     /// A client has connected to a secured listener. This precedes the connection's first request. Other connections
     /// are `User:ANONYMOUS`, and need no login.
-    ConnectionOpened { connection: ConnectionId, arrival: Arc<Arrival> },
+    ConnectionOpened { connection: ConnectionId, arrival: Arc<ConnectionInfo> },
     /// A client's connection is closed: its waiting requests are dropped.
     ConnectionClosed(ConnectionId),
     /// The host has fetched the identity provider's keys again. They replace the previous ones.
-    ProviderKeys(Arc<SignedTokens>),
+    ProviderKeys(Arc<JwtValidator>),
     /// A message from another broker.
     Peer { from: BrokerId, message: PeerMessage },
     /// The connection to a peer was reset (its process ended): requests in flight to it get no response.
@@ -58,8 +58,8 @@ pub enum Input {
         /// The sequence number of an [`Effect::Persist`].
         seq: u64,
     },
-    /// The store's tail was full ([`LogRead::has_room`] was false), and has room again.
-    StoreHasRoom,
+    /// The store's tail was full ([`LogRead::has_capacity`] was false), and has capacity again.
+    StoreHasCapacity,
     /// Starts a controlled shutdown: the broker hands over its leaderships, then emits [`Effect::ShutdownComplete`].
     ControlledShutdown,
 }
@@ -173,32 +173,34 @@ impl StorageOp {
         }
     }
 
-    /// The log directory that it changes; `None` for notes about losses, which every directory has.
+    /// The log directory that it changes; `None` for loss markers, which every directory has.
     pub fn dir(&self) -> Option<LogDir> {
         match self {
-            StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => dir_of_value(key),
+            StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => dir_of_meta_key(key),
             _ => self.log().map(LogId::dir),
         }
     }
 }
 
 /// The prefix of the named values of a log directory; its number follows.
-pub const DIR_VALUES: &str = "log-dir/";
+pub const DIR_META_PREFIX: &str = "log-dir/";
 
 /// The full name of a directory's own value. The first directory has the name alone.
-pub fn value_in(dir: LogDir, name: &str) -> String {
-    if dir == LogDir::FIRST { name.to_owned() } else { format!("{DIR_VALUES}{}/{name}", dir.0) }
+pub fn dir_meta_key(dir: LogDir, name: &str) -> String {
+    if dir == LogDir::FIRST { name.to_owned() } else { format!("{DIR_META_PREFIX}{}/{name}", dir.0) }
 }
 
-/// The log directory that has a named value; `None` for notes about losses: each is written before the log that it is about changes, wherever that is.
-pub fn dir_of_value(key: &str) -> Option<LogDir> {
-    if key.starts_with(lost::PREFIX) {
+/// The log directory that has a named value; `None` for loss markers: each is written before its log changes,
+/// wherever that is.
+pub fn dir_of_meta_key(key: &str) -> Option<LogDir> {
+    if key.starts_with(data_loss::PREFIX) {
         return None;
     }
     let numbered = |prefix| key.strip_prefix(prefix).and_then(|rest: &str| rest.split_once('/')?.0.parse().ok());
     let of_log = numbered("log/").map(|log| LogId(log).dir());
-    let own =
-        || numbered(DIR_VALUES).and_then(|number| u8::try_from(number).ok()).filter(|n| (1..=LogDir::MAX).contains(n));
+    let own = || {
+        numbered(DIR_META_PREFIX).and_then(|number| u8::try_from(number).ok()).filter(|n| (1..=LogDir::MAX).contains(n))
+    };
     Some(of_log.or_else(|| own().map(LogDir)).unwrap_or(LogDir::FIRST))
 }
 
@@ -230,7 +232,7 @@ pub struct ReadError {
 
 impl ReadError {
     /// The error if the disk fails, or its content is not understood.
-    pub fn of_disk(log: LogId, reason: impl Into<String>) -> ReadError {
+    pub fn disk_failure(log: LogId, reason: impl Into<String>) -> ReadError {
         ReadError { log, reason: reason.into(), damaged: None }
     }
 }
@@ -253,8 +255,8 @@ pub trait LogRead {
     fn meta(&self, key: &str) -> Option<Bytes>;
     /// The names with a prefix, in order.
     fn meta_keys(&self, prefix: &str) -> Vec<String>;
-    /// Whether the tail has room: if not, Produce and replica Fetch wait for [`Input::StoreHasRoom`].
-    fn has_room(&self) -> bool;
+    /// Whether the tail has capacity: if not, Produce and replica Fetch wait for [`Input::StoreHasCapacity`].
+    fn has_capacity(&self) -> bool;
     /// Whether the store was closed cleanly the last time (KIP-966: otherwise its broker registers as unclean).
     fn was_clean(&self) -> bool;
     /// The size of records above the store's limit (`--memory-limit`), in bytes: retention deletes the oldest at once,
@@ -271,14 +273,14 @@ pub trait LogStore: LogRead {
 }
 
 /// A static text. (An alias, because serde treats a `&str` as borrowed from its input.)
-pub type OwnWords = &'static str;
+pub type StaticStr = &'static str;
 
 /// Reads such a text from a file. It stays allocated until the program ends: only for bounded files that are read once.
 ///
 /// # Errors
 /// If the text cannot be read.
-pub fn own_words<'de, D: Deserializer<'de>>(from: D) -> Result<OwnWords, D::Error> {
-    String::deserialize(from).map(|words| &*words.leak())
+pub fn deserialize_static_str<'de, D: Deserializer<'de>>(from: D) -> Result<StaticStr, D::Error> {
+    String::deserialize(from).map(|text| &*text.leak())
 }
 
 /// A broker's next timer, with a reason for people.
@@ -286,8 +288,9 @@ pub fn own_words<'de, D: Deserializer<'de>>(from: D) -> Result<OwnWords, D::Erro
 pub struct Wake {
     pub at: Instant,
     /// The reason, such as "election timeout".
-    #[serde(deserialize_with = "own_words")]
-    pub why: OwnWords,
+    #[serde(deserialize_with = "deserialize_static_str")]
+    #[serde(rename = "why")]
+    pub reason: StaticStr,
 }
 
 impl Wake {
@@ -316,8 +319,8 @@ pub struct Ctx<'a> {
     pub(in crate::engine) mutant: Option<Mutant>,
     store: &'a mut dyn LogStore,
     out: &'a mut Vec<Effect>,
-    seqs: &'a mut Sequences,
-    wrote: bool,
+    seqs: &'a mut SequenceCounters,
+    has_written: bool,
     sync: bool,
     /// Failed reads of damaged logs in this step, which the broker handles at its end.
     damage: Vec<ReadError>,
@@ -325,7 +328,7 @@ pub struct Ctx<'a> {
 
 /// The counters of a broker's writes and events. The host keeps them outside the broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Sequences {
+pub struct SequenceCounters {
     /// The sequence number of the last [`Effect::Persist`].
     pub persist: u64,
     /// The sequence number of the last event.
@@ -341,7 +344,7 @@ impl<'a> Ctx<'a> {
         cause: Option<EventId>,
         rng: &'a mut Prng,
         store: &'a mut dyn LogStore,
-        seqs: &'a mut Sequences,
+        seqs: &'a mut SequenceCounters,
         out: &'a mut Vec<Effect>,
     ) -> Ctx<'a> {
         Ctx {
@@ -354,14 +357,14 @@ impl<'a> Ctx<'a> {
             store,
             out,
             seqs,
-            wrote: false,
+            has_written: false,
             sync: false,
             damage: Vec::new(),
         }
     }
 
     /// Whether a bug is planted.
-    pub(in crate::engine) fn has(&self, mutant: Mutant) -> bool {
+    pub(in crate::engine) fn has_mutant(&self, mutant: Mutant) -> bool {
         self.mutant == Some(mutant)
     }
 
@@ -369,19 +372,19 @@ impl<'a> Ctx<'a> {
         self.store
     }
 
-    /// Notes a damaged log.
-    pub(in crate::engine) fn found_damage(&mut self, error: ReadError) {
+    /// Records a read that failed because its log is damaged.
+    pub(in crate::engine) fn record_damage(&mut self, error: ReadError) {
         self.damage.push(error);
     }
 
-    /// The damaged logs that were noted since the last call.
+    /// The failed reads of damaged logs since the last call.
     pub(in crate::engine) fn take_damage(&mut self) -> Vec<ReadError> {
         std::mem::take(&mut self.damage)
     }
 
     /// Writes a change. It is persisted when `Persisted` has arrived with [`Ctx::persist_seq`].
     pub fn write(&mut self, op: StorageOp) {
-        self.wrote = true;
+        self.has_written = true;
         self.store.write(op);
     }
 
@@ -417,20 +420,20 @@ impl<'a> Ctx<'a> {
         self.out.push(Effect::Send { to, message });
     }
 
-    /// Emits an event. If it is a fact, it is the cause of what follows in this step.
+    /// Emits an event. If it is a state change, it is the cause of what follows in this step.
     pub fn emit(&mut self, kind: EventKind) {
         self.seqs.event += 1;
         let id = EventId { broker: self.broker, seq: self.seqs.event };
-        let fact = kind.is_fact();
+        let is_state_change = kind.is_state_change();
         self.out.push(Effect::Emit(Event { id, cause: self.cause, at: self.now, kind }));
-        if fact {
+        if is_state_change {
             self.cause = Some(id);
         }
     }
 
     /// Ends the step: puts the effect that persists its writes first. `Broker::step` calls it once.
     pub fn finish(self) {
-        if self.wrote {
+        if self.has_written {
             self.seqs.persist += 1;
             self.out.insert(0, Effect::Persist { seq: self.seqs.persist, sync: self.sync });
         }

@@ -6,10 +6,10 @@
 
 use crate::engine::config::BrokerConfig;
 use crate::engine::controller::BrokerRequest;
+use crate::engine::data_loss::StoreLosses;
 use crate::engine::io::{Ctx, StorageOp, Wake};
-use crate::engine::lost::Losses;
 use crate::engine::observe::EventKind;
-use crate::engine::replica::damaged::Damages;
+use crate::engine::replica::damaged::DamageTracker;
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::peer::{
@@ -21,26 +21,26 @@ use bytes::Bytes;
 const EPOCH_KEY: &str = "broker/epoch";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum RegistrationState {
     Unregistered,
     Registered { broker_epoch: i64 },
 }
 
-/// See the module.
+/// A broker's registration, heartbeats and controlled shutdown (Kafka's `BrokerLifecycleManager`).
 #[derive(Debug, Clone)]
-pub struct Lifecycle {
-    stage: Stage,
+pub struct BrokerLifecycle {
+    registration: RegistrationState,
     previous_broker_epoch: i64,
     is_fenced: bool,
-    wants_shutdown: bool,
+    is_shutdown_requested: bool,
     may_stop: bool,
     in_flight: bool,
     next_attempt: Instant,
 }
 
-impl Lifecycle {
+impl BrokerLifecycle {
     /// The state at the broker's start.
-    pub fn recover(cx: &mut Ctx, losses: &Losses) -> Lifecycle {
+    pub fn recover(cx: &mut Ctx, losses: &StoreLosses) -> BrokerLifecycle {
         let stored =
             cx.log().meta(EPOCH_KEY).and_then(|bytes| Some(i64::from_be_bytes(bytes.as_ref().try_into().ok()?)));
         // If named values may be outdated, there is no proof of a clean shutdown.
@@ -50,11 +50,11 @@ impl Lifecycle {
             cx.write(StorageOp::DeleteMeta { key: EPOCH_KEY.to_owned() });
         }
         let previous_broker_epoch = if is_clean { stored.unwrap_or(-1) } else { -1 };
-        Lifecycle {
-            stage: Stage::Unregistered,
+        BrokerLifecycle {
+            registration: RegistrationState::Unregistered,
             previous_broker_epoch,
             is_fenced: true,
-            wants_shutdown: false,
+            is_shutdown_requested: false,
             may_stop: false,
             in_flight: false,
             next_attempt: cx.now,
@@ -63,9 +63,9 @@ impl Lifecycle {
 
     /// The broker epoch, once registered.
     pub fn broker_epoch(&self) -> Option<i64> {
-        match self.stage {
-            Stage::Unregistered => None,
-            Stage::Registered { broker_epoch } => Some(broker_epoch),
+        match self.registration {
+            RegistrationState::Unregistered => None,
+            RegistrationState::Registered { broker_epoch } => Some(broker_epoch),
         }
     }
 
@@ -76,7 +76,7 @@ impl Lifecycle {
 
     /// Whether a controlled shutdown is in progress.
     pub fn is_shutting_down(&self) -> bool {
-        self.wants_shutdown
+        self.is_shutdown_requested
     }
 
     /// Whether the controller allows it to stop.
@@ -86,22 +86,24 @@ impl Lifecycle {
 
     /// Starts a controlled shutdown, with a heartbeat at once.
     pub fn begin_shutdown(&mut self, cx: &mut Ctx) {
-        if !self.wants_shutdown {
-            self.wants_shutdown = true;
+        if !self.is_shutdown_requested {
+            self.is_shutdown_requested = true;
             self.next_attempt = cx.now;
             cx.emit(EventKind::ShutdownBegan);
         }
     }
 
     /// After a change of the controller or the metadata: sends the next request at once if the broker waits for something.
-    pub fn hurry(&mut self, now: Instant) {
-        if !self.in_flight && (self.stage == Stage::Unregistered || self.is_fenced || self.wants_shutdown) {
+    pub fn retry_now_if_waiting(&mut self, now: Instant) {
+        if !self.in_flight
+            && (self.registration == RegistrationState::Unregistered || self.is_fenced || self.is_shutdown_requested)
+        {
             self.next_attempt = self.next_attempt.min(now);
         }
     }
 
     /// Sends the next heartbeat at once, because it has urgent content.
-    pub fn tell_at_once(&mut self, now: Instant) {
+    pub fn heartbeat_now(&mut self, now: Instant) {
         self.next_attempt = self.next_attempt.min(now);
     }
 
@@ -111,15 +113,15 @@ impl Lifecycle {
         now: Instant,
         config: &BrokerConfig,
         applied_end: i64,
-        damages: &Damages,
+        damages: &DamageTracker,
     ) -> Option<BrokerRequest> {
         if self.in_flight || now < self.next_attempt || self.may_stop {
             return None;
         }
         self.in_flight = true;
         self.next_attempt = now.plus_millis(config.cluster.broker_heartbeat_interval_ms);
-        Some(match self.stage {
-            Stage::Unregistered => BrokerRequest::Register(RegisterBrokerRequest {
+        Some(match self.registration {
+            RegistrationState::Unregistered => BrokerRequest::Register(RegisterBrokerRequest {
                 broker: config.broker,
                 incarnation: config.incarnation,
                 directory: config.directory,
@@ -130,21 +132,21 @@ impl Lifecycle {
                 is_controller: config.initial_voters.contains_key(&config.broker),
                 damage: damages.all(),
             }),
-            Stage::Registered { broker_epoch } => BrokerRequest::Heartbeat(BrokerHeartbeatRequest {
+            RegistrationState::Registered { broker_epoch } => BrokerRequest::Heartbeat(BrokerHeartbeatRequest {
                 broker: config.broker,
                 broker_epoch,
                 current_metadata_offset: applied_end - 1,
                 want_fence: false,
-                want_shut_down: self.wants_shutdown,
-                damaged: damages.untold(),
+                want_shut_down: self.is_shutdown_requested,
+                damaged: damages.unreported(),
             }),
         })
     }
 
     /// Handles the controller's response; `None` if there was none.
-    pub fn on_answer(&mut self, cx: &mut Ctx, config: &BrokerConfig, answer: Option<PeerResponse>) {
+    pub fn on_response(&mut self, cx: &mut Ctx, config: &BrokerConfig, peer_response: Option<PeerResponse>) {
         self.in_flight = false;
-        match answer {
+        match peer_response {
             Some(PeerResponse::RegisterBroker(response)) => self.on_registered(cx, config, &response),
             Some(PeerResponse::BrokerHeartbeat(response)) => self.on_heartbeat(cx, config, &response),
             // Without a response it retries soon, so that a failover does not cost a complete interval.
@@ -157,7 +159,7 @@ impl Lifecycle {
             self.next_attempt = cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
             return;
         }
-        self.stage = Stage::Registered { broker_epoch: response.broker_epoch };
+        self.registration = RegistrationState::Registered { broker_epoch: response.broker_epoch };
         self.is_fenced = true;
         self.next_attempt = cx.now;
         let value = Bytes::copy_from_slice(&response.broker_epoch.to_be_bytes());
@@ -169,14 +171,14 @@ impl Lifecycle {
         match response.error {
             ErrorCode::None => {
                 self.is_fenced = response.is_fenced;
-                self.may_stop = self.wants_shutdown && response.should_shut_down;
+                self.may_stop = self.is_shutdown_requested && response.should_shut_down;
             }
             // The controller does not know this registration: the broker has to register again.
             ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered => {
-                if let Stage::Registered { broker_epoch } = self.stage {
+                if let RegistrationState::Registered { broker_epoch } = self.registration {
                     self.previous_broker_epoch = broker_epoch;
                 }
-                self.stage = Stage::Unregistered;
+                self.registration = RegistrationState::Unregistered;
                 self.is_fenced = true;
                 self.next_attempt = cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
             }
@@ -186,11 +188,11 @@ impl Lifecycle {
 
     /// When the next request is due.
     pub fn next_wake(&self) -> Option<Wake> {
-        let why = match self.stage {
-            Stage::Unregistered => "registration",
-            Stage::Registered { .. } => "heartbeat",
+        let reason = match self.registration {
+            RegistrationState::Unregistered => "registration",
+            RegistrationState::Registered { .. } => "heartbeat",
         };
-        (!self.in_flight && !self.may_stop).then_some(Wake { at: self.next_attempt, why })
+        (!self.in_flight && !self.may_stop).then_some(Wake { at: self.next_attempt, reason })
     }
 }
 
@@ -200,15 +202,15 @@ mod tests {
     use crate::engine::testing::Harness;
 
     #[test]
-    fn an_orderly_end_before_it_was_registered_proves_nothing_for_the_life_before() {
+    fn a_clean_shutdown_before_registration_does_not_hide_an_earlier_crash() {
         let mut broker = Harness::new(1);
         let value = Bytes::copy_from_slice(&7i64.to_be_bytes());
         broker.step(|cx| cx.write(StorageOp::PutMeta { key: EPOCH_KEY.to_owned(), value }));
-        let previous_epochs = [true, false, true].map(|ended_in_order| {
-            broker.store.unclean = !ended_in_order;
+        let previous_epochs = [true, false, true].map(|was_clean| {
+            broker.store.unclean = !was_clean;
             broker.step(|cx| {
-                let losses = Losses::noted(cx.log());
-                Lifecycle::recover(cx, &losses).previous_broker_epoch
+                let losses = StoreLosses::read(cx.log());
+                BrokerLifecycle::recover(cx, &losses).previous_broker_epoch
             })
         });
         assert_eq!(previous_epochs, [7, -1, -1]);

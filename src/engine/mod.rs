@@ -5,17 +5,17 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod access;
-pub mod active;
+pub mod active_controller;
 pub mod api;
 pub mod broker;
 pub mod config;
 pub mod controller;
 pub mod coordinator;
+pub mod data_loss;
 pub mod group;
 pub mod io;
 pub mod lifecycle;
 pub mod log;
-pub mod lost;
 pub mod mutant;
 pub mod observe;
 pub mod pattern;

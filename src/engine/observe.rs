@@ -6,15 +6,15 @@ use crate::engine::access::failure::LoginError;
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::group::snapshot::GroupSnapshot;
 use crate::engine::io::Wake;
-use crate::engine::log::{Cleaned, ProducerSummary};
-use crate::engine::quorum::{QuorumRequest, RecentRecord, VoteAnswer};
-use crate::engine::quota::image::{Limit, QuotaKey};
+use crate::engine::log::{CleanerStats, ProducerSummary};
+use crate::engine::quorum::{PendingQuorumRequest, RecentRecord, VoteDecision};
+use crate::engine::quota::image::{QuotaKey, QuotaLimit};
 use crate::engine::share::snapshot::SharePartitionSnapshot;
 use crate::engine::time::Instant;
 use crate::engine::txn::snapshot::TransactionSnapshot;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
-use crate::protocol::sasl::Mechanism;
+use crate::protocol::sasl::SaslMechanism;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -78,7 +78,7 @@ pub enum ElectionReason {
     NoneEligible,
 }
 
-/// All events. Facts are rare and never dropped; progress may be coalesced.
+/// All events. State changes are rare and never dropped; progress may be coalesced.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
 pub enum EventKind {
@@ -93,7 +93,7 @@ pub enum EventKind {
     /// The broker started a controlled shutdown.
     ShutdownBegan,
     /// The broker's role in the metadata quorum changed.
-    QuorumRole { from: QuorumRole, to: QuorumRole, epoch: i32, leader: Option<BrokerId>, why: &'static str },
+    QuorumRole { from: QuorumRole, to: QuorumRole, epoch: i32, leader: Option<BrokerId>, reason: &'static str },
     /// The broker voted for a candidate.
     Voted { epoch: i32, candidate: BrokerId },
     /// From the leader: metadata is committed up to this offset.
@@ -123,7 +123,7 @@ pub enum EventKind {
     /// A log start offset rose (retention, DeleteRecords).
     LogStartMoved { partition: PartitionId, to: i64 },
     /// A log was compacted up to an offset.
-    LogCleaned { partition: PartitionId, end: i64, done: Cleaned },
+    LogCleaned { partition: PartitionId, end: i64, stats: CleanerStats },
     /// The broker refused writes because too few replicas are in sync.
     NotEnoughReplicas { partition: PartitionId },
     /// A leader wrote records (progress).
@@ -144,9 +144,9 @@ pub enum EventKind {
     /// An event of a transaction, or of its coordinator on this broker.
     Transaction(TransactionEvent),
     /// A client has exceeded a quota and is throttled, for the first time after a while.
-    ClientThrottled { user: String, client_id: String, quota: QuotaKey, limit: Limit, throttle_ms: u64 },
+    ClientThrottled { user: String, client_id: String, quota: QuotaKey, limit: QuotaLimit, throttle_ms: u64 },
     /// A login was refused. It has the user only if the cluster or a verified token knows that name.
-    AuthenticationFailed { host: String, mechanism: Option<Mechanism>, user: Option<String>, error: LoginError },
+    AuthenticationFailed { host: String, mechanism: Option<SaslMechanism>, user: Option<String>, error: LoginError },
     /// A request was refused because the client lacks a right: an ACL denies it, or none allows it.
     AuthorizationFailed {
         principal: String,
@@ -159,13 +159,13 @@ pub enum EventKind {
     /// The store failed: the broker goes offline.
     StorageFailed { reason: String },
     /// Named values of the store may be outdated, or nothing in the store could be read.
-    StoreDamaged { everything: bool, why: String },
+    StoreDamaged { everything: bool, reason: String },
     /// A replica has moved to another log directory of its broker; the numbers are those of the directories.
     LogDirChanged { partition: PartitionId, from: u8, to: u8 },
     /// A log has lost records, or may have: from an offset on, up to another one if that is known.
-    LogDamaged { partition: PartitionId, from: i64, until: Option<i64>, is_certain: bool, why: String },
+    LogDamaged { partition: PartitionId, from: i64, until: Option<i64>, is_certain: bool, reason: String },
     /// A damaged log has recovered all of its records.
-    LogWhole { partition: PartitionId },
+    LogRepaired { partition: PartitionId },
     /// No other replica is left: this broker leads with the rest, and the missing records are lost permanently.
     LeadsWithLoss { partition: PartitionId, from: i64, until: Option<i64>, is_certain: bool },
 }
@@ -205,8 +205,8 @@ pub enum TransactionEvent {
 }
 
 impl EventKind {
-    /// Whether it is a fact, which is never dropped; progress is coalesced.
-    pub fn is_fact(&self) -> bool {
+    /// Whether it is a state change, which is never dropped; progress is coalesced.
+    pub fn is_state_change(&self) -> bool {
         !matches!(
             self,
             EventKind::Appended { .. }
@@ -219,18 +219,18 @@ impl EventKind {
 
 /// The requested content of a snapshot.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Scope {
+pub struct SnapshotScope {
     /// The requested partitions; `None` for all.
     pub partitions: Option<Vec<PartitionId>>,
     /// The log whose content is requested.
-    pub inside: Option<Stretch>,
+    pub log_range: Option<LogRange>,
     /// The requested groups, by name; `None` for all, and for all transactional ids.
     pub groups: Option<Vec<Arc<str>>>,
 }
 
 /// A requested range of a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Stretch {
+pub struct LogRange {
     pub partition: PartitionId,
     /// The first offset.
     pub from: i64,
@@ -264,12 +264,12 @@ pub struct BrokerSnapshot {
     pub bytes_out: u64,
     /// Its replicas within the scope.
     pub replicas: Vec<ReplicaSnapshot>,
-    /// The content of the log in [`Scope::inside`], if it has a replica of it.
-    pub inside: Option<Inside>,
+    /// The content of the log in [`SnapshotScope::log_range`], if it has a replica of it.
+    pub log_detail: Option<LogDetail>,
     /// The groups that it coordinates, within the scope.
     pub groups: Vec<GroupSnapshot>,
-    /// [`Scope::groups`] of the request: the snapshot omits all other groups.
-    pub asked_groups: Option<Vec<Arc<str>>>,
+    /// [`SnapshotScope::groups`] of the request: the snapshot omits all other groups.
+    pub requested_groups: Option<Vec<Arc<str>>>,
     /// The transactional ids that it coordinates, if the scope has all groups.
     pub transactions: Vec<TransactionSnapshot>,
     /// The partitions that it leads and that share groups read, with their records' states.
@@ -310,14 +310,15 @@ pub struct QuorumSnapshot {
     /// The number of consecutive elections that it has lost.
     pub failed_elections: u32,
     /// Its last responses to vote requests, the newest last.
-    pub answers: Vec<VoteAnswer>,
+    #[serde(rename = "answers")]
+    pub vote_decisions: Vec<VoteDecision>,
     /// Its requests in flight.
-    pub requests: Vec<(BrokerId, QuorumRequest)>,
+    pub requests: Vec<(BrokerId, PendingQuorumRequest)>,
     /// When it starts an election, ends it, or resigns, unless something happens before.
     pub timer: Option<Wake>,
     /// The latest records that it knows, in order: as the leader all, otherwise the committed ones.
     #[serde(skip)]
-    pub recent: Vec<RecentRecord>,
+    pub recent_records: Vec<RecentRecord>,
     /// As the leader: the fetch offset of each voter and observer, and the time of its last fetch.
     pub followers: Vec<(BrokerId, i64, Instant)>,
 }
@@ -361,25 +362,25 @@ pub struct ReplicaSnapshot {
 
 /// The content of a replica's log that shows how two logs differ, without any record. Its size is bounded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Inside {
+pub struct LogDetail {
     pub partition: PartitionId,
     /// Where consumers with read_committed stop.
     pub last_stable_offset: i64,
     /// The first offset of the requested range.
     pub from: i64,
     /// The first batches of that range, in order.
-    pub batches: Vec<BatchHead>,
+    pub batches: Vec<BatchSummary>,
     /// The latest leader epochs with their start offsets, in order.
     pub epochs: Vec<(i32, i64)>,
     /// Producers: those with an open transaction, then those with the latest batches.
-    pub producers: Vec<ProducerInside>,
+    pub producers: Vec<ProducerDetail>,
     /// The number of remembered producers.
     pub producer_count: usize,
 }
 
 /// A log that a broker leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LedLog {
+pub struct LeaderLog {
     pub log: LogId,
     /// The leader epoch of this broker.
     pub leader_epoch: i32,
@@ -389,7 +390,7 @@ pub struct LedLog {
 
 /// The header fields of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BatchHead {
+pub struct BatchSummary {
     /// The first offset.
     pub base_offset: i64,
     pub last_offset: i64,
@@ -407,10 +408,10 @@ pub struct BatchHead {
     pub is_control: bool,
 }
 
-impl BatchHead {
+impl BatchSummary {
     /// The fields of a batch's header.
-    pub fn of(header: &BatchHeader) -> BatchHead {
-        BatchHead {
+    pub fn from_header(header: &BatchHeader) -> BatchSummary {
+        BatchSummary {
             base_offset: header.base_offset,
             last_offset: header.last_offset(),
             leader_epoch: header.leader_epoch,
@@ -426,7 +427,7 @@ impl BatchHead {
 
 /// A producer in the state of a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProducerInside {
+pub struct ProducerDetail {
     /// Its state.
     pub summary: ProducerSummary,
     /// The offset of its last record.

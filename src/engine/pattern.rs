@@ -13,7 +13,7 @@ const SIZE_LIMIT: usize = 256 * 1024;
 /// # Errors
 /// The error message.
 pub fn compile(expression: &str) -> Result<Regex, String> {
-    let expression = &unquoted(expression);
+    let expression = &escape_quoted(expression);
     // Compiled alone first: "a)(b" must not become valid inside the parentheses.
     let build = |text: &str| RegexBuilder::new(text).size_limit(SIZE_LIMIT).build().map_err(|error| error.to_string());
     build(expression)?;
@@ -21,24 +21,24 @@ pub fn compile(expression: &str) -> Result<Regex, String> {
 }
 
 /// The expression with the text between `\Q` and `\E` (or the end) escaped, because the library does not know these.
-fn unquoted(expression: &str) -> String {
-    let (mut told, mut rest) = (String::with_capacity(expression.len()), expression);
+fn escape_quoted(expression: &str) -> String {
+    let (mut result, mut rest) = (String::with_capacity(expression.len()), expression);
     while let Some(at) = rest.find('\\') {
         let (before, escaped) = rest.split_at(at);
-        told.push_str(before);
+        result.push_str(before);
         if let Some(quoted) = escaped.strip_prefix("\\Q") {
             let (literal, after) = quoted.split_once("\\E").unwrap_or((quoted, ""));
-            told.push_str(&regex_lite::escape(literal));
+            result.push_str(&regex_lite::escape(literal));
             rest = after;
         } else {
             // A backslash belongs to the next character: `\\Q` is a backslash and a Q.
             let length = 1 + escaped[1..].chars().next().map_or(0, char::len_utf8);
-            told.push_str(&escaped[..length]);
+            result.push_str(&escaped[..length]);
             rest = &escaped[length..];
         }
     }
-    told.push_str(rest);
-    told
+    result.push_str(rest);
+    result
 }
 
 #[cfg(test)]
@@ -46,14 +46,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_expression_speaks_of_the_whole_name() {
+    fn an_expression_has_to_match_the_complete_name() {
         let matches = |expression: &str, name: &str| compile(expression).expect(expression).is_match(name);
         assert!(matches("pay", "pay") && !matches("pay", "pays") && !matches("ay", "pay"));
         assert!(matches("pay.*|bill-[0-9]+", "bill-12") && !matches("pay|bill", "payx"));
     }
 
     #[test]
-    fn what_is_quoted_means_itself() {
+    fn quoted_text_matches_literally() {
         let matches = |expression: &str, name: &str| compile(expression).expect(expression).is_match(name);
         assert!(matches(r"\Qa.b\E.*", "a.b-eu") && !matches(r"\Qa.b\E.*", "aXb-eu"));
         assert!(matches(r"x\Q(", "x(") && matches(r"\Q\E", "") && matches(r"\Qa\E|\Q.\E", "."));
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_expression_is_refused() {
+    fn invalid_expressions_are_rejected() {
         for expression in ["(", "a)(b", "[z-a]", "*", "((a{1000}){1000}){1000}"] {
             assert!(compile(expression).is_err(), "{expression}");
         }

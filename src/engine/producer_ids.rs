@@ -7,21 +7,21 @@ use crate::protocol::error::ErrorCode;
 use crate::protocol::peer::AllocateProducerIdsResponse;
 use std::collections::VecDeque;
 
-/// See the module.
+/// A broker's current block of producer ids, and the requests that wait for the next block.
 #[derive(Debug, Clone, Default)]
-pub struct ProducerIds {
+pub struct ProducerIdManager {
     next: i64,
     end: i64,
     in_flight: bool,
     not_before: Instant,
     waiting: VecDeque<RequestToken>,
     /// A coordinator, which does not wait here, found the block empty and will retry.
-    is_wanted: bool,
+    is_block_requested: bool,
 }
 
-impl ProducerIds {
+impl ProducerIdManager {
     /// The next id, if the block has one.
-    pub fn take(&mut self) -> Option<i64> {
+    pub fn next_id(&mut self) -> Option<i64> {
         (self.next < self.end).then(|| {
             self.next += 1;
             self.next - 1
@@ -29,8 +29,8 @@ impl ProducerIds {
     }
 
     /// Requests a new block if this one is empty.
-    pub fn want(&mut self) {
-        self.is_wanted |= self.next >= self.end;
+    pub fn request_block(&mut self) {
+        self.is_block_requested |= self.next >= self.end;
     }
 
     /// Adds a request that waits for the next block.
@@ -39,10 +39,10 @@ impl ProducerIds {
     }
 
     /// Whether to send a request to the controller now; then it counts as sent.
-    pub fn wants_block(&mut self, now: Instant) -> bool {
-        let wants = self.is_needed() && !self.in_flight && now >= self.not_before;
-        self.in_flight |= wants;
-        wants
+    pub fn poll_block_request(&mut self, now: Instant) -> bool {
+        let should_send = self.is_needed() && !self.in_flight && now >= self.not_before;
+        self.in_flight |= should_send;
+        should_send
     }
 
     /// The time of the next attempt after a failure.
@@ -51,20 +51,20 @@ impl ProducerIds {
     }
 
     fn is_needed(&self) -> bool {
-        self.is_wanted || !self.waiting.is_empty()
+        self.is_block_requested || !self.waiting.is_empty()
     }
 
     /// Handles the controller's response. Returns the waiting requests that get an id.
-    pub fn on_answer(
+    pub fn on_response(
         &mut self,
         now: Instant,
         backoff_ms: u64,
-        answer: Option<&AllocateProducerIdsResponse>,
+        response: Option<&AllocateProducerIdsResponse>,
     ) -> Vec<(RequestToken, i64)> {
         self.in_flight = false;
-        match answer {
+        match response {
             Some(block) if block.error == ErrorCode::None => {
-                self.is_wanted = false;
+                self.is_block_requested = false;
                 self.next = block.first;
                 self.end = block.first + i64::from(block.length);
             }

@@ -9,7 +9,7 @@ use crate::sorted::{LargeMap, LargeSet};
 
 /// The part of the broker that gets the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Purpose {
+pub enum RpcPurpose {
     Quorum,
     /// The broker's lifecycle: registration, heartbeats.
     Lifecycle,
@@ -31,12 +31,12 @@ pub enum Purpose {
 
 /// A request in flight.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Outstanding {
+pub struct InFlightRpc {
     /// Its correlation id.
     pub id: u64,
     /// The receiver.
     pub to: BrokerId,
-    pub purpose: Purpose,
+    pub purpose: RpcPurpose,
     /// When it was sent.
     pub sent_at: Instant,
     /// When it times out.
@@ -55,7 +55,7 @@ pub enum RpcFailure {
 /// The result of a request.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RpcResult {
-    pub request: Outstanding,
+    pub request: InFlightRpc,
     /// The response, or why there is none.
     pub outcome: Result<PeerResponse, RpcFailure>,
 }
@@ -64,23 +64,30 @@ pub struct RpcResult {
 #[derive(Debug, Clone, Default)]
 pub struct Rpc {
     last_id: u64,
-    outstanding: LargeMap<u64, Outstanding>,
+    in_flight: LargeMap<u64, InFlightRpc>,
     deadlines: LargeSet<(Instant, u64)>,
 }
 
 impl Rpc {
     /// Starts with no requests. The ids depend on the incarnation, so that responses to a previous process match nothing.
-    pub fn of_life(incarnation: uuid::Uuid) -> Rpc {
+    pub fn for_incarnation(incarnation: uuid::Uuid) -> Rpc {
         Rpc { last_id: incarnation.as_u64_pair().1 >> 8, ..Rpc::default() }
     }
 
     /// Sends and stores a request. Returns its correlation id.
-    pub fn send(&mut self, cx: &mut Ctx, to: BrokerId, purpose: Purpose, request: PeerRequest, timeout_ms: u64) -> u64 {
+    pub fn send(
+        &mut self,
+        cx: &mut Ctx,
+        to: BrokerId,
+        purpose: RpcPurpose,
+        request: PeerRequest,
+        timeout_ms: u64,
+    ) -> u64 {
         assert!(to != cx.broker, "a broker asks itself without a message");
         self.last_id += 1;
         let id = self.last_id;
         let deadline = cx.now.plus_millis(timeout_ms);
-        self.outstanding.insert(id, Outstanding { id, to, purpose, sent_at: cx.now, deadline });
+        self.in_flight.insert(id, InFlightRpc { id, to, purpose, sent_at: cx.now, deadline });
         self.deadlines.insert((deadline, id));
         cx.send(to, PeerMessage { correlation_id: id, cause: None, body: PeerBody::Request(request) });
         id
@@ -92,11 +99,11 @@ impl Rpc {
     }
 
     /// The request for a response, if it is still in flight.
-    pub fn take(&mut self, from: BrokerId, id: u64) -> Option<Outstanding> {
-        if self.outstanding.get(&id)?.to != from {
+    pub fn take_request(&mut self, from: BrokerId, id: u64) -> Option<InFlightRpc> {
+        if self.in_flight.get(&id)?.to != from {
             return None;
         }
-        let request = self.outstanding.remove(&id)?;
+        let request = self.in_flight.remove(&id)?;
         self.deadlines.remove(&(request.deadline, id));
         Some(request)
     }
@@ -109,7 +116,7 @@ impl Rpc {
                 break;
             }
             self.deadlines.pop_first();
-            let request = self.outstanding.remove(&id).expect("a deadline belongs to a request under way");
+            let request = self.in_flight.remove(&id).expect("a deadline belongs to a request under way");
             expired.push(RpcResult { request, outcome: Err(RpcFailure::TimedOut) });
         }
         expired
@@ -117,21 +124,21 @@ impl Rpc {
 
     /// Removes and returns requests to a peer whose connection was reset.
     pub fn fail_peer(&mut self, peer: BrokerId) -> Vec<RpcResult> {
-        self.give_up(peer, |_| true)
+        self.fail_matching(peer, |_| true)
     }
 
     /// Gives up some requests to a peer, selected by their purpose. They end as if the connection had been reset.
-    pub fn give_up(&mut self, peer: BrokerId, is_meant: impl Fn(Purpose) -> bool) -> Vec<RpcResult> {
-        let is_meant = |request: &&Outstanding| request.to == peer && is_meant(request.purpose);
-        let ids: Vec<u64> = self.outstanding.values().filter(is_meant).map(|request| request.id).collect();
+    pub fn fail_matching(&mut self, peer: BrokerId, matches: impl Fn(RpcPurpose) -> bool) -> Vec<RpcResult> {
+        let matches = |request: &&InFlightRpc| request.to == peer && matches(request.purpose);
+        let ids: Vec<u64> = self.in_flight.values().filter(matches).map(|request| request.id).collect();
         ids.into_iter()
-            .filter_map(|id| self.take(peer, id))
+            .filter_map(|id| self.take_request(peer, id))
             .map(|request| RpcResult { request, outcome: Err(RpcFailure::LinkDown) })
             .collect()
     }
 
     /// When the next request times out.
     pub fn next_wake(&self) -> Option<Wake> {
-        self.deadlines.first().map(|&(at, _)| Wake { at, why: "request to another broker times out" })
+        self.deadlines.first().map(|&(at, _)| Wake { at, reason: "request to another broker times out" })
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! Not here: files, faults and memory limits, which the hosts' stores have.
 
-use crate::engine::io::{Ctx, Effect, LogInfo, LogRead, LogStore, ReadError, Sequences, StorageOp};
+use crate::engine::io::{Ctx, Effect, LogInfo, LogRead, LogStore, ReadError, SequenceCounters, StorageOp};
 use crate::engine::prng::Prng;
 use crate::engine::time::{Instant, WallTime};
 use crate::protocol::batch::{Batch, BatchHeader};
@@ -17,13 +17,13 @@ use proptest::test_runner::Config as ProptestConfig;
 use std::ops::{ControlFlow, Range};
 
 /// The number of proptest's cases without `PROPTEST_CASES`.
-const UNTOLD: u32 = 256;
+const DEFAULT_CASES: u32 = 256;
 
 /// The number of cases of a property: the usual one, or `PROPTEST_CASES`, which proptest reads itself.
-pub fn tried(usual: u32) -> ProptestConfig {
-    let told = ProptestConfig::default();
-    let cases = if told.cases == UNTOLD { usual } else { told.cases };
-    ProptestConfig { cases, failure_persistence: None, ..told }
+pub fn proptest_cases(usual: u32) -> ProptestConfig {
+    let config = ProptestConfig::default();
+    let cases = if config.cases == DEFAULT_CASES { usual } else { config.cases };
+    ProptestConfig { cases, failure_persistence: None, ..config }
 }
 
 /// A store in memory. A clone is independent, such as the synced part in a test of power loss.
@@ -32,7 +32,7 @@ pub struct MemoryStore {
     logs: LargeMap<LogId, MemoryLog>,
     meta: LargeMap<String, Bytes>,
     ops: Vec<StorageOp>,
-    /// The opposite of [`LogRead::has_room`].
+    /// The opposite of [`LogRead::has_capacity`].
     pub full: bool,
     /// The opposite of [`LogRead::was_clean`].
     pub unclean: bool,
@@ -43,7 +43,7 @@ pub struct MemoryStore {
     /// Whether the headers of these batches cannot be read either.
     pub are_headers_damaged: bool,
     /// The number of headers that scans have read.
-    pub headers_seen: std::cell::Cell<usize>,
+    pub headers_read: std::cell::Cell<usize>,
 }
 
 #[derive(Debug, Clone)]
@@ -87,19 +87,19 @@ impl MemoryStore {
         &self.logs.get(&log).expect("the log exists").batches
     }
 
-    fn readable(&self, log: LogId) -> Result<&MemoryLog, ReadError> {
+    fn readable_log(&self, log: LogId) -> Result<&MemoryLog, ReadError> {
         if let Some((broken, reason)) = &self.broken
             && *broken == log
         {
-            return Err(ReadError::of_disk(log, reason.clone()));
+            return Err(ReadError::disk_failure(log, reason.clone()));
         }
-        self.logs.get(&log).ok_or_else(|| ReadError::of_disk(log, "no such log".to_owned()))
+        self.logs.get(&log).ok_or_else(|| ReadError::disk_failure(log, "no such log".to_owned()))
     }
 
-    fn check(&self, log: LogId, header: &BatchHeader) -> Result<(), ReadError> {
+    fn check_damage(&self, log: LogId, header: &BatchHeader) -> Result<(), ReadError> {
         match &self.damaged {
-            Some((damaged, stretch)) if *damaged == log && stretch.contains(&header.base_offset) => {
-                Err(ReadError { log, reason: "a bad byte".to_owned(), damaged: Some(stretch.clone()) })
+            Some((damaged, range)) if *damaged == log && range.contains(&header.base_offset) => {
+                Err(ReadError { log, reason: "a bad byte".to_owned(), damaged: Some(range.clone()) })
             }
             _ => Ok(()),
         }
@@ -125,8 +125,8 @@ impl MemoryStore {
             log.info
         );
         let keep = log.position(end_offset - 1);
-        let whole = log.batches.get(keep).is_some_and(|batch| batch.header.next_offset() <= end_offset);
-        log.batches.truncate(keep + usize::from(whole));
+        let is_below_end = log.batches.get(keep).is_some_and(|batch| batch.header.next_offset() <= end_offset);
+        log.batches.truncate(keep + usize::from(is_below_end));
         log.info.end_offset = end_offset;
     }
 
@@ -137,8 +137,8 @@ impl MemoryStore {
             "trimming to {start_offset} outside of {:?}",
             log.info
         );
-        let gone = log.position(start_offset);
-        log.batches.drain(..gone);
+        let removed = log.position(start_offset);
+        log.batches.drain(..removed);
         log.info.start_offset = start_offset;
     }
 }
@@ -149,11 +149,11 @@ impl LogRead for MemoryStore {
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
-        let (id, log) = (log, self.readable(log)?);
+        let (id, log) = (log, self.readable_log(log)?);
         let mut size = 0;
         let mut found = Vec::new();
         for batch in &log.batches[log.position(from)..] {
-            match self.check(id, &batch.header) {
+            match self.check_damage(id, &batch.header) {
                 Err(error) if found.is_empty() => return Err(error),
                 Err(_) => break,
                 Ok(()) => {}
@@ -173,12 +173,12 @@ impl LogRead for MemoryStore {
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
-        let (id, log) = (log, self.readable(log)?);
+        let (id, log) = (log, self.readable_log(log)?);
         for batch in &log.batches[log.position(from)..] {
             if self.are_headers_damaged {
-                self.check(id, &batch.header)?;
+                self.check_damage(id, &batch.header)?;
             }
-            self.headers_seen.set(self.headers_seen.get() + 1);
+            self.headers_read.set(self.headers_read.get() + 1);
             if visit(&batch.header).is_break() {
                 break;
             }
@@ -195,7 +195,7 @@ impl LogRead for MemoryStore {
         self.meta.range(from..).map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect()
     }
 
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         !self.full
     }
 
@@ -207,11 +207,11 @@ impl LogRead for MemoryStore {
 impl LogStore for MemoryStore {
     fn write(&mut self, op: StorageOp) {
         self.ops.push(op.clone());
-        let _gone = self.damaged.take_if(|(damaged, stretch)| match &op {
+        let _repaired = self.damaged.take_if(|(damaged, range)| match &op {
             StorageOp::Rewrite { log, first_offset, end_offset, .. } => {
-                log == damaged && *first_offset <= stretch.start && stretch.end <= *end_offset
+                log == damaged && *first_offset <= range.start && range.end <= *end_offset
             }
-            StorageOp::Truncate { log, end_offset: cut } => log == damaged && *cut <= stretch.start,
+            StorageOp::Truncate { log, end_offset: cut } => log == damaged && *cut <= range.start,
             StorageOp::Reset { log, .. } | StorageOp::DeleteLog { log } => log == damaged,
             _ => false,
         });
@@ -231,10 +231,10 @@ impl LogStore for MemoryStore {
             StorageOp::Trim { log, start_offset } => self.trim(log, start_offset),
             StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
                 let log = self.log_mut(log);
-                let place = |offset| log.batches.partition_point(|batch| batch.header.base_offset < offset);
-                let stretch = place(first_offset)..place(end_offset);
-                assert!(stretch.end < log.batches.len(), "the last batch stays");
-                log.batches.splice(stretch, batches);
+                let index_of = |offset| log.batches.partition_point(|batch| batch.header.base_offset < offset);
+                let range = index_of(first_offset)..index_of(end_offset);
+                assert!(range.end < log.batches.len(), "the last batch stays");
+                log.batches.splice(range, batches);
             }
             StorageOp::Reset { log, offset } => {
                 let log = self.log_mut(log);
@@ -263,7 +263,7 @@ pub struct Harness {
     pub rng: Prng,
     pub store: MemoryStore,
     /// The counters.
-    pub sequences: Sequences,
+    pub sequences: SequenceCounters,
     /// The effects since the last [`Harness::take_effects`].
     pub effects: Vec<Effect>,
 }
@@ -277,7 +277,7 @@ impl Harness {
             wall: WallTime(1_704_067_200_000),
             rng: Prng::new(u64::from(broker.unsigned_abs())),
             store: MemoryStore::new(),
-            sequences: Sequences::default(),
+            sequences: SequenceCounters::default(),
             effects: Vec::new(),
         }
     }
@@ -335,31 +335,31 @@ mod tests {
         store
     }
 
-    fn bases(store: &MemoryStore, from: i64, max_bytes: usize) -> Vec<i64> {
+    fn base_offsets(store: &MemoryStore, from: i64, max_bytes: usize) -> Vec<i64> {
         store.read(LOG, from, max_bytes).expect("readable").iter().map(|batch| batch.header.base_offset).collect()
     }
 
     #[test]
     fn reads_begin_with_the_batch_that_holds_the_offset_and_the_first_is_never_too_large() {
         let store = store();
-        assert_eq!(bases(&store, 1, usize::MAX), [0, 3, 4, 9]);
-        assert_eq!(bases(&store, 6, usize::MAX), [9]);
-        assert_eq!(bases(&store, 0, 1), [0]);
-        assert_eq!(bases(&store, 11, 1), [0_i64; 0]);
+        assert_eq!(base_offsets(&store, 1, usize::MAX), [0, 3, 4, 9]);
+        assert_eq!(base_offsets(&store, 6, usize::MAX), [9]);
+        assert_eq!(base_offsets(&store, 0, 1), [0]);
+        assert_eq!(base_offsets(&store, 11, 1), [0_i64; 0]);
     }
 
     #[test]
     fn truncation_removes_a_batch_that_it_cuts_and_trimming_keeps_it() {
         let mut cut = store();
         cut.write(StorageOp::Truncate { log: LOG, end_offset: 5 });
-        assert_eq!(bases(&cut, 0, usize::MAX), [0, 3]);
+        assert_eq!(base_offsets(&cut, 0, usize::MAX), [0, 3]);
         assert_eq!(cut.logs()[0].end_offset, 5);
         cut.write(StorageOp::Append { log: LOG, batch: batch(5, 1) });
         cut.write(StorageOp::Truncate { log: LOG, end_offset: 0 });
-        assert_eq!((bases(&cut, 0, usize::MAX).len(), cut.logs()[0].end_offset), (0, 0));
+        assert_eq!((base_offsets(&cut, 0, usize::MAX).len(), cut.logs()[0].end_offset), (0, 0));
         let mut trimmed = store();
         trimmed.write(StorageOp::Trim { log: LOG, start_offset: 5 });
-        assert_eq!(bases(&trimmed, 5, usize::MAX), [4, 9]);
+        assert_eq!(base_offsets(&trimmed, 5, usize::MAX), [4, 9]);
         let replayed = MemoryStore::replayed(&trimmed.ops()[..5]);
         assert_eq!(replayed.logs(), store().logs());
     }
@@ -376,7 +376,7 @@ mod tests {
             cx.persist_seq()
         });
         assert_eq!(harness.store.meta_keys("log/4/"), ["log/4/a", "log/4/b"]);
-        assert!(matches!(harness.take_effects()[0], Effect::Persist { seq: told, sync: false } if told == seq));
+        assert!(matches!(harness.take_effects()[0], Effect::Persist { seq: emitted, sync: false } if emitted == seq));
         harness.step(|cx| cx.write(StorageOp::DeleteLog { log: LOG }));
         assert_eq!(harness.store.meta_keys("log/"), ["log/40/a"]);
     }

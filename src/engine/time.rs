@@ -31,7 +31,7 @@ impl Instant {
     }
 
     /// The earliest time after the current step.
-    pub fn soon(self) -> Instant {
+    pub fn just_after(self) -> Instant {
         Instant(self.0 + 1_000)
     }
 
@@ -68,7 +68,7 @@ impl fmt::Display for Instant {
 }
 
 /// A duration for people: `500 ms`, `2.5 s`, `10 s`, `1 m 30 s`, `12 h`. Minutes have no fractions of a second, hours no seconds.
-pub fn span(milliseconds: u64) -> String {
+pub fn format_duration(milliseconds: u64) -> String {
     let (seconds, rest) = (milliseconds / 1_000, milliseconds % 1_000);
     if seconds == 0 {
         return format!("{rest} ms");
@@ -83,9 +83,9 @@ pub fn span(milliseconds: u64) -> String {
 }
 
 /// A duration with its sign: `+5 s`, `-500 ms`.
-pub fn signed_span(milliseconds: i64) -> String {
+pub fn format_signed_duration(milliseconds: i64) -> String {
     let sign = if milliseconds < 0 { '-' } else { '+' };
-    format!("{sign}{}", span(milliseconds.unsigned_abs()))
+    format!("{sign}{}", format_duration(milliseconds.unsigned_abs()))
 }
 
 /// Wall time in milliseconds since the Unix epoch, for record timestamps. It may be skewed, and may jump.
@@ -98,9 +98,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_are_told_as_people_write_them() {
-        let told = [0, 500, 1_000, 2_500, 10_050, 60_000, 90_500, 3_600_000, 43_320_000].map(span);
-        assert_eq!(told, ["0 ms", "500 ms", "1 s", "2.5 s", "10.05 s", "1 m", "1 m 30 s", "1 h", "12 h 2 m"]);
-        assert_eq!([5_000, -500].map(signed_span), ["+5 s", "-500 ms"]);
+    fn durations_are_formatted_for_people() {
+        let formatted = [0, 500, 1_000, 2_500, 10_050, 60_000, 90_500, 3_600_000, 43_320_000].map(format_duration);
+        assert_eq!(formatted, ["0 ms", "500 ms", "1 s", "2.5 s", "10.05 s", "1 m", "1 m 30 s", "1 h", "12 h 2 m"]);
+        assert_eq!([5_000, -500].map(format_signed_duration), ["+5 s", "-500 ms"]);
     }
 }

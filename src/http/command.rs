@@ -1,27 +1,27 @@
 //! `POST /command`: runs a line of the command language, and returns the output of `kafkarium ctl --output json`.
 //!
 //! Invariants: a request that another site's page can send without permission (a form, plain text) is refused. At most
-//! [`AT_ONCE`] commands run at the same time, each on its own thread.
+//! [`CONCURRENT_COMMANDS_MAX`] commands run at the same time, each on its own thread.
 //!
 //! Not here: the commands, and access control (`guard`).
 
-use super::exchange::{Asked, Refusal};
-use crate::common::language::{Answer, run_line};
-use crate::common::picture::census::Door;
+use super::exchange::{HttpError, HttpRequest};
+use crate::common::language::{JsonReply, run_line};
+use crate::common::picture::cluster_api::ClusterApi;
 use hyper::{StatusCode, header};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// Commands that run at once, at most.
-pub(super) const AT_ONCE: usize = 64;
+pub(super) const CONCURRENT_COMMANDS_MAX: usize = 64;
 /// The largest request in bytes, larger than any command.
 const LENGTH_MAX: usize = 1 << 20;
 
 /// A command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Line {
+pub struct CommandBody {
     /// A line of the command language: `kill leader of orders-0`.
     pub line: String,
 }
@@ -30,15 +30,15 @@ pub struct Line {
 ///
 /// # Errors
 /// What is wrong with the request.
-async fn read(asked: Asked) -> Result<String, Refusal> {
-    let kind = asked.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
+async fn read_line(request: HttpRequest) -> Result<String, HttpError> {
+    let kind = request.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();
     if !kind.eq_ignore_ascii_case("application/json") {
         let reason = "a command is JSON: `Content-Type: application/json` and {\"line\": \"status\"}";
         return Err((StatusCode::UNSUPPORTED_MEDIA_TYPE, reason.to_owned()));
     }
-    let body = asked.body(LENGTH_MAX).await?;
-    let parsed = serde_json::from_slice::<Line>(&body);
+    let body = request.read_body(LENGTH_MAX).await?;
+    let parsed = serde_json::from_slice::<CommandBody>(&body);
     let parsed = parsed.map_err(|error| (StatusCode::BAD_REQUEST, format!("no {{\"line\": \"…\"}}: {error}")))?;
     Ok(parsed.line)
 }
@@ -47,13 +47,17 @@ async fn read(asked: Asked) -> Result<String, Refusal> {
 ///
 /// # Errors
 /// Why there is no answer. A command that fails has one.
-pub(super) async fn run(door: Arc<dyn Door>, places: &Arc<Semaphore>, asked: Asked) -> Result<Answer, Refusal> {
-    let line = read(asked).await?;
-    let busy = |_| (StatusCode::SERVICE_UNAVAILABLE, format!("{AT_ONCE} commands are running already"));
-    let place = Arc::clone(places).try_acquire_owned().map_err(busy)?;
+pub(super) async fn run(
+    api: Arc<dyn ClusterApi>,
+    permits: &Arc<Semaphore>,
+    request: HttpRequest,
+) -> Result<JsonReply, HttpError> {
+    let line = read_line(request).await?;
+    let busy = |_| (StatusCode::SERVICE_UNAVAILABLE, format!("{CONCURRENT_COMMANDS_MAX} commands are running already"));
+    let permit = Arc::clone(permits).try_acquire_owned().map_err(busy)?;
     let running = tokio::task::spawn_blocking(move || {
-        let _place = place;
-        Answer::from(run_line(&line, &*door))
+        let _permit = permit;
+        JsonReply::from(run_line(&line, &*api))
     });
     running.await.map_err(|_| (StatusCode::INTERNAL_SERVER_ERROR, "the command panicked".to_owned()))
 }

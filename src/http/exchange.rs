@@ -17,61 +17,61 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 /// The timeout for the body of a request.
-const PATIENCE: Duration = Duration::from_secs(10);
+const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) type Response = hyper::Response<Content>;
+pub(super) type Response = hyper::Response<ResponseBody>;
 /// A response that is being prepared.
-pub(super) type Answering = Pin<Box<dyn Future<Output = Response> + Send>>;
-/// The reason for a refusal.
-pub(super) type Refusal = (StatusCode, String);
+pub(super) type ResponseFuture = Pin<Box<dyn Future<Output = Response> + Send>>;
+/// The status and the message of an error response.
+pub(super) type HttpError = (StatusCode, String);
 
 /// Responds to the requests of a server.
-pub(super) trait Answer: Send + Sync + 'static {
-    fn answer(self: Arc<Self>, request: hyper::Request<Incoming>) -> Answering;
+pub(super) trait HttpService: Send + Sync + 'static {
+    fn handle(self: Arc<Self>, request: hyper::Request<Incoming>) -> ResponseFuture;
 }
 
 /// The body of a response.
-pub(super) enum Content {
-    Whole(Bytes),
-    Parts(Box<dyn Parts>),
+pub(super) enum ResponseBody {
+    Full(Bytes),
+    Stream(Box<dyn BodyStream>),
 }
 
 /// A body that has no end, one part after the other.
-pub(super) trait Parts: Send {
+pub(super) trait BodyStream: Send {
     /// Polls for the next part; `None` ends the body.
     fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Bytes>>;
 }
 
-impl Body for Content {
+impl Body for ResponseBody {
     type Data = Bytes;
     type Error = Infallible;
 
     fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
         let part = match self.get_mut() {
-            Content::Whole(bytes) => Poll::Ready(Some(std::mem::take(bytes)).filter(|bytes| !bytes.is_empty())),
-            Content::Parts(parts) => parts.poll_next(context),
+            ResponseBody::Full(bytes) => Poll::Ready(Some(std::mem::take(bytes)).filter(|bytes| !bytes.is_empty())),
+            ResponseBody::Stream(parts) => parts.poll_next(context),
         };
         part.map(|part| part.map(|part| Ok(Frame::data(part))))
     }
 
     fn is_end_stream(&self) -> bool {
-        matches!(self, Content::Whole(bytes) if bytes.is_empty())
+        matches!(self, ResponseBody::Full(bytes) if bytes.is_empty())
     }
 
     fn size_hint(&self) -> SizeHint {
         match self {
-            Content::Whole(bytes) => SizeHint::with_exact(bytes.len() as u64),
-            Content::Parts(_) => SizeHint::default(),
+            ResponseBody::Full(bytes) => SizeHint::with_exact(bytes.len() as u64),
+            ResponseBody::Stream(_) => SizeHint::default(),
         }
     }
 }
 
 /// A response with a body of a media type.
 pub(super) fn response(status: StatusCode, media_type: &'static str, body: impl Into<Bytes>) -> Response {
-    respond(status, media_type, Content::Whole(body.into()))
+    response_with_body(status, media_type, ResponseBody::Full(body.into()))
 }
 
-pub(super) fn respond(status: StatusCode, media_type: &'static str, body: Content) -> Response {
+pub(super) fn response_with_body(status: StatusCode, media_type: &'static str, body: ResponseBody) -> Response {
     let mut response = hyper::Response::new(body);
     *response.status_mut() = status;
     response.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static(media_type));
@@ -92,26 +92,26 @@ pub(super) fn json(status: StatusCode, value: &impl Serialize) -> Response {
 }
 
 /// A request, as its handler reads it.
-pub(super) struct Asked {
+pub(super) struct HttpRequest {
     pub(super) headers: HeaderMap,
     /// The parts of the path that the route leaves open, decoded.
-    pub(super) open: Vec<String>,
+    pub(super) path_params: Vec<String>,
     /// The parameters after the `?`, decoded.
     pub(super) query: Vec<(String, String)>,
-    body: Incoming,
+    read_body: Incoming,
 }
 
-impl Asked {
+impl HttpRequest {
     /// The values of the parameters with these names.
     ///
     /// # Errors
     /// If there are others, or one of them twice.
-    pub(super) fn only<const N: usize>(&self, names: [&str; N]) -> Result<[Option<&str>; N], Refusal> {
+    pub(super) fn query_params<const N: usize>(&self, names: [&str; N]) -> Result<[Option<&str>; N], HttpError> {
         let mut values = [None; N];
         for (name, value) in &self.query {
             let problem = match names.iter().position(|known| known == name) {
-                Some(place) if values[place].is_none() => {
-                    values[place] = Some(value.as_str());
+                Some(index) if values[index].is_none() => {
+                    values[index] = Some(value.as_str());
                     continue;
                 }
                 Some(_) => format!("the parameter `{name}` is there twice"),
@@ -126,8 +126,8 @@ impl Asked {
     ///
     /// # Errors
     /// If it is longer than `length_max` bytes, takes too long, or does not come to its end.
-    pub(super) async fn body(self, length_max: usize) -> Result<Vec<u8>, Refusal> {
-        let mut body = self.body;
+    pub(super) async fn read_body(self, length_max: usize) -> Result<Vec<u8>, HttpError> {
+        let mut body = self.read_body;
         let read = async {
             let mut all = Vec::new();
             while let Some(frame) = std::future::poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {
@@ -142,7 +142,7 @@ impl Asked {
             Ok(all)
         };
         let late = |_| Err((StatusCode::REQUEST_TIMEOUT, "the request did not come to its end".to_owned()));
-        tokio::time::timeout(PATIENCE, read).await.unwrap_or_else(late)
+        tokio::time::timeout(BODY_TIMEOUT, read).await.unwrap_or_else(late)
     }
 }
 
@@ -151,63 +151,68 @@ pub(super) struct Route<S> {
     /// `{}` stands for any part that is not empty: `/subjects/{}/versions`.
     pub(super) path: &'static str,
     method: Method,
-    handler: Box<dyn Fn(Arc<S>, Asked) -> Answering + Send + Sync>,
+    handler: Box<dyn Fn(Arc<S>, HttpRequest) -> ResponseFuture + Send + Sync>,
 }
 
 impl<S> Route<S> {
     pub(super) fn new<F: Future<Output = Response> + Send + 'static>(
         method: Method,
         path: &'static str,
-        handler: impl Fn(Arc<S>, Asked) -> F + Send + Sync + 'static,
+        handler: impl Fn(Arc<S>, HttpRequest) -> F + Send + Sync + 'static,
     ) -> Route<S> {
-        Route { path, method, handler: Box::new(move |service, asked| Box::pin(handler(service, asked))) }
+        Route { path, method, handler: Box::new(move |service, request| Box::pin(handler(service, request))) }
     }
 }
 
 /// Why no handler responds to a request.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Unrouted {
+pub(super) enum RouteError {
     /// There is no such path.
-    Path,
+    NotFound,
     /// The path has only these methods.
-    Method(String),
+    MethodNotAllowed(String),
     /// A part of the path is no text.
-    Text,
+    InvalidUtf8,
 }
 
 /// The parts of a path that a route leaves open; `None` if it is not the route's.
-fn open_parts<'p>(route: &str, path: &'p str) -> Option<Vec<&'p str>> {
-    let (mut open, mut given) = (Vec::new(), path.split('/'));
-    for wanted in route.split('/') {
+fn match_path<'p>(route: &str, path: &'p str) -> Option<Vec<&'p str>> {
+    let (mut path_params, mut given) = (Vec::new(), path.split('/'));
+    for expected in route.split('/') {
         match given.next()? {
-            part if wanted == "{}" && !part.is_empty() => open.push(part),
-            part if wanted == part => {}
+            part if expected == "{}" && !part.is_empty() => path_params.push(part),
+            part if expected == part => {}
             _ => return None,
         }
     }
-    given.next().is_none().then_some(open)
+    given.next().is_none().then_some(path_params)
 }
 
 /// The route of a request, and the open parts of its path.
-fn find<'r, S>(routes: &'r [Route<S>], method: &Method, path: &str) -> Result<(&'r Route<S>, Vec<String>), Unrouted> {
+fn find_route<'r, S>(
+    routes: &'r [Route<S>],
+    method: &Method,
+    path: &str,
+) -> Result<(&'r Route<S>, Vec<String>), RouteError> {
     let method = if method == Method::HEAD { &Method::GET } else { method };
     let mut allowed = String::new();
     for route in routes {
-        let Some(open) = open_parts(route.path, path) else { continue };
+        let Some(path_params) = match_path(route.path, path) else { continue };
         if route.method == method {
             let text = |part: &str| percent_decode_str(part).decode_utf8().map(|text| text.into_owned());
-            let open = open.into_iter().map(text).collect::<Result<_, _>>().map_err(|_| Unrouted::Text)?;
-            return Ok((route, open));
+            let path_params =
+                path_params.into_iter().map(text).collect::<Result<_, _>>().map_err(|_| RouteError::InvalidUtf8)?;
+            return Ok((route, path_params));
         }
         let comma = if allowed.is_empty() { "" } else { "," };
         let name = if route.method == Method::GET { "GET,HEAD" } else { route.method.as_str() };
         allowed.extend([comma, name]);
     }
-    Err(if allowed.is_empty() { Unrouted::Path } else { Unrouted::Method(allowed) })
+    Err(if allowed.is_empty() { RouteError::NotFound } else { RouteError::MethodNotAllowed(allowed) })
 }
 
 /// The parameters after the `?` (`application/x-www-form-urlencoded`).
-fn parameters(query: &str) -> Vec<(String, String)> {
+fn parse_query(query: &str) -> Vec<(String, String)> {
     let text = |part: &str| percent_decode_str(&part.replace('+', " ")).decode_utf8_lossy().into_owned();
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     pairs
@@ -224,15 +229,15 @@ pub(super) async fn dispatch<S>(
     routes: &[Route<S>],
     service: Arc<S>,
     request: hyper::Request<Incoming>,
-) -> Result<Response, Unrouted> {
-    let (head, body) = request.into_parts();
-    let (route, open) = find(routes, &head.method, head.uri.path())?;
-    let query = parameters(head.uri.query().unwrap_or_default());
-    Ok((route.handler)(service, Asked { headers: head.headers, open, query, body }).await)
+) -> Result<Response, RouteError> {
+    let (head, read_body) = request.into_parts();
+    let (route, path_params) = find_route(routes, &head.method, head.uri.path())?;
+    let query = parse_query(head.uri.query().unwrap_or_default());
+    Ok((route.handler)(service, HttpRequest { headers: head.headers, path_params, query, read_body }).await)
 }
 
 /// Adds the methods of a path to the response that refuses another one.
-pub(super) fn allow(mut response: Response, methods: &str) -> Response {
+pub(super) fn with_allow_header(mut response: Response, methods: &str) -> Response {
     let methods = header::HeaderValue::from_str(methods).expect("names of methods");
     response.headers_mut().insert(header::ALLOW, methods);
     response
@@ -250,21 +255,26 @@ mod tests {
             route(Method::GET, "/subjects/{}/versions/{}"),
             route(Method::DELETE, "/subjects/{}/versions/{}"),
         ];
-        let found = |method, path| find(&routes, &method, path).map(|(route, open)| (route.path, open.join(" ")));
+        let found = |method, path| {
+            find_route(&routes, &method, path).map(|(route, path_params)| (route.path, path_params.join(" ")))
+        };
         assert_eq!(found(Method::HEAD, "/subjects"), Ok(("/subjects", String::new())));
         let version = Ok(("/subjects/{}/versions/{}", "a/b ß 1".to_owned()));
         assert_eq!(found(Method::DELETE, "/subjects/a%2Fb%20%C3%9F/versions/1"), version);
         for path in ["/", "/subjects/", "/Subjects", "/subjects/a/versions", "/subjects//versions/1", "//subjects", ""]
         {
-            assert_eq!(found(Method::GET, path), Err(Unrouted::Path), "{path}");
+            assert_eq!(found(Method::GET, path), Err(RouteError::NotFound), "{path}");
         }
-        assert_eq!(found(Method::GET, "/subjects/%FF/versions/1"), Err(Unrouted::Text));
-        assert_eq!(found(Method::PUT, "/subjects/a/versions/1"), Err(Unrouted::Method("GET,HEAD,DELETE".to_owned())));
+        assert_eq!(found(Method::GET, "/subjects/%FF/versions/1"), Err(RouteError::InvalidUtf8));
+        assert_eq!(
+            found(Method::PUT, "/subjects/a/versions/1"),
+            Err(RouteError::MethodNotAllowed("GET,HEAD,DELETE".to_owned()))
+        );
     }
 
     #[test]
     fn parameters_are_decoded() {
-        let pairs = |query| parameters(query).into_iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let pairs = |query| parse_query(query).into_iter().map(|(name, value)| format!("{name}={value}")).collect();
         for (query, expected) in [
             ("", &[][..]),
             ("topic=a+b%20c%2B&x", &["topic=a b c+", "x="]),

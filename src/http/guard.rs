@@ -7,7 +7,7 @@
 //!
 //! Not here: the requests. Commands also need their own content type (`command`).
 
-use super::exchange::Refusal;
+use super::exchange::HttpError;
 use crate::client::secret::Secret;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -17,11 +17,11 @@ use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use std::net::IpAddr;
 
 /// The header in which browsers describe the origin of a request (Fetch Metadata).
-const SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
-/// See the module.
+/// Checks the token, the host and the origin of requests.
 #[derive(Debug, Clone)]
-pub(super) struct Guard {
+pub(super) struct AccessGuard {
     token: Option<[u8; SHA256_OUTPUT_LEN]>,
 }
 
@@ -37,12 +37,12 @@ fn host_of(authority: &str) -> &str {
     authority.rsplit_once(':').map_or(authority, |(host, _)| host)
 }
 
-fn is_here(host: &str) -> bool {
+fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 /// The token of an `Authorization` header. Clients that support only `Basic` send it as the password of any user.
-fn given_token(value: &str) -> Option<String> {
+fn parse_token(value: &str) -> Option<String> {
     let (scheme, given) = value.split_once(' ')?;
     let given = given.trim();
     if scheme.eq_ignore_ascii_case("bearer") {
@@ -52,28 +52,28 @@ fn given_token(value: &str) -> Option<String> {
     String::from_utf8(login).ok()?.split_once(':').map(|(_, password)| password.to_owned())
 }
 
-impl Guard {
+impl AccessGuard {
     /// Allows clients with the token; without a token, clients on this machine.
-    pub(super) fn new(token: Option<&Secret>) -> Guard {
-        Guard { token: token.map(|token| hash(token.reveal())) }
+    pub(super) fn new(token: Option<&Secret>) -> AccessGuard {
+        AccessGuard { token: token.map(|token| hash(token.reveal())) }
     }
 
     /// Whether a request has access.
     ///
     /// # Errors
     /// Why not.
-    pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), Refusal> {
+    pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), HttpError> {
         let text = |name: &HeaderName| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
         let host = text(&header::HOST).unwrap_or_default();
         match &self.token {
             Some(token) => {
-                let given = text(&header::AUTHORIZATION).and_then(given_token);
+                let given = text(&header::AUTHORIZATION).and_then(parse_token);
                 if given.as_deref().map(hash).as_ref() != Some(token) {
                     let reason = "this needs the token: `Authorization: Bearer TOKEN`";
                     return Err((StatusCode::UNAUTHORIZED, reason.to_owned()));
                 }
             }
-            None if !is_here(host_of(host)) => {
+            None if !is_loopback(host_of(host)) => {
                 let reason = "without --http-token this answers only requests to localhost or a loopback address";
                 return Err((StatusCode::FORBIDDEN, reason.to_owned()));
             }
@@ -83,7 +83,7 @@ impl Guard {
             text(&header::ORIGIN).map(|origin| origin.parse::<Uri>().ok().and_then(|uri| uri.into_parts().authority));
         let is_foreign = match origin {
             Some(authority) => authority.is_none_or(|authority| !authority.as_str().eq_ignore_ascii_case(host)),
-            None => text(&SITE).is_some_and(|site| !matches!(site, "same-origin" | "none")),
+            None => text(&SEC_FETCH_SITE).is_some_and(|site| !matches!(site, "same-origin" | "none")),
         };
         if is_foreign {
             return Err((StatusCode::FORBIDDEN, "pages of other sites are not answered".to_owned()));
@@ -96,49 +96,49 @@ impl Guard {
 mod tests {
     use super::*;
 
-    fn answer(token: Option<&str>, headers: &[(&'static str, &str)]) -> u16 {
-        let guard = Guard::new(token.map(Secret::from).as_ref());
+    fn status_of(token: Option<&str>, headers: &[(&'static str, &str)]) -> u16 {
+        let guard = AccessGuard::new(token.map(Secret::from).as_ref());
         let headers =
             headers.iter().map(|(name, value)| (HeaderName::from_static(name), value.parse().expect("a value")));
         guard.check(&headers.collect()).map_or_else(|(status, _)| status.as_u16(), |()| 200)
     }
 
     #[test]
-    fn without_a_token_only_this_machine_is_answered() {
+    fn without_a_token_only_loopback_hosts_are_allowed() {
         for host in ["localhost", "localhost:9308", "LOCALHOST:1", "127.0.0.1:9308", "127.8.0.1", "[::1]:9308"] {
-            assert_eq!(answer(None, &[("host", host)]), 200, "{host}");
+            assert_eq!(status_of(None, &[("host", host)]), 200, "{host}");
         }
         for host in
             ["", "example.org:9308", "localhost.example.org", "192.168.1.2:9308", "0.0.0.0", "[::]:1", "[fe80::1]:1"]
         {
-            assert_eq!(answer(None, &[("host", host)]), 403, "{host}");
+            assert_eq!(status_of(None, &[("host", host)]), 403, "{host}");
         }
-        assert_eq!(answer(None, &[]), 403, "no host at all");
+        assert_eq!(status_of(None, &[]), 403, "no host at all");
     }
 
     #[test]
-    fn pages_of_other_sites_are_not_answered() {
+    fn cross_site_requests_are_rejected() {
         let host = ("host", "localhost:9308");
-        assert_eq!(answer(None, &[host, ("origin", "http://localhost:9308")]), 200);
+        assert_eq!(status_of(None, &[host, ("origin", "http://localhost:9308")]), 200);
         for origin in ["http://example.org", "http://localhost:8080", "null", "?"] {
-            assert_eq!(answer(None, &[host, ("origin", origin)]), 403, "{origin}");
+            assert_eq!(status_of(None, &[host, ("origin", origin)]), 403, "{origin}");
         }
-        assert_eq!(answer(None, &[host, ("sec-fetch-site", "cross-site")]), 403);
-        assert_eq!(answer(None, &[host, ("sec-fetch-site", "none")]), 200, "typed into the address line");
+        assert_eq!(status_of(None, &[host, ("sec-fetch-site", "cross-site")]), 403);
+        assert_eq!(status_of(None, &[host, ("sec-fetch-site", "none")]), 200, "typed into the address line");
         let token = ("authorization", "Bearer abc");
-        assert_eq!(answer(Some("abc"), &[("host", "lab:1"), token, ("origin", "http://example.org")]), 403);
+        assert_eq!(status_of(Some("abc"), &[("host", "lab:1"), token, ("origin", "http://example.org")]), 403);
     }
 
     #[test]
-    fn with_a_token_whoever_has_it_is_answered_wherever_he_is() {
+    fn the_token_gives_access_from_any_host() {
         let host = ("host", "lab.example.org:9308");
-        assert_eq!(answer(Some("abc"), &[host, ("authorization", "Bearer abc")]), 200);
-        assert_eq!(answer(Some("abc"), &[host, ("authorization", "bearer  abc")]), 200);
-        assert_eq!(answer(Some("abc"), &[host, ("authorization", "Basic YW5uYTphYmM=")]), 200, "anna:abc");
+        assert_eq!(status_of(Some("abc"), &[host, ("authorization", "Bearer abc")]), 200);
+        assert_eq!(status_of(Some("abc"), &[host, ("authorization", "bearer  abc")]), 200);
+        assert_eq!(status_of(Some("abc"), &[host, ("authorization", "Basic YW5uYTphYmM=")]), 200, "anna:abc");
         for given in ["Bearer abd", "Bearer", "Basic abc", "Basic YW5uYTphYmQ=", "Basic YWJj", "abc", "Bearer "] {
-            assert_eq!(answer(Some("abc"), &[host, ("authorization", given)]), 401, "{given}");
+            assert_eq!(status_of(Some("abc"), &[host, ("authorization", given)]), 401, "{given}");
         }
-        assert_eq!(answer(Some("abc"), &[("host", "localhost")]), 401, "on this machine too");
-        assert!(!format!("{:?}", Guard::new(Some(&Secret::from("abc")))).contains("abc"));
+        assert_eq!(status_of(Some("abc"), &[("host", "localhost")]), 401, "on this machine too");
+        assert!(!format!("{:?}", AccessGuard::new(Some(&Secret::from("abc")))).contains("abc"));
     }
 }

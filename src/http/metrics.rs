@@ -8,8 +8,8 @@
 //!
 //! Not here: the source of the values (`census`).
 
-use super::lag::Ends;
-use crate::common::picture::census::{BrokerCensus, Census, PartitionCensus, Took};
+use super::lag::WatermarkHistory;
+use crate::common::picture::cluster_api::{BrokerReport, ClusterReport, Latency, PartitionReport};
 use crate::sorted::LargeMap;
 use std::fmt::{Display, Write};
 
@@ -29,22 +29,22 @@ pub struct Metric {
     /// The help text.
     pub help: &'static str,
     pub labels: &'static [&'static str],
-    write: fn(&Seen, &mut Samples),
+    write: fn(&MetricSource, &mut SampleWriter),
 }
 
 /// The source of all values.
-struct Seen<'a> {
-    census: &'a Census,
-    ends: &'a Ends,
+struct MetricSource<'a> {
+    report: &'a ClusterReport,
+    watermarks: &'a WatermarkHistory,
 }
 
 /// The output for one metric.
-struct Samples<'a> {
+struct SampleWriter<'a> {
     page: &'a mut String,
     metric: &'static Metric,
 }
 
-impl Samples<'_> {
+impl SampleWriter<'_> {
     /// Adds a value; its labels' values are in the order of their names.
     fn add(&mut self, labels: &[&dyn Display], value: impl Display) {
         debug_assert_eq!(labels.len(), self.metric.labels.len(), "{}", self.metric.name);
@@ -53,13 +53,13 @@ impl Samples<'_> {
             self.page.push(if index == 0 { '{' } else { ',' });
             // Writing into a string cannot fail.
             let _ = write!(self.page, "{name}=\"");
-            let _ = write!(Escaped(self.page), "{label}");
+            let _ = write!(LabelEscaper(self.page), "{label}");
             self.page.push('"');
         }
         let _ = writeln!(self.page, "{} {value}", if labels.is_empty() { "" } else { "}" });
     }
 
-    fn maybe(&mut self, labels: &[&dyn Display], value: Option<impl Display>) {
+    fn add_if_known(&mut self, labels: &[&dyn Display], value: Option<impl Display>) {
         if let Some(value) = value {
             self.add(labels, value);
         }
@@ -67,9 +67,9 @@ impl Samples<'_> {
 }
 
 /// Escapes what is written as the value of a label.
-struct Escaped<'a>(&'a mut String);
+struct LabelEscaper<'a>(&'a mut String);
 
-impl Write for Escaped<'_> {
+impl Write for LabelEscaper<'_> {
     fn write_str(&mut self, text: &str) -> std::fmt::Result {
         for letter in text.chars() {
             match letter {
@@ -83,16 +83,16 @@ impl Write for Escaped<'_> {
     }
 }
 
-const PARTITION: &[&str] = &["partition", "topic"];
-const OFFSET: &[&str] = &["consumergroup", "partition", "topic"];
-const GROUP_TOPIC: &[&str] = &["consumergroup", "topic"];
-const BROKER: &[&str] = &["broker"];
+const PARTITION_LABELS: &[&str] = &["partition", "topic"];
+const OFFSET_LABELS: &[&str] = &["consumergroup", "partition", "topic"];
+const GROUP_TOPIC_LABELS: &[&str] = &["consumergroup", "topic"];
+const BROKER_LABELS: &[&str] = &["broker"];
 
 const fn gauge(
     name: &'static str,
     labels: &'static [&'static str],
     help: &'static str,
-    write: fn(&Seen, &mut Samples),
+    write: fn(&MetricSource, &mut SampleWriter),
 ) -> Metric {
     Metric { name, kind: MetricType::Gauge, help, labels, write }
 }
@@ -101,154 +101,167 @@ const fn counter(
     name: &'static str,
     labels: &'static [&'static str],
     help: &'static str,
-    write: fn(&Seen, &mut Samples),
+    write: fn(&MetricSource, &mut SampleWriter),
 ) -> Metric {
     Metric { name, kind: MetricType::Counter, help, labels, write }
 }
 
 /// Writes a value of each partition where it is known.
-fn partitions<T: Display>(seen: &Seen, out: &mut Samples, value: impl Fn(&PartitionCensus) -> Option<T>) {
-    for one in &seen.census.partitions {
-        out.maybe(&[&one.partition, &one.topic], value(one));
+fn per_partition<T: Display>(
+    source: &MetricSource,
+    out: &mut SampleWriter,
+    value: impl Fn(&PartitionReport) -> Option<T>,
+) {
+    for one in &source.report.partitions {
+        out.add_if_known(&[&one.partition, &one.topic], value(one));
     }
 }
 
 /// Writes a value of each running broker. A stopped one has none, as if its exporter were gone.
-fn brokers<T: Display>(seen: &Seen, out: &mut Samples, value: impl Fn(&BrokerCensus) -> Option<T>) {
-    for broker in seen.census.brokers.iter().filter(|broker| broker.is_up) {
-        out.maybe(&[&broker.id], value(broker));
+fn per_broker<T: Display>(source: &MetricSource, out: &mut SampleWriter, value: impl Fn(&BrokerReport) -> Option<T>) {
+    for broker in source.report.brokers.iter().filter(|broker| broker.is_up) {
+        out.add_if_known(&[&broker.id], value(broker));
     }
 }
 
 /// Counts the partitions of a kind that each running broker leads.
-fn led(seen: &Seen, out: &mut Samples, is_one: impl Fn(&PartitionCensus) -> Option<bool>) {
+fn count_by_leader(source: &MetricSource, out: &mut SampleWriter, matches: impl Fn(&PartitionReport) -> Option<bool>) {
     let mut counts: LargeMap<i32, Option<u32>> = LargeMap::new();
-    for partition in &seen.census.partitions {
+    for partition in &source.report.partitions {
         let Some(leader) = partition.leader else { continue };
         let count = counts.entry(leader).or_insert(Some(0));
-        *count = count.zip(is_one(partition)).map(|(count, is_one)| count + u32::from(is_one));
+        *count = count.zip(matches(partition)).map(|(count, matches)| count + u32::from(matches));
     }
-    brokers(seen, out, |broker| counts.get(&broker.id).copied().unwrap_or(Some(0)));
+    per_broker(source, out, |broker| counts.get(&broker.id).copied().unwrap_or(Some(0)));
 }
 
 /// A value that the active controller reports.
-fn controller(seen: &Seen, out: &mut Samples, value: impl Display) {
-    out.maybe(&[&seen.census.controller.unwrap_or_default()], seen.census.controller.map(|_| value));
+fn controller(source: &MetricSource, out: &mut SampleWriter, value: impl Display) {
+    out.add_if_known(&[&source.report.controller.unwrap_or_default()], source.report.controller.map(|_| value));
 }
 
 /// The sum of each group's committed offsets, by topic.
 fn offsets_by_topic(
-    seen: &Seen,
-    out: &mut Samples,
-    value: impl Fn(&crate::common::picture::census::OffsetCensus) -> Option<u64>,
+    source: &MetricSource,
+    out: &mut SampleWriter,
+    value: impl Fn(&crate::common::picture::cluster_api::OffsetReport) -> Option<u64>,
 ) {
-    for group in &seen.census.groups {
+    for group in &source.report.groups {
         for of_topic in group.offsets.chunk_by(|one, next| one.topic == next.topic) {
-            out.maybe(&[&group.name, &of_topic[0].topic], of_topic.iter().map(&value).sum::<Option<u64>>());
+            out.add_if_known(&[&group.name, &of_topic[0].topic], of_topic.iter().map(&value).sum::<Option<u64>>());
         }
     }
 }
 
 /// The response times of each running broker, by API.
-fn took(seen: &Seen, out: &mut Samples, tell: impl Fn(&mut Samples, i32, &str, &Took)) {
-    for broker in seen.census.brokers.iter().filter(is_up) {
-        for (api, took) in broker.counts.iter().flat_map(|counts| &counts.took) {
-            tell(out, broker.id, api, took);
+fn per_api_latency(
+    source: &MetricSource,
+    out: &mut SampleWriter,
+    write: impl Fn(&mut SampleWriter, i32, &str, &Latency),
+) {
+    for broker in source.report.brokers.iter().filter(is_up) {
+        for (api, latency) in broker.counts.iter().flat_map(|counts| &counts.took) {
+            write(out, broker.id, api, latency);
         }
     }
 }
 
-fn is_up(broker: &&BrokerCensus) -> bool {
+fn is_up(broker: &&BrokerReport) -> bool {
     broker.is_up
 }
 
 /// Every metric there is.
 pub static METRICS: &[Metric] = &[
     gauge("kafka_brokers", &[], "Brokers that are up", |seen, out| {
-        out.add(&[], seen.census.brokers.iter().filter(is_up).count());
+        out.add(&[], seen.report.brokers.iter().filter(is_up).count());
     }),
     gauge("kafka_broker_info", &["address", "id"], "1 for each broker that is up", |seen, out| {
-        for broker in seen.census.brokers.iter().filter(is_up) {
-            out.maybe(
+        for broker in seen.report.brokers.iter().filter(is_up) {
+            out.add_if_known(
                 &[&broker.address.as_deref().unwrap_or_default(), &broker.id],
                 broker.address.as_ref().map(|_| 1),
             );
         }
     }),
     gauge("kafka_topic_partitions", &["topic"], "Partitions of a topic", |seen, out| {
-        for topic in seen.census.topics() {
+        for topic in seen.report.topics() {
             out.add(&[&topic.name], topic.partitions);
         }
     }),
-    gauge("kafka_topic_partition_current_offset", PARTITION, "The high watermark", |seen, out| {
-        partitions(seen, out, |one| one.high_watermark);
+    gauge("kafka_topic_partition_current_offset", PARTITION_LABELS, "The high watermark", |seen, out| {
+        per_partition(seen, out, |one| one.high_watermark);
     }),
-    gauge("kafka_topic_partition_oldest_offset", PARTITION, "The log start offset", |seen, out| {
-        partitions(seen, out, |one| one.log_start);
+    gauge("kafka_topic_partition_oldest_offset", PARTITION_LABELS, "The log start offset", |seen, out| {
+        per_partition(seen, out, |one| one.log_start);
     }),
-    gauge("kafka_topic_partition_in_sync_replica", PARTITION, "In-sync replicas", |seen, out| {
-        partitions(seen, out, |one| Some(one.isr.len()));
-    }),
-    gauge("kafka_topic_partition_leader", PARTITION, "The leader's id; missing without a leader", |seen, out| {
-        partitions(seen, out, |one| one.leader);
+    gauge("kafka_topic_partition_in_sync_replica", PARTITION_LABELS, "In-sync replicas", |seen, out| {
+        per_partition(seen, out, |one| Some(one.isr.len()));
     }),
     gauge(
+        "kafka_topic_partition_leader",
+        PARTITION_LABELS,
+        "The leader's id; missing without a leader",
+        |seen, out| {
+            per_partition(seen, out, |one| one.leader);
+        },
+    ),
+    gauge(
         "kafka_topic_partition_leader_is_preferred",
-        PARTITION,
+        PARTITION_LABELS,
         "1 if the preferred replica is the leader",
         |seen, out| {
-            partitions(seen, out, |one| {
+            per_partition(seen, out, |one| {
                 let preferred = one.replicas.first().map(|replica| replica.broker);
                 Some(u8::from(one.leader.is_some() && one.leader == preferred))
             });
         },
     ),
-    gauge("kafka_topic_partition_replicas", PARTITION, "Replicas", |seen, out| {
-        partitions(seen, out, |one| Some(one.replicas.len()));
+    gauge("kafka_topic_partition_replicas", PARTITION_LABELS, "Replicas", |seen, out| {
+        per_partition(seen, out, |one| Some(one.replicas.len()));
     }),
     gauge(
         "kafka_topic_partition_under_replicated_partition",
-        PARTITION,
+        PARTITION_LABELS,
         "1 if the partition is under-replicated",
         |seen, out| {
-            partitions(seen, out, |one| Some(u8::from(one.under_replicated)));
+            per_partition(seen, out, |one| Some(u8::from(one.under_replicated)));
         },
     ),
     gauge("kafka_consumergroup_members", &["consumergroup"], "Members of a group", |seen, out| {
-        for group in &seen.census.groups {
-            out.maybe(&[&group.name], group.members.as_ref().map(Vec::len));
+        for group in &seen.report.groups {
+            out.add_if_known(&[&group.name], group.members.as_ref().map(Vec::len));
         }
     }),
-    gauge("kafka_consumergroup_current_offset", OFFSET, "The committed offset of a group", |seen, out| {
-        for group in &seen.census.groups {
+    gauge("kafka_consumergroup_current_offset", OFFSET_LABELS, "The committed offset of a group", |seen, out| {
+        for group in &seen.report.groups {
             group.offsets.iter().for_each(|one| out.add(&[&group.name, &one.partition, &one.topic], one.committed));
         }
     }),
     gauge(
         "kafka_consumergroup_current_offset_sum",
-        GROUP_TOPIC,
+        GROUP_TOPIC_LABELS,
         "The sum over the partitions of a topic",
         |seen, out| {
             offsets_by_topic(seen, out, |one| u64::try_from(one.committed).ok());
         },
     ),
-    gauge("kafka_consumergroup_lag", OFFSET, "The lag of a group in records", |seen, out| {
-        for group in &seen.census.groups {
-            group.offsets.iter().for_each(|one| out.maybe(&[&group.name, &one.partition, &one.topic], one.lag));
+    gauge("kafka_consumergroup_lag", OFFSET_LABELS, "The lag of a group in records", |seen, out| {
+        for group in &seen.report.groups {
+            group.offsets.iter().for_each(|one| out.add_if_known(&[&group.name, &one.partition, &one.topic], one.lag));
         }
     }),
-    gauge("kafka_consumergroup_lag_sum", GROUP_TOPIC, "The sum over the partitions of a topic", |seen, out| {
+    gauge("kafka_consumergroup_lag_sum", GROUP_TOPIC_LABELS, "The sum over the partitions of a topic", |seen, out| {
         offsets_by_topic(seen, out, |one| one.lag);
     }),
     gauge(
         "kafka_consumergroup_lag_seconds",
-        OFFSET,
+        OFFSET_LABELS,
         "The lag of a group in seconds: the age of the next record; known from the second scrape on",
         |seen, out| {
-            for group in &seen.census.groups {
+            for group in &seen.report.groups {
                 for one in &group.offsets {
-                    let seconds = seen.ends.seconds_behind(&one.topic, one.partition, one.committed);
-                    out.maybe(
+                    let seconds = seen.watermarks.seconds_behind(&one.topic, one.partition, one.committed);
+                    out.add_if_known(
                         &[&group.name, &one.partition, &one.topic],
                         seconds.map(|seconds| format!("{seconds:.3}")),
                     );
@@ -257,51 +270,56 @@ pub static METRICS: &[Metric] = &[
         },
     ),
     gauge("kafka_log_log_size", &["broker", "partition", "topic"], "Bytes in a replica's log", |seen, out| {
-        for one in &seen.census.partitions {
+        for one in &seen.report.partitions {
             for replica in &one.replicas {
-                out.maybe(&[&replica.broker, &one.partition, &one.topic], replica.bytes);
+                out.add_if_known(&[&replica.broker, &one.partition, &one.topic], replica.bytes);
             }
         }
     }),
-    gauge("kafka_server_replicamanager_partitioncount", BROKER, "Replicas on a broker", |seen, out| {
-        brokers(seen, out, |broker| Some(broker.replicas));
+    gauge("kafka_server_replicamanager_partitioncount", BROKER_LABELS, "Replicas on a broker", |seen, out| {
+        per_broker(seen, out, |broker| Some(broker.replicas));
     }),
-    gauge("kafka_server_replicamanager_leadercount", BROKER, "Partitions that a broker leads", |seen, out| {
-        brokers(seen, out, |broker| Some(broker.leaders));
+    gauge("kafka_server_replicamanager_leadercount", BROKER_LABELS, "Partitions that a broker leads", |seen, out| {
+        per_broker(seen, out, |broker| Some(broker.leaders));
     }),
     gauge(
         "kafka_server_replicamanager_underreplicatedpartitions",
-        BROKER,
+        BROKER_LABELS,
         "Under-replicated partitions that a broker leads",
-        |seen, out| led(seen, out, |one| Some(one.under_replicated)),
+        |seen, out| count_by_leader(seen, out, |one| Some(one.under_replicated)),
     ),
     gauge(
         "kafka_server_replicamanager_underminisrpartitioncount",
-        BROKER,
+        BROKER_LABELS,
         "Partitions that a broker leads and that refuse writes with acks=all: fewer in sync than min.insync.replicas",
-        |seen, out| led(seen, out, |one| Some(one.isr.len() < one.min_isr? as usize)),
+        |seen, out| count_by_leader(seen, out, |one| Some(one.isr.len() < one.min_isr? as usize)),
     ),
     gauge(
         "kafka_server_replicamanager_atminisrpartitioncount",
-        BROKER,
+        BROKER_LABELS,
         "Partitions that a broker leads and that refuse writes when one more replica is lost",
-        |seen, out| led(seen, out, |one| Some(one.isr.len() == one.min_isr? as usize)),
+        |seen, out| count_by_leader(seen, out, |one| Some(one.isr.len() == one.min_isr? as usize)),
     ),
-    counter("kafka_server_brokertopicmetrics_messagesin_total", BROKER, "Records from producers", |seen, out| {
-        brokers(seen, out, |broker| Some(broker.counts.as_ref()?.records_in));
+    counter(
+        "kafka_server_brokertopicmetrics_messagesin_total",
+        BROKER_LABELS,
+        "Records from producers",
+        |seen, out| {
+            per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.records_in));
+        },
+    ),
+    counter("kafka_server_brokertopicmetrics_bytesin_total", BROKER_LABELS, "Bytes from producers", |seen, out| {
+        per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_in));
     }),
-    counter("kafka_server_brokertopicmetrics_bytesin_total", BROKER, "Bytes from producers", |seen, out| {
-        brokers(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_in));
-    }),
-    counter("kafka_server_brokertopicmetrics_bytesout_total", BROKER, "Bytes to consumers", |seen, out| {
-        brokers(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_out));
+    counter("kafka_server_brokertopicmetrics_bytesout_total", BROKER_LABELS, "Bytes to consumers", |seen, out| {
+        per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_out));
     }),
     counter(
         "kafka_network_requestmetrics_requests_total",
         &["broker", "request"],
         "Requests of clients",
         |seen, out| {
-            for broker in seen.census.brokers.iter().filter(is_up) {
+            for broker in seen.report.brokers.iter().filter(is_up) {
                 for (api, count) in broker.counts.iter().flat_map(|counts| &counts.requests) {
                     out.add(&[&broker.id, api], count);
                 }
@@ -312,14 +330,14 @@ pub static METRICS: &[Metric] = &[
         "kafka_network_requestmetrics_totaltimems_count",
         &["broker", "request"],
         "Responses to clients",
-        |seen, out| took(seen, out, |out, broker, api, took| out.add(&[&broker, &api], took.count)),
+        |seen, out| per_api_latency(seen, out, |out, broker, api, took| out.add(&[&broker, &api], took.count)),
     ),
     gauge(
         "kafka_network_requestmetrics_totaltimems",
         &["broker", "quantile", "request"],
         "Response times in milliseconds, of the last five to ten minutes; a Fetch request waits for records",
         |seen, out| {
-            took(seen, out, |out, broker, api, took| {
+            per_api_latency(seen, out, |out, broker, api, took| {
                 for (quantile, ms) in &took.quantiles {
                     out.add(&[&broker, quantile, &api], format!("{ms:.3}"));
                 }
@@ -328,13 +346,13 @@ pub static METRICS: &[Metric] = &[
     ),
     gauge(
         "kafka_controller_kafkacontroller_activecontrollercount",
-        BROKER,
+        BROKER_LABELS,
         "1 for the active controller",
         |seen, out| {
-            let is_asked = seen.census.controller.is_some();
-            brokers(seen, out, |broker| is_asked.then(|| u8::from(seen.census.controller == Some(broker.id))));
+            let is_asked = seen.report.controller.is_some();
+            per_broker(seen, out, |broker| is_asked.then(|| u8::from(seen.report.controller == Some(broker.id))));
             let is_listed =
-                seen.census.brokers.iter().filter(is_up).any(|broker| Some(broker.id) == seen.census.controller);
+                seen.report.brokers.iter().filter(is_up).any(|broker| Some(broker.id) == seen.report.controller);
             if !is_listed {
                 // The controller is not a running broker.
                 controller(seen, out, 1);
@@ -343,39 +361,44 @@ pub static METRICS: &[Metric] = &[
     ),
     gauge(
         "kafka_controller_kafkacontroller_offlinepartitionscount",
-        BROKER,
+        BROKER_LABELS,
         "Partitions without a leader",
         |seen, out| {
-            controller(seen, out, seen.census.partitions.iter().filter(|one| one.leader.is_none()).count());
+            controller(seen, out, seen.report.partitions.iter().filter(|one| one.leader.is_none()).count());
         },
     ),
-    gauge("kafka_controller_kafkacontroller_globaltopiccount", BROKER, "Topics", |seen, out| {
-        controller(seen, out, seen.census.topics().len());
+    gauge("kafka_controller_kafkacontroller_globaltopiccount", BROKER_LABELS, "Topics", |seen, out| {
+        controller(seen, out, seen.report.topics().len());
     }),
-    gauge("kafka_controller_kafkacontroller_globalpartitioncount", BROKER, "Partitions", |seen, out| {
-        controller(seen, out, seen.census.partitions.len());
+    gauge("kafka_controller_kafkacontroller_globalpartitioncount", BROKER_LABELS, "Partitions", |seen, out| {
+        controller(seen, out, seen.report.partitions.len());
     }),
-    gauge("kafka_controller_kafkacontroller_activebrokercount", BROKER, "Brokers that are up", |seen, out| {
-        controller(seen, out, seen.census.brokers.iter().filter(is_up).count());
-    }),
-    gauge("kafka_controller_kafkacontroller_fencedbrokercount", BROKER, "Brokers that are not up", |seen, out| {
-        controller(seen, out, seen.census.brokers.iter().filter(|broker| !broker.is_up).count());
+    gauge("kafka_controller_kafkacontroller_activebrokercount", BROKER_LABELS, "Brokers that are up", |seen, out| {
+        controller(seen, out, seen.report.brokers.iter().filter(is_up).count());
     }),
     gauge(
+        "kafka_controller_kafkacontroller_fencedbrokercount",
+        BROKER_LABELS,
+        "Brokers that are not up",
+        |seen, out| {
+            controller(seen, out, seen.report.brokers.iter().filter(|broker| !broker.is_up).count());
+        },
+    ),
+    gauge(
         "kafka_controller_kafkacontroller_preferredreplicaimbalancecount",
-        BROKER,
+        BROKER_LABELS,
         "Partitions whose leader is not the preferred replica",
         |seen, out| {
-            let preferred = |one: &PartitionCensus| one.replicas.first().map(|replica| replica.broker);
-            let others = seen.census.partitions.iter().filter(|one| one.leader != preferred(one));
+            let preferred = |one: &PartitionReport| one.replicas.first().map(|replica| replica.broker);
+            let others = seen.report.partitions.iter().filter(|one| one.leader != preferred(one));
             controller(seen, out, others.count());
         },
     ),
 ];
 
-/// The page that Prometheus scrapes. `ends` has this census already.
-pub(super) fn page(census: &Census, ends: &Ends) -> String {
-    let seen = Seen { census, ends };
+/// The page that Prometheus scrapes. `watermarks` has this report already.
+pub(super) fn render_page(report: &ClusterReport, watermarks: &WatermarkHistory) -> String {
+    let source = MetricSource { report, watermarks };
     let mut page = String::new();
     for metric in METRICS {
         let kind = if metric.kind == MetricType::Gauge { "gauge" } else { "counter" };
@@ -383,7 +406,7 @@ pub(super) fn page(census: &Census, ends: &Ends) -> String {
         // Writing into a string cannot fail.
         let _ = writeln!(page, "# HELP {} {}\n# TYPE {} {kind}", metric.name, metric.help, metric.name);
         let head = page.len();
-        (metric.write)(&seen, &mut Samples { page: &mut page, metric });
+        (metric.write)(&source, &mut SampleWriter { page: &mut page, metric });
         if page.len() == head {
             // No value is known.
             page.truncate(begin);
@@ -395,12 +418,12 @@ pub(super) fn page(census: &Census, ends: &Ends) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::census::{GroupCensus, MemberCensus, OffsetCensus, ReplicaCensus};
+    use crate::common::picture::cluster_api::{GroupReport, MemberReport, OffsetReport, ReplicaReport};
     use std::sync::Arc;
 
-    fn partition(topic: &str, leader: Option<i32>, isr: &[i32]) -> PartitionCensus {
-        let replica = |broker| ReplicaCensus { broker, log_end: Some(10), behind: Some(0), bytes: Some(700) };
-        PartitionCensus {
+    fn partition(topic: &str, leader: Option<i32>, isr: &[i32]) -> PartitionReport {
+        let replica = |broker| ReplicaReport { broker, log_end: Some(10), behind: Some(0), bytes: Some(700) };
+        PartitionReport {
             topic: Arc::from(topic),
             partition: 0,
             state: "healthy",
@@ -415,20 +438,20 @@ mod tests {
         }
     }
 
-    fn broker(id: i32, is_up: bool) -> BrokerCensus {
+    fn broker(id: i32, is_up: bool) -> BrokerReport {
         let counts = is_up.then(Default::default);
-        BrokerCensus {
+        BrokerReport {
             id,
             address: Some(format!("127.0.0.1:909{id}")),
             is_up,
             leaders: 1,
             counts,
-            ..BrokerCensus::default()
+            ..BrokerReport::default()
         }
     }
 
-    fn census() -> Census {
-        let offset = OffsetCensus {
+    fn report() -> ClusterReport {
+        let offset = OffsetReport {
             topic: Arc::from("orders"),
             partition: 0,
             committed: 4,
@@ -436,8 +459,8 @@ mod tests {
             lag: Some(6),
         };
         let member =
-            MemberCensus { id: Arc::from("m"), client: Arc::from("c"), host: Arc::from("h"), owns: Vec::new() };
-        let group = GroupCensus {
+            MemberReport { id: Arc::from("m"), client: Arc::from("c"), host: Arc::from("h"), owns: Vec::new() };
+        let group = GroupReport {
             name: Arc::from("a \"quoted\"\\\ngroup"),
             state: "Stable",
             coordinator: 1,
@@ -445,7 +468,7 @@ mod tests {
             lag: Some(6),
             offsets: vec![offset],
         };
-        Census {
+        ClusterReport {
             at_ms: 1_000,
             controller: Some(1),
             brokers: vec![broker(1, true), broker(2, true), broker(3, false)],
@@ -460,10 +483,10 @@ mod tests {
     }
 
     #[test]
-    fn the_text_is_what_prometheus_reads_whatever_people_call_their_groups() {
-        let (census, mut ends) = (census(), Ends::default());
-        ends.note(&census);
-        let page = page(&census, &ends);
+    fn the_page_is_valid_for_prometheus_with_any_group_name() {
+        let (report, mut watermarks) = (report(), WatermarkHistory::default());
+        watermarks.record(&report);
+        let page = render_page(&report, &watermarks);
         let group = r#"{consumergroup="a \"quoted\"\\\ngroup",partition="0",topic="orders"} 6"#;
         assert_eq!(values(&page, "kafka_consumergroup_lag"), [group]);
         assert_eq!(values(&page, "kafka_brokers"), [" 2"]);
@@ -486,8 +509,8 @@ mod tests {
     }
 
     #[test]
-    fn of_a_cluster_that_is_not_known_yet_nothing_is_told_but_that_nobody_is_there() {
-        let page = page(&Census::default(), &Ends::default());
+    fn an_unknown_cluster_reports_only_zero_brokers() {
+        let page = render_page(&ClusterReport::default(), &WatermarkHistory::default());
         assert_eq!(page.lines().filter(|line| !line.starts_with('#')).collect::<Vec<_>>(), ["kafka_brokers 0"]);
     }
 

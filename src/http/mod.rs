@@ -1,7 +1,7 @@
 //! The HTTP API of a cluster: commands, state, events, and metrics for Prometheus.
 //!
-//! A host passes its [`Door`] to [`Server::start`], and gets the address of the server. A schema registry has its own address
-//! ([`Server::start_registry`]), because its clients expect fixed paths.
+//! A host passes its [`ClusterApi`] to [`HttpServer::start`], and gets the address of the server. A schema registry has its own address
+//! ([`HttpServer::start_registry`]), because its clients expect fixed paths.
 //!
 //! Invariants: the server does not slow the cluster down. It has its own thread, concurrent requests share one snapshot, and all readers of events
 //! share one ring buffer. Everything from outside has a limit: connections, headers, bodies, concurrent commands, and the time for each. Web pages in
@@ -16,11 +16,11 @@ mod guard;
 mod lag;
 pub mod metrics;
 mod routes;
-mod schemas;
+mod schema_registry;
 mod server;
 
-pub use routes::{DESCRIPTION, pages};
-pub use server::Server;
+pub use routes::{OPENAPI_JSON, list_endpoints};
+pub use server::HttpServer;
 
 #[cfg(doc)]
-use crate::common::picture::census::Door;
+use crate::common::picture::cluster_api::ClusterApi;

@@ -6,17 +6,17 @@
 //! Not here: connections (`server`), access control (`guard`), metrics (`metrics`).
 
 use super::command;
-use super::events::{Events, From};
+use super::events::{EventHub, StreamStart};
 use super::exchange::{
-    Answer, Answering, Asked, Content, Refusal, Response, Route, Unrouted, allow, dispatch, json, respond, response,
-    text,
+    HttpError, HttpRequest, HttpService, Response, ResponseBody, ResponseFuture, Route, RouteError, dispatch, json,
+    response, response_with_body, text, with_allow_header,
 };
-use super::guard::Guard;
-use super::lag::Ends;
+use super::guard::AccessGuard;
+use super::lag::WatermarkHistory;
 use super::metrics;
-use crate::common::language::{Command, Reply, Tapping};
-use crate::common::picture::census::{Census, Choice, Door, Extent, TopicLedger};
-use crate::common::picture::view::Ledger;
+use crate::common::language::{Command, PipelineRecordsArgs, Reply};
+use crate::common::picture::cluster_api::{ClusterApi, ClusterReport, NameFilter, ReportScope, TopicLedger};
+use crate::common::picture::view::LedgerView;
 use hyper::body::Incoming;
 use hyper::header::{self, HeaderValue};
 use hyper::{Method, StatusCode};
@@ -27,58 +27,61 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 /// The timeout for queries of the cluster's state.
-const PATIENCE: Duration = Duration::from_secs(10);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A request that waits for a census of some extent.
-pub(super) type Asker = (Extent, oneshot::Sender<Arc<Census>>);
+/// A request that waits for a cluster report of some scope.
+pub(super) type ReportRequest = (ReportScope, oneshot::Sender<Arc<ClusterReport>>);
 
 /// The state of all handlers.
-pub(super) struct Service {
-    pub(super) door: Arc<dyn Door>,
-    pub(super) guard: Guard,
-    pub(super) events: Arc<Events>,
+pub(super) struct ApiState {
+    pub(super) api: Arc<dyn ClusterApi>,
+    pub(super) guard: AccessGuard,
+    pub(super) events: Arc<EventHub>,
     pub(super) commands: Arc<Semaphore>,
-    pub(super) counter: mpsc::Sender<Asker>,
-    pub(super) ends: Mutex<Ends>,
+    pub(super) report_requests: mpsc::Sender<ReportRequest>,
+    pub(super) watermarks: Mutex<WatermarkHistory>,
 }
 
 /// The body of an error.
 #[derive(Debug, Serialize)]
-struct Problem {
+struct ErrorBody {
     /// In a sentence.
     error: String,
 }
 
 /// A refusal as a response.
-fn refuse((status, error): Refusal) -> Response {
-    json(status, &Problem { error })
+fn error_response((status, error): HttpError) -> Response {
+    json(status, &ErrorBody { error })
 }
 
-type Told<T = Response> = Result<T, Refusal>;
-type Shared = Arc<Service>;
+type HandlerResult<T = Response> = Result<T, HttpError>;
+type SharedState = Arc<ApiState>;
 
 /// A successful response in JSON.
-fn told(value: &impl Serialize) -> Told {
+fn json_ok(value: &impl Serialize) -> HandlerResult {
     Ok(json(StatusCode::OK, value))
 }
 
-fn late<E>(_: E) -> Refusal {
+fn unavailable_error<E>(_: E) -> HttpError {
     (StatusCode::SERVICE_UNAVAILABLE, "the cluster does not say how it is".to_owned())
 }
 
-impl Service {
+impl ApiState {
     /// Returns a census that began after this call.
-    async fn census(&self, extent: Extent) -> Told<Arc<Census>> {
-        let (asker, answer) = oneshot::channel();
-        self.counter.try_send((extent, asker)).map_err(late)?;
-        tokio::time::timeout(PATIENCE, answer).await.map_err(late)?.map_err(late)
+    async fn report(&self, scope: ReportScope) -> HandlerResult<Arc<ClusterReport>> {
+        let (sender, receiver) = oneshot::channel();
+        self.report_requests.try_send((scope, sender)).map_err(unavailable_error)?;
+        tokio::time::timeout(QUERY_TIMEOUT, receiver).await.map_err(unavailable_error)?.map_err(unavailable_error)
     }
 
     /// Runs something that may wait for brokers.
-    async fn ask<T: Send + 'static>(&self, ask: impl FnOnce(&dyn Door) -> T + Send + 'static) -> Told<T> {
-        let door = Arc::clone(&self.door);
-        let asked = tokio::task::spawn_blocking(move || ask(&*door));
-        tokio::time::timeout(PATIENCE, asked).await.map_err(late)?.map_err(late)
+    async fn call_api<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&dyn ClusterApi) -> T + Send + 'static,
+    ) -> HandlerResult<T> {
+        let api = Arc::clone(&self.api);
+        let task = tokio::task::spawn_blocking(move || call(&*api));
+        tokio::time::timeout(QUERY_TIMEOUT, task).await.map_err(unavailable_error)?.map_err(unavailable_error)
     }
 }
 
@@ -86,20 +89,20 @@ impl Service {
 ///
 /// The response is the output of `kafkarium ctl --output json`; `ok` and `exit_code` show whether the command
 /// succeeded.
-async fn command(service: Shared, asked: Asked) -> Told {
-    told(&command::run(Arc::clone(&service.door), &service.commands, asked).await?)
+async fn command(service: SharedState, request: HttpRequest) -> HandlerResult {
+    json_ok(&command::run(Arc::clone(&service.api), &service.commands, request).await?)
 }
 
 /// How the cluster is: its brokers, partitions, faults and records.
 ///
 /// The same as the `data` of the command `status`.
-async fn status(service: Shared, _: Asked) -> Told {
-    data_of(service.ask(|door| door.execute(Command::Status)).await?)
+async fn status(service: SharedState, _: HttpRequest) -> HandlerResult {
+    reply_data(service.call_api(|api| api.execute(Command::Status)).await?)
 }
 
-fn data_of(reply: Reply) -> Told {
+fn reply_data(reply: Reply) -> HandlerResult {
     match reply {
-        Reply::Done { data, .. } => told(&data),
+        Reply::Done { data, .. } => json_ok(&data),
         Reply::Failed { reason, .. } => Err((StatusCode::SERVICE_UNAVAILABLE, reason)),
     }
 }
@@ -107,45 +110,45 @@ fn data_of(reply: Reply) -> Told {
 /// Which applications write and read which topics, and how much.
 ///
 /// The same as the `data` of the command `pipelines`.
-async fn pipelines(service: Shared, _: Asked) -> Told {
-    let command = Command::Pipelines { name: None, tapping: Tapping::default() };
-    data_of(service.ask(|door| door.execute(command)).await?)
+async fn pipelines(service: SharedState, _: HttpRequest) -> HandlerResult {
+    let command = Command::Pipelines { name: None, tapping: PipelineRecordsArgs::default() };
+    reply_data(service.call_api(|api| api.execute(command)).await?)
 }
 
 /// All brokers, by id.
-async fn brokers(service: Shared, _: Asked) -> Told {
-    told(&service.census(Extent::BROKERS).await?.brokers)
+async fn brokers(service: SharedState, _: HttpRequest) -> HandlerResult {
+    json_ok(&service.report(ReportScope::BROKERS).await?.brokers)
 }
 
 /// All topics, by name.
-async fn topics(service: Shared, _: Asked) -> Told {
-    told(&service.census(of_partitions(None)).await?.topics())
+async fn topics(service: SharedState, _: HttpRequest) -> HandlerResult {
+    json_ok(&service.report(partition_scope(None)).await?.topics())
 }
 
 /// The partitions of one topic, or of all, and no groups.
-fn of_partitions(topic: Option<&str>) -> Extent {
-    Extent { partitions: chosen(topic), groups: Choice::None }
+fn partition_scope(topic: Option<&str>) -> ReportScope {
+    ReportScope { partitions: choice_of(topic), groups: NameFilter::None }
 }
 
-fn chosen(name: Option<&str>) -> Choice {
-    name.map_or(Choice::All, |name| Choice::One(name.to_owned()))
+fn choice_of(name: Option<&str>) -> NameFilter {
+    name.map_or(NameFilter::All, |name| NameFilter::One(name.to_owned()))
 }
 
 /// All partitions with their replicas, by name.
-async fn partitions(service: Shared, asked: Asked) -> Told {
-    let [topic] = asked.only(["topic"])?;
-    told(&service.census(of_partitions(topic)).await?.partitions)
+async fn partitions(service: SharedState, request: HttpRequest) -> HandlerResult {
+    let [topic] = request.query_params(["topic"])?;
+    json_ok(&service.report(partition_scope(topic)).await?.partitions)
 }
 
 /// All consumer groups with their members and offsets, by name.
-async fn groups(service: Shared, asked: Asked) -> Told {
-    let [group] = asked.only(["group"])?;
-    told(&service.census(Extent { partitions: Choice::None, groups: chosen(group) }).await?.groups)
+async fn groups(service: SharedState, request: HttpRequest) -> HandlerResult {
+    let [group] = request.query_params(["group"])?;
+    json_ok(&service.report(ReportScope { partitions: NameFilter::None, groups: choice_of(group) }).await?.groups)
 }
 
 /// What became of acknowledged records.
 #[derive(Debug, Serialize)]
-struct Accounts {
+struct LedgerResponse {
     /// Records that were acknowledged to any producer; `null` for attached and simulated clusters, where this is
     /// unknown
     acked: Option<u64>,
@@ -156,19 +159,19 @@ struct Accounts {
     /// The same by topic
     topics: Option<Vec<TopicLedger>>,
     /// The records that the program itself writes, each followed to its reader; `null` if it wrote none
-    own: Option<Ledger>,
+    own: Option<LedgerView>,
 }
 
 /// The records that were acknowledged to any producer, and how many of them are lost.
-async fn ledger(service: Shared, asked: Asked) -> Told {
-    let [topic] = asked.only(["topic"])?;
-    let own = service.census(Extent::BROKERS).await?.ledger;
-    let topics = service.ask(|door| door.ledger()).await?;
+async fn ledger(service: SharedState, request: HttpRequest) -> HandlerResult {
+    let [topic] = request.query_params(["topic"])?;
+    let own = service.report(ReportScope::BROKERS).await?.ledger;
+    let topics = service.call_api(|api| api.ledger()).await?;
     let is_wanted = |one: &TopicLedger| topic.is_none_or(|topic| topic == one.topic);
     let topics = topics.map(|topics| topics.into_iter().filter(is_wanted).collect::<Vec<_>>());
     let sum = |of: fn(&TopicLedger) -> u64| topics.as_ref().map(|topics| topics.iter().map(of).sum());
     let (acked, lost, unchecked) = (sum(|one| one.acked), sum(|one| one.lost), sum(|one| one.unchecked));
-    told(&Accounts { acked, lost, unchecked, topics, own })
+    json_ok(&LedgerResponse { acked, lost, unchecked, topics, own })
 }
 
 /// Events as they occur (server-sent events): the JSON objects that `serve` prints, one for each event.
@@ -177,23 +180,23 @@ async fn ledger(service: Shared, asked: Asked) -> Told {
 ///
 /// `from_ms` starts with the events since this moment, in milliseconds of the cluster's time. `after` starts after the
 /// event with this id, as the header `Last-Event-ID` does.
-async fn events(service: Shared, asked: Asked) -> Told {
-    let [from_ms, after] = asked.only(["from_ms", "after"])?;
-    let last = asked.headers.get("last-event-id").and_then(|id| id.to_str().ok());
+async fn events(service: SharedState, request: HttpRequest) -> HandlerResult {
+    let [from_ms, after] = request.query_params(["from_ms", "after"])?;
+    let last = request.headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let wrong = |problem: String| (StatusCode::BAD_REQUEST, problem);
     let from_ms = from_ms.map(|text| text.parse().map_err(|_| wrong(format!("from_ms={text} is no number"))));
     let from = match (last.or(after), from_ms.transpose()?) {
-        (Some(id), _) => service.events.parse(id).ok_or_else(|| wrong(format!("{id:?} is no event's id")))?,
-        (None, Some(at_ms)) => From::Moment(at_ms),
-        (None, None) => From::Now,
+        (Some(id), _) => service.events.parse_id(id).ok_or_else(|| wrong(format!("{id:?} is no event's id")))?,
+        (None, Some(at_ms)) => StreamStart::Moment(at_ms),
+        (None, None) => StreamStart::Now,
     };
-    let events = Arc::clone(&service.events).read(from);
-    Ok(respond(StatusCode::OK, "text/event-stream", Content::Parts(Box::new(events))))
+    let events = Arc::clone(&service.events).subscribe(from);
+    Ok(response_with_body(StatusCode::OK, "text/event-stream", ResponseBody::Stream(Box::new(events))))
 }
 
 /// What was seen of the cluster in the last ten minutes, as a file that `kafkarium open` shows.
-async fn recording(service: Shared, _: Asked) -> Told {
-    let file = service.ask(|door| door.recording()).await?.map_err(|reason| (StatusCode::NOT_FOUND, reason))?;
+async fn recording(service: SharedState, _: HttpRequest) -> HandlerResult {
+    let file = service.call_api(|api| api.recording()).await?.map_err(|reason| (StatusCode::NOT_FOUND, reason))?;
     let mut response = response(StatusCode::OK, "application/octet-stream", file);
     let name = HeaderValue::from_static("attachment; filename=\"cluster.krec\"");
     response.headers_mut().insert(header::CONTENT_DISPOSITION, name);
@@ -201,84 +204,86 @@ async fn recording(service: Shared, _: Asked) -> Told {
 }
 
 /// Metrics for Prometheus.
-async fn metrics(service: Shared, _: Asked) -> Told {
-    let census = service.census(Extent::default()).await?;
+async fn metrics(service: SharedState, _: HttpRequest) -> HandlerResult {
+    let report = service.report(ReportScope::default()).await?;
     let page = {
-        let mut ends = service.ends.lock().unwrap_or_else(PoisonError::into_inner);
-        ends.note(&census);
-        metrics::page(&census, &ends)
+        let mut watermarks = service.watermarks.lock().unwrap_or_else(PoisonError::into_inner);
+        watermarks.record(&report);
+        metrics::render_page(&report, &watermarks)
     };
     Ok(response(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", page))
 }
 
 /// Whether the program answers.
-async fn healthz(_: Shared, _: Asked) -> Told {
+async fn healthz(_: SharedState, _: HttpRequest) -> HandlerResult {
     Ok(text("ok\n"))
 }
 
 /// Whether a produce with `acks=all` would succeed.
-async fn readyz(service: Shared, _: Asked) -> Told {
-    match service.ask(|door| door.ready()).await? {
+async fn readyz(service: SharedState, _: HttpRequest) -> HandlerResult {
+    match service.call_api(|api| api.check_ready()).await? {
         Ok(()) => Ok(text("ok\n")),
         Err(reason) => Err((StatusCode::SERVICE_UNAVAILABLE, reason)),
     }
 }
 
-/// The endpoints as OpenAPI 3.1 in JSON. Tests compare it with [`guarded`] and [`open`], the rules of OpenAPI, and real responses.
-pub const DESCRIPTION: &str = include_str!("openapi.json");
+/// The endpoints as OpenAPI 3.1 in JSON. Tests compare it with [`guarded_routes`] and [`public_routes`], the rules of
+/// OpenAPI, and real responses.
+pub const OPENAPI_JSON: &str = include_str!("openapi.json");
 
 /// Each endpoint, and its response in a sentence.
-pub fn pages() -> Vec<(String, String)> {
-    let description: Value = serde_json::from_str(DESCRIPTION).expect("the description is JSON");
+pub fn list_endpoints() -> Vec<(String, String)> {
+    let description: Value = serde_json::from_str(OPENAPI_JSON).expect("the description is JSON");
     let paths = description["paths"].as_object().expect("it has paths");
     let of_path = |(path, methods): (&String, &Value)| {
         let methods = methods.as_object().into_iter().flatten();
-        let told = methods.map(|(method, operation)| {
+        let entries = methods.map(|(method, operation)| {
             (format!("{} {path}", method.to_uppercase()), operation["summary"].as_str().unwrap_or_default().to_owned())
         });
-        told.collect::<Vec<_>>()
+        entries.collect::<Vec<_>>()
     };
     paths.iter().flat_map(of_path).collect()
 }
 
-async fn describe(_: Shared, _: Asked) -> Told {
-    Ok(response(StatusCode::OK, "application/json", DESCRIPTION))
+async fn openapi(_: SharedState, _: HttpRequest) -> HandlerResult {
+    Ok(response(StatusCode::OK, "application/json", OPENAPI_JSON))
 }
 
 /// A page with all endpoints, for browsers.
-async fn index(_: Shared, _: Asked) -> Told {
-    let line = |(request, answer): (String, String)| format!("{request:<16} {answer}\n");
-    let lines: String = pages().into_iter().map(line).collect();
+async fn index(_: SharedState, _: HttpRequest) -> HandlerResult {
+    let line = |(request, summary): (String, String)| format!("{request:<16} {summary}\n");
+    let lines: String = list_endpoints().into_iter().map(line).collect();
     Ok(text(format!("kafkarium over HTTP; /openapi.json describes it.\n\n{lines}")))
 }
 
 /// The response to a request that no handler responds to.
-fn unrouted(reason: Unrouted) -> Response {
+fn route_error_response(reason: RouteError) -> Response {
     match reason {
-        Unrouted::Method(methods) => {
-            allow(refuse((StatusCode::METHOD_NOT_ALLOWED, format!("this page has only {methods}"))), &methods)
-        }
-        Unrouted::Path | Unrouted::Text => {
-            refuse((StatusCode::NOT_FOUND, "there is no such page: /openapi.json lists all".to_owned()))
+        RouteError::MethodNotAllowed(methods) => with_allow_header(
+            error_response((StatusCode::METHOD_NOT_ALLOWED, format!("this page has only {methods}"))),
+            &methods,
+        ),
+        RouteError::NotFound | RouteError::InvalidUtf8 => {
+            error_response((StatusCode::NOT_FOUND, "there is no such page: /openapi.json lists all".to_owned()))
         }
     }
 }
 
-type Routes = Vec<Route<Service>>;
+type Routes = Vec<Route<ApiState>>;
 
-fn route<F: Future<Output = Told> + Send + 'static>(
+fn route<F: Future<Output = HandlerResult> + Send + 'static>(
     method: Method,
     path: &'static str,
-    handler: fn(Shared, Asked) -> F,
-) -> Route<Service> {
-    Route::new(method, path, move |service, asked| {
-        let told = handler(service, asked);
-        async { told.await.unwrap_or_else(refuse) }
+    handler: fn(SharedState, HttpRequest) -> F,
+) -> Route<ApiState> {
+    Route::new(method, path, move |service, request| {
+        let result = handler(service, request);
+        async { result.await.unwrap_or_else(error_response) }
     })
 }
 
 /// Endpoints that need the token, if there is one.
-fn guarded() -> Routes {
+fn guarded_routes() -> Routes {
     vec![
         route(Method::GET, "/", index),
         route(Method::POST, "/command", command),
@@ -292,39 +297,40 @@ fn guarded() -> Routes {
         route(Method::GET, "/events", events),
         route(Method::GET, "/recording", recording),
         route(Method::GET, "/metrics", metrics),
-        route(Method::GET, "/openapi.json", describe),
+        route(Method::GET, "/openapi.json", openapi),
     ]
 }
 
 /// The health checks, which need no token.
-fn open() -> Routes {
+fn public_routes() -> Routes {
     vec![route(Method::GET, "/healthz", healthz), route(Method::GET, "/readyz", readyz)]
 }
 
 /// All endpoints of a cluster.
-pub(super) struct Pages {
-    service: Arc<Service>,
-    guarded: Routes,
-    open: Routes,
+pub(super) struct ClusterService {
+    service: Arc<ApiState>,
+    guarded_routes: Routes,
+    public_routes: Routes,
 }
 
-impl Pages {
-    pub(super) fn new(service: Service) -> Pages {
-        Pages { service: Arc::new(service), guarded: guarded(), open: open() }
+impl ClusterService {
+    pub(super) fn new(service: ApiState) -> ClusterService {
+        ClusterService { service: Arc::new(service), guarded_routes: guarded_routes(), public_routes: public_routes() }
     }
 }
 
-impl Answer for Pages {
-    fn answer(self: Arc<Self>, request: hyper::Request<Incoming>) -> Answering {
+impl HttpService for ClusterService {
+    fn handle(self: Arc<Self>, request: hyper::Request<Incoming>) -> ResponseFuture {
         Box::pin(async move {
             let service = Arc::clone(&self.service);
-            if self.open.iter().any(|route| route.path == request.uri().path()) {
-                return dispatch(&self.open, service, request).await.unwrap_or_else(unrouted);
+            if self.public_routes.iter().any(|route| route.path == request.uri().path()) {
+                return dispatch(&self.public_routes, service, request).await.unwrap_or_else(route_error_response);
             }
-            if let Err(refusal) = service.guard.check(request.headers()) {
-                return refuse(refusal);
+            if let Err(error) = service.guard.check(request.headers()) {
+                return error_response(error);
             }
-            let mut response = dispatch(&self.guarded, service, request).await.unwrap_or_else(unrouted);
+            let mut response =
+                dispatch(&self.guarded_routes, service, request).await.unwrap_or_else(route_error_response);
             let headers = response.headers_mut();
             headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
             headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
@@ -340,13 +346,14 @@ mod tests {
 
     #[test]
     fn every_route_is_described_and_no_other() {
-        let described: LargeSet<String> =
-            pages().into_iter().map(|(request, _)| request.split(' ').nth(1).expect("a path").to_owned()).collect();
-        let routes = guarded().into_iter().chain(open()).map(|route| route.path.to_owned());
-        let answered: LargeSet<String> =
-            routes.filter(|path| !["/", "/openapi.json"].contains(&path.as_str())).collect();
-        assert_eq!(described, answered);
-        let version = serde_json::from_str::<Value>(DESCRIPTION).expect("JSON")["info"]["version"].clone();
+        let described: LargeSet<String> = list_endpoints()
+            .into_iter()
+            .map(|(request, _)| request.split(' ').nth(1).expect("a path").to_owned())
+            .collect();
+        let routes = guarded_routes().into_iter().chain(public_routes()).map(|route| route.path.to_owned());
+        let served: LargeSet<String> = routes.filter(|path| !["/", "/openapi.json"].contains(&path.as_str())).collect();
+        assert_eq!(described, served);
+        let version = serde_json::from_str::<Value>(OPENAPI_JSON).expect("JSON")["info"]["version"].clone();
         assert_eq!(version, env!("CARGO_PKG_VERSION"));
     }
 }

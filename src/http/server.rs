@@ -1,19 +1,19 @@
-//! The HTTP server: a thread that accepts and serves connections until the [`Server`] is dropped.
+//! The HTTP server: a thread that accepts and serves connections until the [`HttpServer`] is dropped.
 //!
-//! Invariants: connections above the limit get no response. The head of a request has to arrive within [`HEAD_TIME`],
+//! Invariants: connections above the limit get no response. The head of a request has to arrive within [`HEAD_TIMEOUT`],
 //! so that silent clients do not use up connections. The end of a connection does not affect others.
 //!
 //! Not here: the responses (`routes`).
 
-use super::command::AT_ONCE;
-use super::events::Events;
-use super::exchange::Answer;
-use super::guard::Guard;
-use super::routes::{Asker, Pages, Service};
-use super::schemas;
+use super::command::CONCURRENT_COMMANDS_MAX;
+use super::events::EventHub;
+use super::exchange::HttpService;
+use super::guard::AccessGuard;
+use super::routes::{ApiState, ClusterService, ReportRequest};
+use super::schema_registry;
 use crate::client::secret::Secret;
-use crate::common::picture::census::Door;
-use crate::common::schemas::registry::Registry;
+use crate::common::picture::cluster_api::ClusterApi;
+use crate::common::schemas::registry::SchemaRegistry;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -30,28 +30,28 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio_rustls::TlsAcceptor;
 
 /// The timeout for a request's head, also on an idle connection, and for the TLS handshake.
-const HEAD_TIME: Duration = Duration::from_secs(30);
+const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest head, bytes.
 const HEAD_MAX: usize = 16 << 10;
 /// The most requests that wait for a census.
-const ASKERS_MAX: usize = 4_096;
+const REPORT_REQUESTS_MAX: usize = 4_096;
 /// The most connections of a schema registry: clients request each schema once.
-const REGISTRY_PLACES: usize = 512;
+const REGISTRY_CONNECTIONS_MAX: usize = 512;
 /// The most requests that wait for a schema registry's topic.
-const REGISTRY_AT_ONCE: usize = 32;
+const REGISTRY_THREADS_MAX: usize = 32;
 /// The pause after an error of `accept`, so that files can be closed.
-const RETRY: Duration = Duration::from_millis(50);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// Serves until it is dropped.
-pub struct Server {
+pub struct HttpServer {
     scheme: &'static str,
     address: SocketAddr,
     /// Dropped to stop the server.
-    over: Option<oneshot::Sender<()>>,
+    shutdown: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Server {
+impl HttpServer {
     /// Serves a cluster. Clients need the `token`; without one only clients on this machine have access. With `tls` clients use HTTPS.
     ///
     /// # Errors
@@ -60,20 +60,20 @@ impl Server {
         listener: TcpListener,
         tls: Option<Arc<ServerConfig>>,
         token: Option<&Secret>,
-        door: Arc<dyn Door>,
-    ) -> io::Result<Server> {
-        let runtime = runtime(AT_ONCE + 8)?;
-        let (counter, askers) = mpsc::channel(ASKERS_MAX);
-        let events = Arc::new(Events::default());
-        runtime.spawn(Arc::clone(&events).hear(Arc::clone(&door)));
-        runtime.spawn(count(Arc::clone(&door), askers));
-        let places = door.places();
-        let guard = Guard::new(token);
-        let commands = Arc::new(Semaphore::new(AT_ONCE));
-        let told = Arc::clone(&door);
-        let service = Service { door, guard, events, commands, counter, ends: Default::default() };
-        let server = Server::run(runtime, listener, tls, Arc::new(Pages::new(service)), places)?;
-        told.answers_at(&server.url());
+        api: Arc<dyn ClusterApi>,
+    ) -> io::Result<HttpServer> {
+        let runtime = runtime(CONCURRENT_COMMANDS_MAX + 8)?;
+        let (report_requests, requests) = mpsc::channel(REPORT_REQUESTS_MAX);
+        let events = Arc::new(EventHub::default());
+        runtime.spawn(Arc::clone(&events).poll_cluster(Arc::clone(&api)));
+        runtime.spawn(serve_reports(Arc::clone(&api), requests));
+        let connections_max = api.max_connections();
+        let guard = AccessGuard::new(token);
+        let commands = Arc::new(Semaphore::new(CONCURRENT_COMMANDS_MAX));
+        let cluster = Arc::clone(&api);
+        let service = ApiState { api, guard, events, commands, report_requests, watermarks: Default::default() };
+        let server = HttpServer::run(runtime, listener, tls, Arc::new(ClusterService::new(service)), connections_max)?;
+        cluster.set_http_url(&server.url());
         Ok(server)
     }
 
@@ -85,28 +85,29 @@ impl Server {
         listener: TcpListener,
         tls: Option<Arc<ServerConfig>>,
         token: Option<&Secret>,
-        registry: Arc<Registry>,
-    ) -> io::Result<Server> {
-        let service = Arc::new(schemas::Pages::new(registry, Guard::new(token)));
-        Server::run(runtime(REGISTRY_AT_ONCE)?, listener, tls, service, REGISTRY_PLACES)
+        registry: Arc<SchemaRegistry>,
+    ) -> io::Result<HttpServer> {
+        let service = Arc::new(schema_registry::RegistryService::new(registry, AccessGuard::new(token)));
+        HttpServer::run(runtime(REGISTRY_THREADS_MAX)?, listener, tls, service, REGISTRY_CONNECTIONS_MAX)
     }
 
     fn run(
         runtime: Runtime,
         listener: TcpListener,
         tls: Option<Arc<ServerConfig>>,
-        service: Arc<dyn Answer>,
-        places: usize,
-    ) -> io::Result<Server> {
+        service: Arc<dyn HttpService>,
+        connections_max: usize,
+    ) -> io::Result<HttpServer> {
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
-        let (over, is_over) = oneshot::channel::<()>();
+        let (shutdown, shutdown_receiver) = oneshot::channel::<()>();
         let scheme = if tls.is_some() { "https" } else { "http" };
-        let entrance = Entrance { service, tls: tls.map(TlsAcceptor::from), places: Arc::new(Semaphore::new(places)) };
+        let acceptor =
+            Acceptor { service, tls: tls.map(TlsAcceptor::from), permits: Arc::new(Semaphore::new(connections_max)) };
         let thread = std::thread::Builder::new()
             .name("http".to_owned())
-            .spawn(move || serve(runtime, listener, &entrance, is_over))?;
-        Ok(Server { scheme, address, over: Some(over), thread: Some(thread) })
+            .spawn(move || serve(runtime, listener, &acceptor, shutdown_receiver))?;
+        Ok(HttpServer { scheme, address, shutdown: Some(shutdown), thread: Some(thread) })
     }
 
     /// The URL: `http://127.0.0.1:9308`. If the server listens on all addresses, it has this machine's name.
@@ -121,9 +122,9 @@ impl Server {
     }
 }
 
-impl Drop for Server {
+impl Drop for HttpServer {
     fn drop(&mut self) {
-        drop(self.over.take());
+        drop(self.shutdown.take());
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }
@@ -141,42 +142,42 @@ fn runtime(waiting: usize) -> io::Result<Runtime> {
 }
 
 /// The state that new connections need.
-struct Entrance {
-    service: Arc<dyn Answer>,
+struct Acceptor {
+    service: Arc<dyn HttpService>,
     /// `None`: without encryption.
     tls: Option<TlsAcceptor>,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
-fn serve(runtime: Runtime, listener: TcpListener, entrance: &Entrance, is_over: oneshot::Receiver<()>) {
+fn serve(runtime: Runtime, listener: TcpListener, acceptor: &Acceptor, shutdown_receiver: oneshot::Receiver<()>) {
     runtime.block_on(async {
         let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
         tokio::select! {
-            () = accept(&listener, entrance) => {}
-            _ = is_over => {}
+            () = accept(&listener, acceptor) => {}
+            _ = shutdown_receiver => {}
         }
     });
     // Commands that still run are abandoned: their cluster stops.
     runtime.shutdown_background();
 }
 
-async fn accept(listener: &tokio::net::TcpListener, entrance: &Entrance) {
+async fn accept(listener: &tokio::net::TcpListener, acceptor: &Acceptor) {
     loop {
         let Ok((stream, _)) = listener.accept().await else {
             // One connection failed, or too many files are open: retrying at once would keep a core busy.
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(ACCEPT_BACKOFF).await;
             continue;
         };
-        let Ok(place) = Arc::clone(&entrance.places).try_acquire_owned() else { continue };
-        let (service, tls) = (Arc::clone(&entrance.service), entrance.tls.clone());
+        let Ok(permit) = Arc::clone(&acceptor.permits).try_acquire_owned() else { continue };
+        let (service, tls) = (Arc::clone(&acceptor.service), acceptor.tls.clone());
         tokio::spawn(async move {
-            let _place = place;
+            let _permit = permit;
             let _ = stream.set_nodelay(true);
             match tls {
-                None => answer(stream, service).await,
+                None => serve_connection(stream, service).await,
                 Some(tls) => {
-                    if let Ok(Ok(stream)) = tokio::time::timeout(HEAD_TIME, tls.accept(stream)).await {
-                        answer(stream, service).await;
+                    if let Ok(Ok(stream)) = tokio::time::timeout(HEAD_TIMEOUT, tls.accept(stream)).await {
+                        serve_connection(stream, service).await;
                     }
                 }
             }
@@ -185,29 +186,29 @@ async fn accept(listener: &tokio::net::TcpListener, entrance: &Entrance) {
 }
 
 /// Answers a connection's requests until one side ends it.
-async fn answer(stream: impl AsyncRead + AsyncWrite + Unpin + 'static, service: Arc<dyn Answer>) {
+async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin + 'static, service: Arc<dyn HttpService>) {
     let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIME).max_buf_size(HEAD_MAX);
+    http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT).max_buf_size(HEAD_MAX);
     // The peer sees the end of its connection anyway.
     let respond = service_fn(|request| {
-        let answering = Arc::clone(&service).answer(request);
-        async { Ok::<_, Infallible>(answering.await) }
+        let response = Arc::clone(&service).handle(request);
+        async { Ok::<_, Infallible>(response.await) }
     });
     let _ = http.serve_connection(TokioIo::new(stream), respond).await;
 }
 
 /// Takes a census for waiting requests. Those of the same extent that came before it share it.
-async fn count(door: Arc<dyn Door>, mut askers: mpsc::Receiver<Asker>) {
+async fn serve_reports(api: Arc<dyn ClusterApi>, mut requests: mpsc::Receiver<ReportRequest>) {
     let mut waiting = Vec::new();
-    while askers.recv_many(&mut waiting, ASKERS_MAX).await > 0 {
-        while let Some((extent, _)) = waiting.first() {
-            let (door, extent) = (Arc::clone(&door), extent.clone());
-            let same = waiting.extract_if(.., |(wanted, _)| *wanted == extent);
-            let same: Vec<_> = same.map(|(_, asker)| asker).collect();
+    while requests.recv_many(&mut waiting, REPORT_REQUESTS_MAX).await > 0 {
+        while let Some((scope, _)) = waiting.first() {
+            let (api, scope) = (Arc::clone(&api), scope.clone());
+            let same = waiting.extract_if(.., |(requested, _)| *requested == scope);
+            let same: Vec<_> = same.map(|(_, sender)| sender).collect();
             // After a panic waiting requests get no response, and the next one starts a new thread.
-            if let Ok(census) = tokio::task::spawn_blocking(move || Arc::new(door.census(&extent))).await {
-                for asker in same {
-                    let _ = asker.send(Arc::clone(&census));
+            if let Ok(report) = tokio::task::spawn_blocking(move || Arc::new(api.report(&scope))).await {
+                for sender in same {
+                    let _ = sender.send(Arc::clone(&report));
                 }
             }
         }

@@ -12,11 +12,11 @@ use crate::cluster::hosts::control_socket::ControlServer;
 use crate::cluster::hosts::data_dir::DataDir;
 use crate::cluster::hosts::listeners;
 use crate::cluster::hosts::live::LiveCluster;
-use crate::cluster::hosts::options::{ClusterOptions, DataPlace, ListenerOptions};
+use crate::cluster::hosts::options::{ClusterOptions, DataLocation, ListenerOptions};
 use crate::common::escape;
 use crate::common::language::values::Setting;
-use crate::common::language::{Execute, Reply, parse_line};
-use crate::common::picture::census::{Choice, Door, Extent};
+use crate::common::language::{CommandExecutor, Reply, parse_line};
+use crate::common::picture::cluster_api::{ClusterApi, NameFilter, ReportScope};
 use serde_json::Value;
 use std::fmt::{self, Display};
 use std::fs::{self, OpenOptions};
@@ -32,19 +32,19 @@ use std::time::{Duration, Instant};
 pub use crate::cluster::hosts::options::Durability;
 pub use crate::engine::config::Timing;
 
-/// How long brokers may take to start; it is a tenth of a second where nobody else is busy.
-const START_PATIENCE: Duration = Duration::from_secs(60);
-/// How long the ledger waits for partitions that nobody leads.
-const LEDGER_PATIENCE: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// So many facts are told of a failed test.
-const FACTS_TOLD: usize = 40;
-/// Seeds that nobody asked for have six digits at most: they are read out and typed again.
-const ANY_SEED_MAX: u64 = 1_000_000;
+/// How long brokers may take to start; on an idle machine it is a tenth of a second.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the ledger waits for partitions without a leader.
+const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How many events the report of a failed test shows.
+const EVENTS_SHOWN: usize = 40;
+/// Random seeds have at most six digits, so that they are easy to type.
+const RANDOM_SEED_MAX: u64 = 1_000_000;
 /// Longer than any test takes.
 const CHAOS_MAX: &str = "1h";
 /// Names the folder of recordings, for every kit.
-const RECORDINGS: &str = "KAFKARIUM_RECORDINGS";
+const RECORDINGS_ENV: &str = "KAFKARIUM_RECORDINGS";
 /// So many letters of a recording's name are the test's: a file's name has 255 bytes at most.
 const NAME_MAX: usize = 50;
 
@@ -93,7 +93,7 @@ pub enum Error {
     },
 }
 
-/// What a command came to.
+/// The result of a command.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Answer {
     /// For people.
@@ -102,7 +102,7 @@ pub struct Answer {
     pub data: Value,
 }
 
-/// What became of the records that were acknowledged to producers, whoever they are.
+/// How many records were acknowledged to producers, and how many of them are lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Ledger {
     /// How many there are.
@@ -111,35 +111,35 @@ pub struct Ledger {
     pub lost: u64,
 }
 
-/// What a cluster is to be like: three brokers with short timeouts that keep records in memory, unless told otherwise.
+/// The options of a cluster. The default is three brokers with short timeouts that keep records in memory.
 #[derive(Debug, Clone)]
 #[must_use = "`start` starts it"]
 pub struct Builder {
     options: ClusterOptions,
 }
 
-/// A running cluster. It ends when it is dropped; if the test panics or the cluster has refused something, it tells what it saw. A test that
-/// panics leaves a recording as well.
+/// A running cluster, which stops when it is dropped. It prints its last events if the test panics or a command has
+/// failed. A panic also saves a recording.
 pub struct Cluster {
     bootstrap: String,
     /// The last fact of its start.
-    started: u64,
-    has_refused: AtomicBool,
+    start_event: u64,
+    has_error: AtomicBool,
     /// Of the faults at random that it had.
     seeds: Mutex<Vec<u64>>,
     /// `None` while it is dropped.
-    running: Option<Running>,
+    running: Option<RunningCluster>,
 }
 
 /// What ends with a cluster, in this order.
-struct Running {
+struct RunningCluster {
     /// Lets `kafkarium ctl` and `kafkarium attach` in, for who stops in a debugger.
     control: Option<ControlServer>,
-    door: Arc<dyn Door>,
+    api: Arc<dyn ClusterApi>,
     live: LiveCluster,
 }
 
-/// A fault that lasts until this is dropped. A refusal is not told then; [`Fault::end`] tells it.
+/// A fault that lasts until this is dropped. Dropping ignores errors; [`Fault::end`] returns them.
 #[must_use = "the fault ends when this is dropped"]
 #[derive(Debug)]
 pub struct Fault<'a> {
@@ -148,20 +148,20 @@ pub struct Fault<'a> {
     end: Option<String>,
 }
 
-/// Faults at random that last until this is dropped. A cluster that did not recover is not told then; [`Chaos::end`] tells it.
+/// Random faults that last until this is dropped. Dropping ignores a failed recovery; [`Chaos::end`] returns it.
 #[must_use = "the faults end when this is dropped"]
 #[derive(Debug)]
 pub struct Chaos<'a> {
     cluster: &'a Cluster,
     line: String,
-    /// Who breaks and mends; `None` once everything is mended.
-    breaking: Option<JoinHandle<Reply>>,
+    /// The thread that injects and heals the faults; `None` once all are healed.
+    chaos_thread: Option<JoinHandle<Reply>>,
 }
 
 impl Builder {
     /// How many brokers, 1 to 9.
-    pub fn brokers(mut self, count: u8) -> Builder {
-        self.options.brokers = count;
+    pub fn brokers(mut self, count_ledger: u8) -> Builder {
+        self.options.brokers = count_ledger;
         self
     }
 
@@ -195,25 +195,25 @@ impl Builder {
     /// # Errors
     /// [`Error::Start`] with what is wrong with a setting, or what the operating system refuses.
     pub fn start(self) -> Result<Cluster, Error> {
-        aside(|| self.start_here()).map_err(Error::Start)
+        on_own_thread(|| self.start_blocking()).map_err(Error::Start)
     }
 
-    fn start_here(self) -> Result<Cluster, Box<dyn std::error::Error + Send + Sync>> {
-        let options = listeners::settled(self.options)?;
-        options.check()?;
-        let mut data = DataDir::open(&options.place)?;
+    fn start_blocking(self) -> Result<Cluster, Box<dyn std::error::Error + Send + Sync>> {
+        let options = listeners::apply_listener_configs(self.options)?;
+        options.validate()?;
+        let mut data = DataDir::open(&options.data_location)?;
         let socket = data.default_socket();
-        data.tell(Some(socket.clone()))?;
+        data.record_holder(Some(socket.clone()))?;
         let live = LiveCluster::start(options, data)?;
-        live.wait_ready(START_PATIENCE)?;
-        live.wait_led();
-        live.admit_users()?;
+        live.wait_ready(START_TIMEOUT)?;
+        live.wait_for_leaders();
+        live.create_users()?;
         // The test needs none, and the path of its folder may be too long for one.
         let control = ControlServer::bind(&socket, Arc::new(live.clone())).ok();
-        let started = live.facts_after(0).0.last().map_or(0, |fact| fact.number);
-        let (bootstrap, door) = (live.bootstrap_servers(), live.door());
-        let running = Some(Running { control, door, live });
-        Ok(Cluster { bootstrap, started, has_refused: AtomicBool::new(false), seeds: Mutex::default(), running })
+        let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
+        let (bootstrap, api) = (live.bootstrap_servers(), live.api());
+        let running = Some(RunningCluster { control, api, live });
+        Ok(Cluster { bootstrap, start_event, has_error: AtomicBool::new(false), seeds: Mutex::default(), running })
     }
 }
 
@@ -228,8 +228,8 @@ impl Cluster {
 
     /// For another cluster: `Cluster::builder().brokers(5).start()`.
     pub fn builder() -> Builder {
-        let (place, durability) = (DataPlace::Ephemeral, Durability::Memory);
-        Builder { options: ClusterOptions { first_port: 0, place, durability, ..ClusterOptions::default() } }
+        let (data_location, durability) = (DataLocation::Ephemeral, Durability::Memory);
+        Builder { options: ClusterOptions { first_port: 0, data_location, durability, ..ClusterOptions::default() } }
     }
 
     /// The bootstrap servers, as clients want them.
@@ -240,7 +240,7 @@ impl Cluster {
     /// The secured bootstrap servers, and the folder with the settings of the users `admin`, `app` and `reader` for each kind of client: `None`
     /// unless it was started with [`Builder::secure`].
     pub fn secured(&self) -> Option<(String, PathBuf)> {
-        self.running().live.secured()
+        self.running().live.secure_endpoint()
     }
 
     /// Makes a topic; each partition has a replica on every broker, up to three.
@@ -252,27 +252,27 @@ impl Cluster {
     }
 
     /// Kills brokers (`2`, `"leader of orders-0"`, `"controller"`), and starts them again afterwards.
-    pub fn killed(&self, who: impl Display) -> Result<Fault<'_>, Error> {
-        let brokers = self.brokers(&format!("kill {who}"))?;
-        Ok(self.until(format!("start {brokers}")))
+    pub fn killed(&self, brokers_spec: impl Display) -> Result<Fault<'_>, Error> {
+        let brokers = self.run_for_brokers(&format!("kill {brokers_spec}"))?;
+        Ok(self.fault_until(format!("start {brokers}")))
     }
 
     /// Lets brokers hang meanwhile: connected, and silent.
-    pub fn suspended(&self, who: impl Display) -> Result<Fault<'_>, Error> {
-        let brokers = self.brokers(&format!("suspend {who}"))?;
-        Ok(self.until(format!("resume {brokers}")))
+    pub fn suspended(&self, brokers_spec: impl Display) -> Result<Fault<'_>, Error> {
+        let brokers = self.run_for_brokers(&format!("suspend {brokers_spec}"))?;
+        Ok(self.fault_until(format!("resume {brokers}")))
     }
 
     /// Loses meanwhile everything that is sent over a link: `"1 clients"`, `"1 2,3"`.
     pub fn cut(&self, link: &str) -> Result<Fault<'_>, Error> {
         self.run(&format!("link cut {link}"))?;
-        Ok(self.until(format!("link heal {link}")))
+        Ok(self.fault_until(format!("link heal {link}")))
     }
 
     /// Delivers meanwhile everything that is sent over a link so much later.
     pub fn delayed(&self, link: &str, by: Duration) -> Result<Fault<'_>, Error> {
         self.run(&format!("link delay {link} {}ms", by.as_millis()))?;
-        Ok(self.until(format!("link heal {link}")))
+        Ok(self.fault_until(format!("link heal {link}")))
     }
 
     /// Drops the next message of a kind: `"response of Produce"`, `"request of OffsetCommit"`.
@@ -281,8 +281,8 @@ impl Cluster {
     }
 
     /// Stops brokers in order and starts them again, one after the other.
-    pub fn restart(&self, who: impl Display) -> Result<(), Error> {
-        self.run(&format!("restart {who}")).map(drop)
+    pub fn restart(&self, brokers_spec: impl Display) -> Result<(), Error> {
+        self.run(&format!("restart {brokers_spec}")).map(drop)
     }
 
     /// Ends every fault, and starts what is down.
@@ -293,11 +293,11 @@ impl Cluster {
     /// Breaks things at random until what this gives is dropped, one at a time; then everything is mended. A seed breaks the same things again in
     /// the same order: `chaos(4711)`. With `chaos(None)` one is drawn, which the report of a failed test has.
     pub fn chaos(&self, seed: impl Into<Option<u64>>) -> Chaos<'_> {
-        let seed = seed.into().unwrap_or_else(|| RandomState::new().hash_one(self.started) % ANY_SEED_MAX);
+        let seed = seed.into().unwrap_or_else(|| RandomState::new().hash_one(self.start_event) % RANDOM_SEED_MAX);
         self.seeds.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
         let line = format!("chaos --seed {seed} --for {CHAOS_MAX}");
         let (live, command) = (self.running().live.clone(), parse_line(&line).expect("a line of ours"));
-        Chaos { cluster: self, line, breaking: Some(thread::spawn(move || live.execute(command))) }
+        Chaos { cluster: self, line, chaos_thread: Some(thread::spawn(move || live.execute(command))) }
     }
 
     /// Waits until something is true: `"isr orders-0 = 1,2,3"`, `"lag billing = 0"`.
@@ -314,7 +314,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::NoTopic`], or [`Error::Unchecked`] if nobody leads a partition.
     pub fn ledger(&self, topic: &str) -> Result<Ledger, Error> {
-        self.noting(aside(|| self.count(topic, Instant::now() + LEDGER_PATIENCE)))
+        self.record_error(on_own_thread(|| self.count_ledger(topic, Instant::now() + LEDGER_TIMEOUT)))
     }
 
     /// Carries out any line of the command language: `"link lose 1 2 20%"`.
@@ -323,17 +323,17 @@ impl Cluster {
     /// [`Error::Refused`] with the cluster's reason, or [`Error::TimedOut`].
     pub fn run(&self, line: &str) -> Result<Answer, Error> {
         let reply = match parse_line(line) {
-            Ok(command) => aside(|| self.running().live.execute(command)),
+            Ok(command) => on_own_thread(|| self.running().live.execute(command)),
             Err(error) => Reply::failed(error.to_string()),
         };
-        self.noting(answer(line, reply))
+        self.record_error(to_result(line, reply))
     }
 
-    /// Tells what the cluster saw last since it was ready, a line a fact, after the seeds of [`Cluster::chaos`].
+    /// The cluster's last events since it was ready, one per line, after the seeds of [`Cluster::chaos`].
     pub fn facts(&self) -> Vec<String> {
-        let facts = aside(|| self.running().door.news(self.started, Duration::ZERO)).facts;
+        let facts = on_own_thread(|| self.running().api.events_after(self.start_event, Duration::ZERO)).events;
         let seeds = self.seeds.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let last = facts[facts.len().saturating_sub(FACTS_TOLD)..].iter().map(|fact| in_words(&fact.line));
+        let last = facts[facts.len().saturating_sub(EVENTS_SHOWN)..].iter().map(|event| format_event(&event.json));
         seeds.iter().map(|seed| format!("chaos with seed {seed}")).chain(last).collect()
     }
 
@@ -343,11 +343,11 @@ impl Cluster {
     /// # Errors
     /// [`Error::Keep`] with what the disk says.
     pub fn keep(&self, name: &str) -> Result<PathBuf, Error> {
-        let named = std::env::var_os(RECORDINGS).filter(|folder| !folder.is_empty());
+        let named = std::env::var_os(RECORDINGS_ENV).filter(|folder| !folder.is_empty());
         let folder = named.map_or_else(|| std::env::temp_dir().join("kafkarium"), PathBuf::from);
         let failed = |path: &Path, reason| Error::Keep { path: path.to_owned(), reason };
-        let recording =
-            aside(|| self.running().door.recording()).map_err(|why| failed(&folder, io::Error::other(why)))?;
+        let recording = on_own_thread(|| self.running().api.recording())
+            .map_err(|message| failed(&folder, io::Error::other(message)))?;
         fs::create_dir_all(&folder).map_err(|error| failed(&folder, error))?;
         let path = folder.join(recording_name(name));
         let file = OpenOptions::new().write(true).create_new(true).open(&path);
@@ -355,45 +355,45 @@ impl Cluster {
         Ok(path)
     }
 
-    fn running(&self) -> &Running {
+    fn running(&self) -> &RunningCluster {
         self.running.as_ref().expect("it runs until it is dropped")
     }
 
-    /// Carries out a line, and tells which brokers it was about.
-    fn brokers(&self, line: &str) -> Result<String, Error> {
-        let answer = self.run(line)?;
-        let brokers = answer.data["brokers"].as_array().expect("a command about brokers names them");
+    /// Runs a command, and returns the ids of the brokers that it affected.
+    fn run_for_brokers(&self, line: &str) -> Result<String, Error> {
+        let output = self.run(line)?;
+        let brokers = output.data["brokers"].as_array().expect("a command about brokers names them");
         Ok(brokers.iter().map(Value::to_string).collect::<Vec<_>>().join(" "))
     }
 
-    fn until(&self, end: String) -> Fault<'_> {
+    fn fault_until(&self, end: String) -> Fault<'_> {
         Fault { cluster: self, end: Some(end) }
     }
 
-    fn count(&self, topic: &str, until: Instant) -> Result<Ledger, Error> {
-        let Running { live, door, .. } = self.running();
-        let extent = Extent { partitions: Choice::One(topic.to_owned()), groups: Choice::None };
-        if door.census(&extent).partitions.is_empty() {
+    fn count_ledger(&self, topic: &str, until: Instant) -> Result<Ledger, Error> {
+        let RunningCluster { live, api, .. } = self.running();
+        let scope = ReportScope { partitions: NameFilter::One(topic.to_owned()), groups: NameFilter::None };
+        if api.report(&scope).partitions.is_empty() {
             return Err(Error::NoTopic(topic.to_owned()));
         }
-        let mut seen = 0;
+        let mut version = 0;
         loop {
-            let told = door.ledger().unwrap_or_default().into_iter().find(|one| one.topic == topic);
+            let counts = api.ledger().unwrap_or_default().into_iter().find(|one| one.topic == topic);
             // Nobody has written to it yet.
-            let Some(told) = told else { return Ok(Ledger::default()) };
-            if told.unchecked == 0 {
-                return Ok(Ledger { acked: told.acked, lost: told.lost });
+            let Some(counts) = counts else { return Ok(Ledger::default()) };
+            if counts.unchecked == 0 {
+                return Ok(Ledger { acked: counts.acked, lost: counts.lost });
             }
             if Instant::now() >= until {
-                return Err(Error::Unchecked { topic: told.topic, acked: told.acked, unchecked: told.unchecked });
+                return Err(Error::Unchecked { topic: counts.topic, acked: counts.acked, unchecked: counts.unchecked });
             }
-            seen = live.wait_change(seen, LOOK_EVERY);
+            version = live.wait_for_change(version, POLL_INTERVAL);
         }
     }
 
     /// Remembers a refusal: a test that ends with `?` fails without a panic.
-    fn noting<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
-        self.has_refused.fetch_or(result.is_err(), Ordering::Relaxed);
+    fn record_error<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
+        self.has_error.fetch_or(result.is_err(), Ordering::Relaxed);
         result
     }
 }
@@ -406,7 +406,7 @@ impl fmt::Debug for Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        if thread::panicking() || self.has_refused.load(Ordering::Relaxed) {
+        if thread::panicking() || self.has_error.load(Ordering::Relaxed) {
             // The test's runner keeps this for the report of a test that has failed.
             eprintln!("What the cluster saw:\n{}", escape::controls(self.facts().join("\n").as_bytes()));
         }
@@ -418,11 +418,11 @@ impl Drop for Cluster {
             }
         }
         let running = self.running.take();
-        aside(|| {
-            if let Some(Running { control, door, live }) = running {
+        on_own_thread(|| {
+            if let Some(RunningCluster { control, api, live }) = running {
                 drop(control);
                 live.shut_down();
-                drop((door, live));
+                drop((api, live));
             }
         });
     }
@@ -453,31 +453,31 @@ impl Chaos<'_> {
     /// # Errors
     /// [`Error::TimedOut`] with the seed if the cluster did not recover from one.
     pub fn end(mut self) -> Result<(), Error> {
-        aside(|| self.mend())
+        on_own_thread(|| self.heal_and_join())
     }
 
-    fn mend(&mut self) -> Result<(), Error> {
-        let breaking = self.breaking.take().expect("it ends once");
-        while !breaking.is_finished() {
+    fn heal_and_join(&mut self) -> Result<(), Error> {
+        let chaos_thread = self.chaos_thread.take().expect("it ends once");
+        while !chaos_thread.is_finished() {
             // It may not have begun yet, and then goes on after the first.
             let _ = self.cluster.running().live.execute(parse_line("heal").expect("a command"));
-            thread::sleep(LOOK_EVERY);
+            thread::sleep(POLL_INTERVAL);
         }
-        let reply = breaking.join().unwrap_or_else(|panic| resume_unwind(panic));
-        self.cluster.noting(answer(&self.line, reply)).map(drop)
+        let reply = chaos_thread.join().unwrap_or_else(|panic| resume_unwind(panic));
+        self.cluster.record_error(to_result(&self.line, reply)).map(drop)
     }
 }
 
 impl Drop for Chaos<'_> {
     fn drop(&mut self) {
-        if self.breaking.is_some() {
+        if self.chaos_thread.is_some() {
             // Its cluster tells at its end that it did not recover.
-            let _ = aside(|| self.mend());
+            let _ = on_own_thread(|| self.heal_and_join());
         }
     }
 }
 
-fn answer(line: &str, reply: Reply) -> Result<Answer, Error> {
+fn to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
     match reply {
         Reply::Done { text, data } => Ok(Answer { text, data }),
         Reply::Failed { reason, exit_code: Reply::TIMED_OUT } => Err(Error::TimedOut { line: line.to_owned(), reason }),
@@ -488,23 +488,24 @@ fn answer(line: &str, reply: Reply) -> Result<Answer, Error> {
 /// A name that no other recording has, with nothing in it that a folder or a shell takes for something else.
 fn recording_name(of: &str) -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
-    let is_plain = |sign: char| sign.is_alphanumeric() || ['_', '.', '-'].contains(&sign);
-    let plain: String = of.chars().map(|sign| if is_plain(sign) { sign } else { '-' }).take(NAME_MAX).collect();
+    let is_plain = |character: char| character.is_alphanumeric() || ['_', '.', '-'].contains(&character);
+    let plain: String =
+        of.chars().map(|character| if is_plain(character) { character } else { '-' }).take(NAME_MAX).collect();
     let moment = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
     format!("{plain}-{moment}-{}-{}.krec", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed))
 }
 
 /// Does something on a thread of its own. A test's thread may belong to a tokio runtime, where another one can neither be waited for nor dropped.
-fn aside<T: Send>(what: impl FnOnce() -> T + Send) -> T {
+fn on_own_thread<T: Send>(what: impl FnOnce() -> T + Send) -> T {
     thread::scope(|scope| scope.spawn(what).join()).unwrap_or_else(|panic| resume_unwind(panic))
 }
 
-/// A fact as people read it: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`.
-fn in_words(fact: &Value) -> String {
+/// Formats an event: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`.
+fn format_event(event: &Value) -> String {
     let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let is_told = |name: &str| !["at_ms", "event", "fact", "what", "id", "cause"].contains(&name);
-    let fields = fact.as_object().into_iter().flatten().filter(|(name, value)| is_told(name) && !value.is_null());
+    let is_shown = |name: &str| !["at_ms", "event", "fact", "what", "id", "cause"].contains(&name);
+    let fields = event.as_object().into_iter().flatten().filter(|(name, value)| is_shown(name) && !value.is_null());
     let fields: Vec<String> = fields.map(|(name, value)| format!("{name}={}", plain(value))).collect();
-    let name = fact.get("fact").unwrap_or(&fact["event"]);
-    format!("{:8.3} s  {}  {}", fact["at_ms"].as_f64().unwrap_or(0.0) / 1000.0, plain(name), fields.join(" "))
+    let name = event.get("fact").unwrap_or(&event["event"]);
+    format!("{:8.3} s  {}  {}", event["at_ms"].as_f64().unwrap_or(0.0) / 1000.0, plain(name), fields.join(" "))
 }

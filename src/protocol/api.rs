@@ -19,7 +19,7 @@
 //! handler does not compile.
 //!
 //! Versions: from Kafka's own minimum up to the latest of `kafka-protocol`, and one more of OffsetCommit and
-//! OffsetFetch (`topic_ids.rs`) and of some other APIs (`later.rs`). Produce is advertised from version 0
+//! OffsetFetch (`topic_ids.rs`) and of some other APIs (`newer_versions.rs`). Produce is advertised from version 0
 //! (KAFKA-18659: librdkafka's detection of compression needs it) and supported from 3, as in Kafka.
 
 /// The table as a macro: variant, key, first and last version, part that answers, types of request and response. Passes
@@ -196,7 +196,7 @@ impl ApiKey {
     }
 
     /// Whether a version is supported.
-    pub fn serves(self, version: i16) -> bool {
+    pub fn supports_version(self, version: i16) -> bool {
         (self.min_version()..=self.max_version()).contains(&version)
     }
 }
@@ -213,7 +213,7 @@ mod tests {
             assert!(api.min_version() <= api.max_version());
         }
         assert_eq!(ApiKey::Produce.advertised_min_version(), 0);
-        assert!(!ApiKey::Produce.serves(2));
+        assert!(!ApiKey::Produce.supports_version(2));
         assert_eq!(ApiKey::from_key(4), None);
     }
 }

@@ -13,11 +13,11 @@ pub const HEADER_SIZE: usize = 61;
 /// The size of base offset and length: `length` does not include them.
 const LENGTH_OVERHEAD: usize = 12;
 /// The position of the format version (magic), the same in all formats.
-const MAGIC_AT: usize = 16;
+const MAGIC_OFFSET: usize = 16;
 /// The smallest valid `length`: the fields of the oldest format before its key (`LegacyRecord.RECORD_OVERHEAD_V0`).
 const LENGTH_MIN: i32 = 14;
 /// The position from which the CRC covers the batch.
-const CRC_COVERS_FROM: usize = 21;
+const CRC_DATA_OFFSET: usize = 21;
 const TIMESTAMP_TYPE_BIT: i16 = 0x08;
 const TRANSACTIONAL_BIT: i16 = 0x10;
 const CONTROL_BIT: i16 = 0x20;
@@ -43,7 +43,7 @@ pub enum BatchError {
     BadCrc,
     /// More than one batch where only one is allowed.
     #[error("a partition takes exactly one record batch a request")]
-    NotAlone,
+    MultipleBatches,
 }
 
 impl BatchError {
@@ -51,7 +51,7 @@ impl BatchError {
     pub fn code(self) -> ErrorCode {
         match self {
             // Kafka ignores a truncated batch, and a request without a batch is invalid.
-            BatchError::Truncated | BatchError::BadCount | BatchError::NotAlone => ErrorCode::InvalidRecord,
+            BatchError::Truncated | BatchError::BadCount | BatchError::MultipleBatches => ErrorCode::InvalidRecord,
             BatchError::UnsupportedMagic(0 | 1) => ErrorCode::InvalidRecord,
             BatchError::BadLength | BatchError::BadCrc | BatchError::UnsupportedMagic(_) => ErrorCode::CorruptMessage,
         }
@@ -130,7 +130,7 @@ impl BatchHeader {
         head.freeze()
     }
 
-    fn check(&self) -> Result<(), BatchError> {
+    fn validate(&self) -> Result<(), BatchError> {
         if self.magic != 2 {
             return Err(BatchError::UnsupportedMagic(self.magic));
         }
@@ -213,29 +213,29 @@ impl BatchHeader {
 pub struct Batch {
     /// The header, decoded.
     pub header: BatchHeader,
-    head: Bytes,
+    header_bytes: Bytes,
     body: Bytes,
-    crc: Computed,
+    crc: CachedCrc,
 }
 
 /// The CRC of a batch's bytes, if it was computed. Clones share the bytes, so the replicas in a process compute it once.
 #[derive(Clone, Copy)]
-struct Computed(Option<u32>);
+struct CachedCrc(Option<u32>);
 
 /// Not part of equality or debug output, because it follows from the bytes.
-impl fmt::Debug for Computed {
+impl fmt::Debug for CachedCrc {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Computed")
     }
 }
 
-impl PartialEq for Computed {
-    fn eq(&self, _: &Computed) -> bool {
+impl PartialEq for CachedCrc {
+    fn eq(&self, _: &CachedCrc) -> bool {
         true
     }
 }
 
-impl Eq for Computed {}
+impl Eq for CachedCrc {}
 
 impl Batch {
     /// Reads the batch at a position.
@@ -246,23 +246,23 @@ impl Batch {
         let rest = bytes.get(at..).ok_or(BatchError::Truncated)?;
         if rest.len() < HEADER_SIZE {
             // Older formats have the magic at the same position: an unsupported magic is reported before a truncation.
-            if let Some(&magic) = rest.get(MAGIC_AT)
+            if let Some(&magic) = rest.get(MAGIC_OFFSET)
                 && magic != 2
             {
                 return Err(BatchError::UnsupportedMagic(i8::from_be_bytes([magic])));
             }
             return Err(BatchError::Truncated);
         }
-        let head: &[u8; HEADER_SIZE] = rest[..HEADER_SIZE].try_into().expect("as long as a header");
-        let header = BatchHeader::parse(head);
-        header.check()?;
+        let header_bytes: &[u8; HEADER_SIZE] = rest[..HEADER_SIZE].try_into().expect("as long as a header");
+        let header = BatchHeader::parse(header_bytes);
+        header.validate()?;
         let size = header.size();
         if rest.len() < size {
             return Err(BatchError::Truncated);
         }
-        let head = bytes.slice(at..at + HEADER_SIZE);
+        let header_bytes = bytes.slice(at..at + HEADER_SIZE);
         let body = bytes.slice(at + HEADER_SIZE..at + size);
-        Ok(Batch { header, head, body, crc: Computed(None) })
+        Ok(Batch { header, header_bytes, body, crc: CachedCrc(None) })
     }
 
     /// A batch with only the header, whose body is stored elsewhere: its size is right, its body empty. Not for clients.
@@ -271,8 +271,8 @@ impl Batch {
     /// If the header is invalid.
     pub fn without_body(head: &[u8; HEADER_SIZE]) -> Result<Batch, BatchError> {
         let header = BatchHeader::parse(head);
-        header.check()?;
-        Ok(Batch { header, head: Bytes::copy_from_slice(head), body: Bytes::new(), crc: Computed(None) })
+        header.validate()?;
+        Ok(Batch { header, header_bytes: Bytes::copy_from_slice(head), body: Bytes::new(), crc: CachedCrc(None) })
     }
 
     /// Reads the only batch that a client may send for a partition. Ignores a truncated one after it, as Kafka does
@@ -280,16 +280,16 @@ impl Batch {
     ///
     /// # Errors
     /// If there is no valid batch, or another one after it.
-    pub fn parse_alone(bytes: &Bytes) -> Result<Batch, BatchError> {
-        let size = next_size(bytes)?.ok_or(BatchError::Truncated)?;
+    pub fn parse_single(bytes: &Bytes) -> Result<Batch, BatchError> {
+        let size = next_batch_size(bytes)?.ok_or(BatchError::Truncated)?;
         let batch = Batch::parse(bytes, 0).map_err(|error| match error {
             // If the count was damaged in transit, the client may retry.
             BatchError::BadCount if !has_valid_crc(&bytes[..size]) => BatchError::BadCrc,
             error => error,
         })?;
-        match next_size(&bytes[batch.size()..])? {
+        match next_batch_size(&bytes[batch.size()..])? {
             None => Ok(batch),
-            Some(_) => Err(BatchError::NotAlone),
+            Some(_) => Err(BatchError::MultipleBatches),
         }
     }
 
@@ -312,13 +312,13 @@ impl Batch {
     ///
     /// # Panics
     /// If the body is larger than 2 GiB.
-    pub fn seal(mut header: BatchHeader, body: Bytes) -> Batch {
+    pub fn from_parts(mut header: BatchHeader, body: Bytes) -> Batch {
         header.magic = 2;
         header.length = i32::try_from(HEADER_SIZE - LENGTH_OVERHEAD + body.len()).expect("a batch below 2 GiB");
-        let mut batch = Batch { header, head: header.encode(), body, crc: Computed(None) };
+        let mut batch = Batch { header, header_bytes: header.encode(), body, crc: CachedCrc(None) };
         batch.header.crc = batch.compute_crc();
-        batch.crc = Computed(Some(batch.header.crc));
-        batch.head = batch.header.encode();
+        batch.crc = CachedCrc(Some(batch.header.crc));
+        batch.header_bytes = batch.header.encode();
         batch
     }
 
@@ -329,19 +329,19 @@ impl Batch {
 
     /// As [`crc_is_valid`](Batch::crc_is_valid), but later clones need no computation.
     pub fn check_crc(&mut self) -> bool {
-        self.crc.0.get_or_insert_with(|| crc_of(&self.head, &self.body));
+        self.crc.0.get_or_insert_with(|| batch_crc(&self.header_bytes, &self.body));
         self.crc_is_valid()
     }
 
     fn compute_crc(&self) -> u32 {
-        crc_of(&self.head, &self.body)
+        batch_crc(&self.header_bytes, &self.body)
     }
 
     /// The batch with another offset and leader epoch: a new header, the same body and CRC.
-    pub fn stamped(mut self, base_offset: i64, leader_epoch: i32) -> Batch {
+    pub fn with_offset_and_epoch(mut self, base_offset: i64, leader_epoch: i32) -> Batch {
         self.header.base_offset = base_offset;
         self.header.leader_epoch = leader_epoch;
-        self.head = self.header.encode();
+        self.header_bytes = self.header.encode();
         self
     }
 
@@ -349,7 +349,7 @@ impl Batch {
     pub fn with_log_append_time(mut self, milliseconds: i64) -> Batch {
         self.header.attributes |= TIMESTAMP_TYPE_BIT;
         self.header.max_timestamp = milliseconds;
-        Batch::seal(self.header, self.body)
+        Batch::from_parts(self.header, self.body)
     }
 
     /// The batch with its records' own timestamps and their maximum, in milliseconds, because the producer's value may
@@ -360,27 +360,27 @@ impl Batch {
         }
         self.header.attributes &= !TIMESTAMP_TYPE_BIT;
         self.header.max_timestamp = max_timestamp;
-        Batch::seal(self.header, self.body)
+        Batch::from_parts(self.header, self.body)
     }
 
     /// The batch as part of a producer's transaction: the CRC changes, the body does not.
-    pub fn of_transaction(&self, producer_id: i64, producer_epoch: i16, base_sequence: i32) -> Batch {
+    pub fn with_transaction(&self, producer_id: i64, producer_epoch: i16, base_sequence: i32) -> Batch {
         let mut header = self.header;
         (header.base_offset, header.leader_epoch) = (0, -1);
         header.attributes |= TRANSACTIONAL_BIT;
         (header.producer_id, header.producer_epoch, header.base_sequence) =
             (producer_id, producer_epoch, base_sequence);
-        Batch::seal(header, self.body.clone())
+        Batch::from_parts(header, self.body.clone())
     }
 
     /// The batch without its records (`DefaultRecordBatch.writeEmptyHeader`). Offsets, producer and sequence numbers
     /// stay.
-    pub fn emptied(&self) -> Batch {
+    pub fn without_records(&self) -> Batch {
         let mut header = self.header;
         header.attributes &= TIMESTAMP_TYPE_BIT | TRANSACTIONAL_BIT | CONTROL_BIT;
         header.base_timestamp = header.max_timestamp;
         header.record_count = 0;
-        Batch::seal(header, Bytes::new())
+        Batch::from_parts(header, Bytes::new())
     }
 
     /// Its size, in bytes.
@@ -389,13 +389,13 @@ impl Batch {
     }
 
     /// The bytes of header and body.
-    pub fn pieces(&self) -> [Bytes; 2] {
-        [self.head.clone(), self.body.clone()]
+    pub fn chunks(&self) -> [Bytes; 2] {
+        [self.header_bytes.clone(), self.body.clone()]
     }
 
     /// The header's bytes.
-    pub fn head(&self) -> &Bytes {
-        &self.head
+    pub fn header_bytes(&self) -> &Bytes {
+        &self.header_bytes
     }
 
     /// The bytes after the header: the records, compressed or not.
@@ -412,29 +412,29 @@ impl Batch {
 
     /// Appends all bytes.
     pub fn write_to(&self, to: &mut impl BufMut) {
-        to.put_slice(&self.head);
+        to.put_slice(&self.header_bytes);
         to.put_slice(&self.body);
     }
 }
 
-fn crc_of(head: &[u8], body: &[u8]) -> u32 {
-    crc32c::crc32c_append(crc32c::crc32c(&head[CRC_COVERS_FROM..]), body)
+fn batch_crc(head: &[u8], body: &[u8]) -> u32 {
+    crc32c::crc32c_append(crc32c::crc32c(&head[CRC_DATA_OFFSET..]), body)
 }
 
 /// Whether the CRC of a complete batch is valid, whatever its other fields contain.
 fn has_valid_crc(batch: &[u8]) -> bool {
-    let crc = u32::from_be_bytes(batch[CRC_COVERS_FROM - 4..CRC_COVERS_FROM].try_into().expect("four bytes"));
-    crc == crc32c::crc32c(&batch[CRC_COVERS_FROM..])
+    let crc = u32::from_be_bytes(batch[CRC_DATA_OFFSET - 4..CRC_DATA_OFFSET].try_into().expect("four bytes"));
+    crc == crc32c::crc32c(&batch[CRC_DATA_OFFSET..])
 }
 
 /// The size of the batch or old message at the start, in bytes; `None` if it is incomplete.
-fn next_size(rest: &[u8]) -> Result<Option<usize>, BatchError> {
+fn next_batch_size(rest: &[u8]) -> Result<Option<usize>, BatchError> {
     let Some(length) = rest.get(LENGTH_OVERHEAD - 4..LENGTH_OVERHEAD) else { return Ok(None) };
     let length = i32::from_be_bytes(length.try_into().expect("four bytes"));
     if length < LENGTH_MIN {
         return Err(BatchError::BadLength);
     }
-    let Some(&magic) = rest.get(MAGIC_AT) else { return Ok(None) };
+    let Some(&magic) = rest.get(MAGIC_OFFSET) else { return Ok(None) };
     if magic > 2 {
         return Err(BatchError::UnsupportedMagic(i8::from_be_bytes([magic])));
     }
@@ -465,10 +465,10 @@ mod tests {
     }
 
     #[test]
-    fn a_sealed_batch_reads_back_and_stamping_keeps_its_crc_and_body() {
-        let batch = Batch::seal(header(), Bytes::from_static(b"records"));
+    fn a_batch_round_trips_and_a_new_offset_keeps_its_crc_and_body() {
+        let batch = Batch::from_parts(header(), Bytes::from_static(b"records"));
         assert!(batch.crc_is_valid());
-        let stamped = batch.clone().stamped(40, 3);
+        let stamped = batch.clone().with_offset_and_epoch(40, 3);
         assert!(stamped.crc_is_valid());
         assert_eq!(stamped.body().as_ptr(), batch.body().as_ptr());
         let read = Batch::parse(&stamped.to_bytes(), 0).expect("a batch");
@@ -483,15 +483,15 @@ mod tests {
 
     #[test]
     fn log_append_time_changes_the_crc_and_stays_valid() {
-        let batch = Batch::seal(header(), Bytes::from_static(b"records"));
+        let batch = Batch::from_parts(header(), Bytes::from_static(b"records"));
         let restamped = batch.clone().with_log_append_time(99);
         assert!(restamped.crc_is_valid() && restamped.header.is_log_append_time());
         assert_ne!(restamped.header.crc, batch.header.crc);
     }
 
     #[test]
-    fn hostile_bytes_are_refused_with_kafkas_code() {
-        let good = Batch::seal(header(), Bytes::from_static(b"records")).to_bytes();
+    fn malformed_batches_are_rejected_with_kafkas_error_code() {
+        let good = Batch::from_parts(header(), Bytes::from_static(b"records")).to_bytes();
         let edit = |at: usize, with: &[u8]| {
             let mut bytes = good.to_vec();
             bytes[at..at + with.len()].copy_from_slice(with);
@@ -508,33 +508,37 @@ mod tests {
     }
 
     #[test]
-    fn a_client_sends_one_batch_and_what_is_cut_short_behind_it_does_not_count() {
-        let batch = Batch::seal(header(), Bytes::from_static(b"records"));
+    fn a_single_batch_is_required_and_a_truncated_tail_is_ignored() {
+        let batch = Batch::from_parts(header(), Bytes::from_static(b"records"));
         let good = batch.to_bytes();
-        let followed = |by: &[u8]| Batch::parse_alone(&[&good, by].concat().into());
+        let followed = |by: &[u8]| Batch::parse_single(&[&good, by].concat().into());
         assert_eq!(followed(b""), Ok(batch.clone()));
         for length in [1, 11, 40, good.len() - 1] {
             assert_eq!(followed(&good[..length]), Ok(batch.clone()), "{length} bytes behind it");
         }
-        assert_eq!(followed(&good), Err(BatchError::NotAlone));
+        assert_eq!(followed(&good), Err(BatchError::MultipleBatches));
         assert_eq!(followed(&[0; 12]), Err(BatchError::BadLength));
         let edit = |count: i32, is_sealed: bool| {
             let mut bytes =
-                Batch::seal(BatchHeader { record_count: count, ..header() }, Bytes::new()).to_bytes().to_vec();
-            bytes[CRC_COVERS_FROM - 1] ^= u8::from(!is_sealed);
-            Batch::parse_alone(&bytes.into()).expect_err("an impossible count").code()
+                Batch::from_parts(BatchHeader { record_count: count, ..header() }, Bytes::new()).to_bytes().to_vec();
+            bytes[CRC_DATA_OFFSET - 1] ^= u8::from(!is_sealed);
+            Batch::parse_single(&bytes.into()).expect_err("an impossible count").code()
         };
         assert_eq!((edit(-1, true), edit(-1, false)), (ErrorCode::InvalidRecord, ErrorCode::CorruptMessage));
         for length in [0, 1, 60, good.len() - 1] {
-            assert_eq!(Batch::parse_alone(&good.slice(..length)), Err(BatchError::Truncated), "{length} bytes");
+            assert_eq!(Batch::parse_single(&good.slice(..length)), Err(BatchError::Truncated), "{length} bytes");
         }
     }
 
     #[test]
-    fn the_largest_time_is_put_right_and_the_crc_with_it() {
-        let batch = Batch::seal(header(), Bytes::from_static(b"records"));
+    fn the_max_timestamp_is_corrected_and_the_crc_recomputed() {
+        let batch = Batch::from_parts(header(), Bytes::from_static(b"records"));
         let same = batch.clone().with_create_time(batch.header.max_timestamp);
-        assert_eq!((same.head().as_ptr(), &same), (batch.head().as_ptr(), &batch), "nothing is made anew");
+        assert_eq!(
+            (same.header_bytes().as_ptr(), &same),
+            (batch.header_bytes().as_ptr(), &batch),
+            "nothing is made anew"
+        );
         for changed in [batch.clone().with_create_time(-1), batch.clone().with_log_append_time(9).with_create_time(-1)]
         {
             assert!(changed.crc_is_valid() && !changed.header.is_log_append_time());

@@ -7,7 +7,7 @@ use crate::protocol::api::{ApiKey, for_each_admin_api, for_each_api};
 use crate::protocol::fetch::{self, FetchReply};
 use crate::protocol::messages::*;
 use crate::protocol::schema::Schema;
-use crate::protocol::{later, schema, topic_ids, walk};
+use crate::protocol::{newer_versions, schema, topic_ids, walk};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use core::net::IpAddr;
 use kafka_protocol::messages as m;
@@ -26,7 +26,7 @@ pub struct RequestHeader {
     pub client_host: Option<IpAddr>,
 }
 
-/// Why a frame is no request that is served.
+/// Why a frame is not a valid, supported request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// The key is not in the table: Kafka closes the connection.
@@ -65,52 +65,52 @@ pub struct EncodeError {
 /// An encoded frame with its length, in pieces that are sent in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EncodedFrame {
-    pub pieces: Vec<Bytes>,
+    pub chunks: Vec<Bytes>,
 }
 
 impl EncodedFrame {
-    fn of(head: BytesMut, body: Vec<Bytes>) -> EncodedFrame {
+    fn new(head: BytesMut, body: Vec<Bytes>) -> EncodedFrame {
         let size = head.len() + body.iter().map(Bytes::len).sum::<usize>();
         let mut first = BytesMut::with_capacity(head.len() + 4 + body.first().map_or(0, Bytes::len));
         first.put_i32(i32::try_from(size).expect("a frame below 2 GiB"));
         first.put_slice(&head);
         let mut body = body.into_iter();
         // Joins the first piece, which is small unless it has records, to save a write.
-        let mut pieces = Vec::with_capacity(body.len() + 1);
+        let mut chunks = Vec::with_capacity(body.len() + 1);
         match body.next() {
-            Some(piece) if piece.len() <= 4096 => first.put_slice(&piece),
-            Some(piece) => {
-                pieces.push(first.split().freeze());
-                pieces.push(piece);
+            Some(chunk) if chunk.len() <= 4096 => first.put_slice(&chunk),
+            Some(chunk) => {
+                chunks.push(first.split().freeze());
+                chunks.push(chunk);
             }
             None => {}
         }
         if !first.is_empty() {
-            pieces.push(first.freeze());
+            chunks.push(first.freeze());
         }
-        pieces.extend(body);
-        EncodedFrame { pieces }
+        chunks.extend(body);
+        EncodedFrame { chunks }
     }
 
     /// Its size with the length, in bytes.
     pub fn size(&self) -> usize {
-        self.pieces.iter().map(Bytes::len).sum()
+        self.chunks.iter().map(Bytes::len).sum()
     }
 
     /// All bytes in one copy.
     pub fn to_bytes(&self) -> Bytes {
-        Bytes::from(self.pieces.concat())
+        Bytes::from(self.chunks.concat())
     }
 }
 
 /// A message that can be encoded: by `kafka-protocol`, or by us for [`FetchReply`] and messages that it lacks.
-trait Body: Sized {
+trait MessageBody: Sized {
     fn header_version(version: i16) -> i16;
     fn decode_body(bytes: &mut Bytes, version: i16) -> Result<Self, String>;
     fn encode_body(&self, version: i16) -> Result<Vec<Bytes>, String>;
 }
 
-impl<T: Encodable + Decodable + HeaderVersion> Body for T {
+impl<T: Encodable + Decodable + HeaderVersion> MessageBody for T {
     fn header_version(version: i16) -> i16 {
         <T as HeaderVersion>::header_version(version)
     }
@@ -128,18 +128,18 @@ impl<T: Encodable + Decodable + HeaderVersion> Body for T {
 
 macro_rules! define_own_bodies {
     ($($message:ident = $header_version:literal;)*) => {
-        $(impl Body for $message {
+        $(impl MessageBody for $message {
             fn header_version(_version: i16) -> i16 {
                 $header_version
             }
 
             fn decode_body(bytes: &mut Bytes, _version: i16) -> Result<$message, String> {
-                Field::take(bytes)
+                WireField::read_from(bytes)
             }
 
             fn encode_body(&self, _version: i16) -> Result<Vec<Bytes>, String> {
                 let mut to = BytesMut::with_capacity(256);
-                self.put(&mut to);
+                self.write_to(&mut to);
                 Ok(vec![to.freeze()])
             }
         })*
@@ -147,7 +147,7 @@ macro_rules! define_own_bodies {
 }
 own_messages!(define_own_bodies);
 
-impl Body for FetchReply {
+impl MessageBody for FetchReply {
     fn header_version(version: i16) -> i16 {
         <m::FetchResponse as HeaderVersion>::header_version(version)
     }
@@ -177,7 +177,7 @@ macro_rules! define_messages {
             /// Reads the body of a request, after its header.
             fn decode(api: ApiKey, version: i16, bytes: &mut Bytes) -> Result<Request, String> {
                 Ok(match api {
-                    $(ApiKey::$name => Request::$name(<$request as Body>::decode_body(bytes, version)?),)*
+                    $(ApiKey::$name => Request::$name(<$request as MessageBody>::decode_body(bytes, version)?),)*
                 })
             }
 
@@ -204,7 +204,7 @@ macro_rules! define_messages {
 
             fn decode(api: ApiKey, version: i16, bytes: &mut Bytes) -> Result<Response, String> {
                 Ok(match api {
-                    $(ApiKey::$name => Response::$name(<$response as Body>::decode_body(bytes, version)?),)*
+                    $(ApiKey::$name => Response::$name(<$response as MessageBody>::decode_body(bytes, version)?),)*
                 })
             }
 
@@ -214,11 +214,11 @@ macro_rules! define_messages {
         }
 
         fn request_header_version(api: ApiKey, version: i16) -> i16 {
-            match api { $(ApiKey::$name => <$request as Body>::header_version(version),)* }
+            match api { $(ApiKey::$name => <$request as MessageBody>::header_version(version),)* }
         }
 
         fn response_header_version(api: ApiKey, version: i16) -> i16 {
-            match api { $(ApiKey::$name => <$response as Body>::header_version(version),)* }
+            match api { $(ApiKey::$name => <$response as MessageBody>::header_version(version),)* }
         }
     };
 }
@@ -249,45 +249,50 @@ pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), Deco
     frame.advance(body_at);
     let (api, version) = (header.api, header.version);
     let malformed = |reason: String| DecodeError::Malformed { what: api.name(), reason };
-    match walk::check(&frame, schema::request(api), version, walk::REQUEST_ELEMENTS) {
+    match walk::validate(&frame, schema::request(api), version, walk::MAX_REQUEST_ELEMENTS) {
         // Kafka ignores bytes after the last field. librdkafka depends on that: it adds three bytes to a request for
         // the metadata of all topics.
-        Ok(()) | Err(walk::WalkError::LeftOver(_)) => {}
+        Ok(()) | Err(walk::WalkError::TrailingBytes(_)) => {}
         Err(error) => return Err(malformed(error.to_string())),
     }
-    let (mut body, known) = known_to_crate(api, version, schema::request(api), frame).map_err(malformed)?;
-    let request = Request::decode(api, known, &mut body).map_err(malformed)?;
+    let (mut body, library_version) =
+        to_library_version(api, version, schema::request(api), frame).map_err(malformed)?;
+    let request = Request::decode(api, library_version, &mut body).map_err(malformed)?;
     Ok((header, request))
 }
 
 /// Converts a body to a version that `kafka-protocol` can read, and returns that version.
-fn known_to_crate(api: ApiKey, version: i16, schema: &Schema, body: Bytes) -> Result<(Bytes, i16), String> {
-    if let Some(known) = later::known_upto(api, version) {
-        return Ok((later::as_tagged(&body, schema, version).map_err(|error| error.to_string())?, known));
+fn to_library_version(api: ApiKey, version: i16, schema: &Schema, body: Bytes) -> Result<(Bytes, i16), String> {
+    if let Some(library_version) = newer_versions::fallback_version(api, version) {
+        return Ok((
+            newer_versions::to_tagged(&body, schema, version).map_err(|error| error.to_string())?,
+            library_version,
+        ));
     }
-    if !topic_ids::has_ids(api, version) {
+    if !topic_ids::uses_topic_ids(api, version) {
         return Ok((body, version));
     }
-    let named = topic_ids::with_names(&body, schema, version).map_err(|error| error.to_string())?;
-    Ok((named, topic_ids::NAMES_UPTO))
+    let named = topic_ids::ids_to_names(&body, schema, version).map_err(|error| error.to_string())?;
+    Ok((named, topic_ids::TOPIC_NAMES_UPTO))
 }
 
 /// Encodes a body, also in versions that `kafka-protocol` does not know.
-fn said(
+fn encode_versioned(
     api: ApiKey,
     version: i16,
     schema: &Schema,
     encode: impl Fn(i16) -> Result<Vec<Bytes>, String>,
 ) -> Result<Vec<Bytes>, String> {
-    if let Some(known) = later::known_upto(api, version) {
+    if let Some(library_version) = newer_versions::fallback_version(api, version) {
         return Ok(vec![
-            later::from_tagged(&encode(known)?.concat(), schema, known).map_err(|error| error.to_string())?,
+            newer_versions::from_tagged(&encode(library_version)?.concat(), schema, library_version)
+                .map_err(|error| error.to_string())?,
         ]);
     }
-    if !topic_ids::has_ids(api, version) {
+    if !topic_ids::uses_topic_ids(api, version) {
         return encode(version);
     }
-    Ok(vec![topic_ids::with_ids(&encode(topic_ids::NAMES_UPTO)?.concat(), schema)?])
+    Ok(vec![topic_ids::names_to_ids(&encode(topic_ids::TOPIC_NAMES_UPTO)?.concat(), schema)?])
 }
 
 /// Reads a request's header, and returns where its body starts.
@@ -297,15 +302,15 @@ fn said(
 pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), DecodeError> {
     let malformed = |reason: &str| DecodeError::Malformed { what: "request header", reason: reason.to_owned() };
     let mut rest = frame;
-    let cut = |_| malformed("cut short");
-    let key = rest.try_get_i16().map_err(cut)?;
-    let version = rest.try_get_i16().map_err(cut)?;
-    let correlation_id = rest.try_get_i32().map_err(cut)?;
+    let truncated = |_| malformed("cut short");
+    let key = rest.try_get_i16().map_err(truncated)?;
+    let version = rest.try_get_i16().map_err(truncated)?;
+    let correlation_id = rest.try_get_i32().map_err(truncated)?;
     let api = ApiKey::from_key(key).ok_or(DecodeError::UnknownApi(key))?;
-    if !api.serves(version) {
+    if !api.supports_version(version) {
         return Err(DecodeError::UnsupportedVersion { api, version, correlation_id });
     }
-    let length = rest.try_get_i16().map_err(cut)?;
+    let length = rest.try_get_i16().map_err(truncated)?;
     let client_id = match usize::try_from(length) {
         Err(_) => None,
         Ok(length) => {
@@ -348,9 +353,9 @@ fn take_varint(rest: &mut &[u8]) -> Option<u64> {
 /// If the response is another API's, or has a value its version cannot carry: a bug of the handler, which has to respect
 /// the version. Kafka closes the connection then (`UnsupportedVersionException` of its generated writers).
 pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<EncodedFrame, EncodeError> {
-    let refused = |reason| EncodeError { api: header.api, version: header.version, reason };
+    let encode_error = |reason| EncodeError { api: header.api, version: header.version, reason };
     if header.api != response.api() {
-        return Err(refused(format!("it is one of {}", response.api().name())));
+        return Err(encode_error(format!("it is one of {}", response.api().name())));
     }
     let mut head = BytesMut::with_capacity(5);
     head.put_i32(header.correlation_id);
@@ -358,15 +363,16 @@ pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<En
         head.put_u8(0);
     }
     let schema = schema::response(header.api);
-    let body = said(header.api, header.version, schema, |version| response.encode(version)).map_err(refused)?;
+    let body = encode_versioned(header.api, header.version, schema, |version| response.encode(version))
+        .map_err(encode_error)?;
     // `kafka-protocol` also writes null in fields that are not nullable. Fetch has our own encoder, and is large.
     if !matches!(response, Response::Fetch(_)) {
-        for piece in &body {
-            let walked = walk::check(piece, schema, header.version, walk::RESPONSE_ELEMENTS);
-            walked.map_err(|error| refused(error.to_string()))?;
+        for chunk in &body {
+            let walked = walk::validate(chunk, schema, header.version, walk::MAX_RESPONSE_ELEMENTS);
+            walked.map_err(|error| encode_error(error.to_string()))?;
         }
     }
-    Ok(EncodedFrame::of(head, body))
+    Ok(EncodedFrame::new(head, body))
 }
 
 /// The frame of a request, as our own clients send it.
@@ -390,8 +396,9 @@ pub fn encode_request(header: &RequestHeader, request: &Request) -> Result<Encod
         head.put_u8(0);
     }
     let schema = schema::request(header.api);
-    let body = said(header.api, header.version, schema, |version| request.encode(version)).map_err(malformed)?;
-    Ok(EncodedFrame::of(head, body))
+    let body =
+        encode_versioned(header.api, header.version, schema, |version| request.encode(version)).map_err(malformed)?;
+    Ok(EncodedFrame::new(head, body))
 }
 
 /// The correlation id of a response's frame (without its length).
@@ -407,10 +414,11 @@ pub fn decode_response(api: ApiKey, version: i16, mut frame: Bytes) -> Result<(i
     let (correlation_id, body_at) = read_response_header(api, version, &frame)?;
     frame.advance(body_at);
     let malformed = |reason: String| DecodeError::Malformed { what: api.name(), reason };
-    walk::check(&frame, schema::response(api), version, walk::RESPONSE_ELEMENTS)
+    walk::validate(&frame, schema::response(api), version, walk::MAX_RESPONSE_ELEMENTS)
         .map_err(|error| malformed(error.to_string()))?;
-    let (mut body, known) = known_to_crate(api, version, schema::response(api), frame).map_err(malformed)?;
-    Ok((correlation_id, Response::decode(api, known, &mut body).map_err(malformed)?))
+    let (mut body, library_version) =
+        to_library_version(api, version, schema::response(api), frame).map_err(malformed)?;
+    Ok((correlation_id, Response::decode(api, library_version, &mut body).map_err(malformed)?))
 }
 
 /// Reads a response's header: the correlation id, and where the body starts.
@@ -451,7 +459,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_version_cannot_say_is_refused() {
+    fn a_value_that_the_version_lacks_is_an_encode_error() {
         let response = Response::ElectLeaders(m::ElectLeadersResponse::default().with_error_code(7));
         assert!(encode_response(&header(ApiKey::ElectLeaders, 1), &response).is_ok());
         let refused = encode_response(&header(ApiKey::ElectLeaders, 0), &response).expect_err("no such field");
@@ -465,17 +473,17 @@ mod tests {
     }
 
     #[test]
-    fn what_follows_the_last_field_is_ignored() {
+    fn bytes_after_the_last_field_are_ignored() {
         let mut frame = BytesMut::new();
-        header_bytes(&mut frame, 3, 12);
+        put_header(&mut frame, 3, 12);
         // No tagged fields, then librdkafka's request for all topics: null, no, no, no tagged fields, three more bytes.
         frame.put_slice(&[0, 0, 0, 0, 0, 1, 0, 0]);
         let (_, request) = decode_request(frame.freeze()).expect("decodes");
-        let asked = m::MetadataRequest::default().with_topics(None).with_allow_auto_topic_creation(false);
-        assert_eq!(request, Request::Metadata(asked));
+        let expected = m::MetadataRequest::default().with_topics(None).with_allow_auto_topic_creation(false);
+        assert_eq!(request, Request::Metadata(expected));
     }
 
-    fn header_bytes(bytes: &mut BytesMut, key: i16, version: i16) {
+    fn put_header(bytes: &mut BytesMut, key: i16, version: i16) {
         bytes.put_i16(key);
         bytes.put_i16(version);
         bytes.put_i32(3);
@@ -483,10 +491,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_served_is_said_so() {
+    fn unsupported_apis_and_versions_are_reported() {
         let frame = |key: i16, version: i16| {
             let mut bytes = BytesMut::new();
-            header_bytes(&mut bytes, key, version);
+            put_header(&mut bytes, key, version);
             bytes.freeze()
         };
         assert_eq!(decode_request(frame(93, 0)), Err(DecodeError::UnknownApi(93)));

@@ -14,7 +14,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 const VERSION: i16 = 3;
 
 /// Topics and their partitions.
-pub type Partitions = Vec<(String, i32)>;
+pub type TopicPartitionList = Vec<(String, i32)>;
 
 /// The metadata of a member in its JoinGroup.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub struct Subscription {
     /// The subscribed topics.
     pub topics: Vec<String>,
     /// The partitions that it owns (from version 1 on, KIP-429).
-    pub owned: Partitions,
+    pub owned: TopicPartitionList,
     /// The generation in which it got them; −1 if unknown (from version 2 on, KIP-792).
     pub generation: i32,
 }
@@ -31,7 +31,7 @@ pub fn encode_subscription(subscription: &Subscription) -> Bytes {
     let mut to = BytesMut::new();
     to.put_i16(VERSION);
     put_length(&mut to, subscription.topics.len());
-    subscription.topics.iter().for_each(|topic| put_text(&mut to, topic));
+    subscription.topics.iter().for_each(|topic| put_string(&mut to, topic));
     // No user data.
     to.put_i32(-1);
     put_partitions(&mut to, &subscription.owned);
@@ -46,15 +46,15 @@ pub fn decode_subscription(mut from: Bytes) -> Option<Subscription> {
     let version = from.try_get_i16().ok()?;
     let mut topics = Vec::new();
     for _ in 0..from.try_get_i32().ok()? {
-        topics.push(text(&mut from)?);
+        topics.push(take_string(&mut from)?);
     }
     skip_user_data(&mut from)?;
-    let owned = if version >= 1 { partitions(&mut from)? } else { Vec::new() };
+    let owned = if version >= 1 { take_partitions(&mut from)? } else { Vec::new() };
     let generation = if version >= 2 { from.try_get_i32().ok()? } else { -1 };
     Some(Subscription { topics, owned, generation })
 }
 
-pub fn encode_assignment(assigned: &Partitions) -> Bytes {
+pub fn encode_assignment(assigned: &TopicPartitionList) -> Bytes {
     let mut to = BytesMut::new();
     to.put_i16(VERSION);
     put_partitions(&mut to, assigned);
@@ -64,19 +64,19 @@ pub fn encode_assignment(assigned: &Partitions) -> Bytes {
 
 /// Reads an assignment; `None` if the bytes are invalid. No bytes mean an empty assignment, which the coordinator sends
 /// to members that the leader has omitted.
-pub fn decode_assignment(mut from: Bytes) -> Option<Partitions> {
+pub fn decode_assignment(mut from: Bytes) -> Option<TopicPartitionList> {
     if from.is_empty() {
         return Some(Vec::new());
     }
     let _version = from.try_get_i16().ok()?;
-    partitions(&mut from)
+    take_partitions(&mut from)
 }
 
 /// Whether an assignment has user data, which only custom assignors add.
 pub fn has_user_data(mut assignment: Bytes) -> bool {
     let mut length = || {
         assignment.try_get_i16().ok()?;
-        partitions(&mut assignment)?;
+        take_partitions(&mut assignment)?;
         assignment.try_get_i32().ok()
     };
     length().is_some_and(|length| length > 0)
@@ -86,25 +86,25 @@ fn put_length(to: &mut BytesMut, length: usize) {
     to.put_i32(i32::try_from(length).expect("fewer than 2^31"));
 }
 
-fn put_text(to: &mut BytesMut, text: &str) {
+fn put_string(to: &mut BytesMut, text: &str) {
     to.put_i16(i16::try_from(text.len()).expect("the name of a topic"));
     to.put_slice(text.as_bytes());
 }
 
-fn put_partitions(to: &mut BytesMut, partitions: &Partitions) {
+fn put_partitions(to: &mut BytesMut, partitions: &TopicPartitionList) {
     let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
     for (topic, partition) in partitions {
         topics.entry(topic).or_default().push(*partition);
     }
     put_length(to, topics.len());
     for (topic, partitions) in topics {
-        put_text(to, topic);
+        put_string(to, topic);
         put_length(to, partitions.len());
         partitions.into_iter().for_each(|partition| to.put_i32(partition));
     }
 }
 
-fn text(from: &mut Bytes) -> Option<String> {
+fn take_string(from: &mut Bytes) -> Option<String> {
     let length = usize::try_from(from.try_get_i16().ok()?).ok().filter(|length| *length <= from.len())?;
     String::from_utf8(from.split_to(length).to_vec()).ok()
 }
@@ -114,10 +114,10 @@ fn skip_user_data(from: &mut Bytes) -> Option<()> {
     (length <= from.len()).then(|| from.advance(length))
 }
 
-fn partitions(from: &mut Bytes) -> Option<Partitions> {
+fn take_partitions(from: &mut Bytes) -> Option<TopicPartitionList> {
     let mut found = Vec::new();
     for _ in 0..from.try_get_i32().ok()? {
-        let topic = text(from)?;
+        let topic = take_string(from)?;
         for _ in 0..from.try_get_i32().ok()? {
             found.push((topic.clone(), from.try_get_i32().ok()?));
         }
@@ -132,7 +132,7 @@ mod tests {
     use kafka_protocol::messages::{ConsumerProtocolAssignment, ConsumerProtocolSubscription, TopicName};
     use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
-    fn owned() -> Partitions {
+    fn owned() -> TopicPartitionList {
         vec![("clicks".to_owned(), 4), ("orders".to_owned(), 0), ("orders".to_owned(), 2)]
     }
 
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn user_data_is_seen_behind_what_is_assigned() {
+    fn user_data_after_the_assignment_is_detected() {
         let plain = encode_assignment(&owned());
         let with = |data: &[u8]| [&plain[..plain.len() - 4], data].concat().into();
         assert!(!has_user_data(plain.clone()) && !has_user_data(Bytes::new()) && !has_user_data(with(&[0, 0])));
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_kafkas_own_form() {
+    fn the_encoding_matches_kafkas() {
         let mut bytes = encode_subscription(&subscription());
         assert_eq!(bytes.get_i16(), 3);
         let read = ConsumerProtocolSubscription::decode(&mut bytes, 3).expect("a subscription");
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn subscriptions_of_every_version_are_read_and_cut_ones_are_not() {
+    fn subscriptions_of_every_version_are_decoded_unless_truncated() {
         let part = TopicPartition::default()
             .with_topic(TopicName(StrBytes::from_static_str("orders")))
             .with_partitions(vec![1, 3]);
@@ -191,19 +191,19 @@ mod tests {
             assert_eq!(read.owned.len(), if version >= 1 { 2 } else { 0 }, "version {version}");
             assert_eq!(read.generation, if version >= 2 { 5 } else { -1 }, "version {version}");
         }
-        let whole = written(2);
-        for cut in 0..whole.len() {
-            assert_eq!(decode_subscription(whole.slice(..cut)), None, "cut at {cut}");
+        let encoded = written(2);
+        for cut in 0..encoded.len() {
+            assert_eq!(decode_subscription(encoded.slice(..cut)), None, "cut at {cut}");
         }
     }
 
     #[test]
-    fn an_assignment_names_its_partitions_and_a_cut_one_none() {
-        let whole = encode_assignment(&owned());
-        assert_eq!(decode_assignment(whole.clone()), Some(owned()));
+    fn an_assignment_is_decoded_unless_truncated() {
+        let encoded = encode_assignment(&owned());
+        assert_eq!(decode_assignment(encoded.clone()), Some(owned()));
         assert_eq!(decode_assignment(Bytes::new()), Some(Vec::new()));
-        for cut in 1..whole.len() - 4 {
-            assert_eq!(decode_assignment(whole.slice(..cut)), None, "cut at {cut}");
+        for cut in 1..encoded.len() - 4 {
+            assert_eq!(decode_assignment(encoded.slice(..cut)), None, "cut at {cut}");
         }
     }
 }

@@ -26,7 +26,7 @@ pub struct FetchReply {
 
 impl FetchReply {
     /// An error response without a session.
-    pub fn failed(error: ErrorCode) -> FetchReply {
+    pub fn from_error(error: ErrorCode) -> FetchReply {
         FetchReply { throttle_time_ms: 0, error, session_id: 0, topics: Vec::new(), node_endpoints: Vec::new() }
     }
 }
@@ -64,7 +64,7 @@ pub struct FetchReplyPartition {
 
 impl FetchReplyPartition {
     /// An error without records.
-    pub fn failed(partition: i32, error: ErrorCode) -> FetchReplyPartition {
+    pub fn from_error(partition: i32, error: ErrorCode) -> FetchReplyPartition {
         let is_refused = matches!(
             error,
             ErrorCode::UnknownTopicOrPartition
@@ -112,57 +112,57 @@ pub struct NodeEndpoint {
 const FLEXIBLE_FROM: i16 = 12;
 
 /// Smaller records of a batch are copied among the fields instead of being a separate piece, in bytes.
-const COPIED_UP_TO_BYTES: usize = 512;
+const MAX_COPIED_BYTES: usize = 512;
 /// The approximate size of the fields around a partition's records, in bytes.
 const PARTITION_FIELDS_BYTES: usize = 64;
 
-/// Bytes in progress: the finished pieces, and the one that is being written.
-struct Pieces {
-    done: Vec<Bytes>,
-    open: BytesMut,
+/// Writes a response as a list of chunks, so that large record batches are shared and not copied.
+struct ChunkWriter {
+    chunks: Vec<Bytes>,
+    current: BytesMut,
     flexible: bool,
 }
 
-impl Pieces {
-    fn length(&mut self, length: usize) {
+impl ChunkWriter {
+    fn put_length(&mut self, length: usize) {
         if self.flexible {
-            self.varint(length + 1);
+            self.put_varint(length + 1);
         } else {
-            self.open.put_i32(i32::try_from(length).expect("a response below 2 GiB"));
+            self.current.put_i32(i32::try_from(length).expect("a response below 2 GiB"));
         }
     }
 
-    fn varint(&mut self, value: usize) {
+    fn put_varint(&mut self, value: usize) {
         let mut rest = u64::try_from(value).expect("a length fits 64 bits");
         while rest >= 0x80 {
-            self.open.put_u8(u8::try_from(rest & 0x7F).expect("seven bits") | 0x80);
+            self.current.put_u8(u8::try_from(rest & 0x7F).expect("seven bits") | 0x80);
             rest >>= 7;
         }
-        self.open.put_u8(u8::try_from(rest).expect("seven bits"));
+        self.current.put_u8(u8::try_from(rest).expect("seven bits"));
     }
 
-    fn string(&mut self, text: &str) {
+    fn put_string(&mut self, text: &str) {
         if self.flexible {
-            self.varint(text.len() + 1);
+            self.put_varint(text.len() + 1);
         } else {
-            self.open.put_i16(i16::try_from(text.len()).expect("a name below 32 KiB"));
+            self.current.put_i16(i16::try_from(text.len()).expect("a name below 32 KiB"));
         }
-        self.open.put_slice(text.as_bytes());
+        self.current.put_slice(text.as_bytes());
     }
 
     /// Adds a batch's records: by reference, unless a copy costs less than another piece.
-    fn body(&mut self, body: &Bytes) {
-        if body.len() <= COPIED_UP_TO_BYTES {
-            return self.open.put_slice(body);
+    fn put_records(&mut self, body: &Bytes) {
+        if body.len() <= MAX_COPIED_BYTES {
+            return self.current.put_slice(body);
         }
-        self.done.push(self.open.split().freeze());
-        self.done.push(body.clone());
+        self.chunks.push(self.current.split().freeze());
+        self.chunks.push(body.clone());
     }
 
-    fn tagged(&mut self, tag: usize, body: &[u8]) {
-        self.varint(tag);
-        self.varint(body.len());
-        self.open.put_slice(body);
+    fn put_tagged_field(&mut self, tag: usize, body: &[u8]) {
+        self.put_varint(tag);
+        self.put_varint(body.len());
+        self.current.put_slice(body);
     }
 }
 
@@ -177,111 +177,111 @@ pub fn encode(reply: &FetchReply, version: i16) -> Vec<Bytes> {
         batches += partition.records.len();
     }
     let fields = 256 + PARTITION_FIELDS_BYTES * partitions + HEADER_SIZE * batches;
-    let mut to = Pieces {
-        done: Vec::with_capacity(2 * batches + 1),
-        open: BytesMut::with_capacity(fields),
+    let mut to = ChunkWriter {
+        chunks: Vec::with_capacity(2 * batches + 1),
+        current: BytesMut::with_capacity(fields),
         flexible: version >= FLEXIBLE_FROM,
     };
-    to.open.put_i32(reply.throttle_time_ms);
+    to.current.put_i32(reply.throttle_time_ms);
     if version >= 7 {
-        to.open.put_i16(reply.error.code());
-        to.open.put_i32(reply.session_id);
+        to.current.put_i16(reply.error.code());
+        to.current.put_i32(reply.session_id);
     }
-    to.length(reply.topics.len());
+    to.put_length(reply.topics.len());
     for topic in &reply.topics {
         if version >= 13 {
-            to.open.put_slice(topic.id.0.as_bytes());
+            to.current.put_slice(topic.id.0.as_bytes());
         } else {
-            to.string(&topic.name);
+            to.put_string(&topic.name);
         }
-        to.length(topic.partitions.len());
+        to.put_length(topic.partitions.len());
         for partition in &topic.partitions {
             encode_partition(&mut to, partition, version);
         }
         if to.flexible {
-            to.varint(0);
+            to.put_varint(0);
         }
     }
     if to.flexible {
         encode_endpoints(&mut to, &reply.node_endpoints, version);
     }
-    if !to.open.is_empty() {
-        to.done.push(to.open.freeze());
+    if !to.current.is_empty() {
+        to.chunks.push(to.current.freeze());
     }
-    to.done
+    to.chunks
 }
 
-fn encode_partition(to: &mut Pieces, partition: &FetchReplyPartition, version: i16) {
-    to.open.put_i32(partition.partition);
-    to.open.put_i16(partition.error.code());
-    to.open.put_i64(partition.high_watermark);
-    to.open.put_i64(partition.last_stable_offset);
+fn encode_partition(to: &mut ChunkWriter, partition: &FetchReplyPartition, version: i16) {
+    to.current.put_i32(partition.partition);
+    to.current.put_i16(partition.error.code());
+    to.current.put_i64(partition.high_watermark);
+    to.current.put_i64(partition.last_stable_offset);
     if version >= 5 {
-        to.open.put_i64(partition.log_start_offset);
+        to.current.put_i64(partition.log_start_offset);
     }
     match &partition.aborted {
         Some(aborted) => {
-            to.length(aborted.len());
+            to.put_length(aborted.len());
             for transaction in aborted {
-                to.open.put_i64(transaction.producer_id);
-                to.open.put_i64(transaction.first_offset);
+                to.current.put_i64(transaction.producer_id);
+                to.current.put_i64(transaction.first_offset);
                 if to.flexible {
-                    to.varint(0);
+                    to.put_varint(0);
                 }
             }
         }
-        None if to.flexible => to.varint(0),
-        None => to.open.put_i32(-1),
+        None if to.flexible => to.put_varint(0),
+        None => to.current.put_i32(-1),
     }
     if version >= 11 {
-        to.open.put_i32(partition.preferred_read_replica.map_or(-1, |broker| broker.0));
+        to.current.put_i32(partition.preferred_read_replica.map_or(-1, |broker| broker.0));
     }
-    to.length(partition.records_size());
+    to.put_length(partition.records_size());
     for batch in &partition.records {
-        to.open.put_slice(batch.head());
-        to.body(batch.body());
+        to.current.put_slice(batch.header_bytes());
+        to.put_records(batch.body());
     }
     if to.flexible {
         encode_partition_tags(to, partition);
     }
 }
 
-fn encode_partition_tags(to: &mut Pieces, partition: &FetchReplyPartition) {
-    to.varint(usize::from(partition.diverging_epoch.is_some()) + usize::from(partition.current_leader.is_some()));
+fn encode_partition_tags(to: &mut ChunkWriter, partition: &FetchReplyPartition) {
+    to.put_varint(usize::from(partition.diverging_epoch.is_some()) + usize::from(partition.current_leader.is_some()));
     if let Some(end) = partition.diverging_epoch {
         let mut body = BytesMut::with_capacity(13);
         body.put_i32(end.epoch);
         body.put_i64(end.end_offset);
         body.put_u8(0);
-        to.tagged(0, &body);
+        to.put_tagged_field(0, &body);
     }
     if let Some(leader) = partition.current_leader {
         let mut body = BytesMut::with_capacity(9);
         body.put_i32(leader.broker.map_or(-1, |broker| broker.0));
         body.put_i32(leader.epoch);
         body.put_u8(0);
-        to.tagged(1, &body);
+        to.put_tagged_field(1, &body);
     }
 }
 
-fn encode_endpoints(to: &mut Pieces, endpoints: &[NodeEndpoint], version: i16) {
+fn encode_endpoints(to: &mut ChunkWriter, endpoints: &[NodeEndpoint], version: i16) {
     if version < 16 || endpoints.is_empty() {
-        return to.varint(0);
+        return to.put_varint(0);
     }
-    let mut inner = Pieces { done: Vec::new(), open: BytesMut::new(), flexible: true };
-    inner.length(endpoints.len());
+    let mut inner = ChunkWriter { chunks: Vec::new(), current: BytesMut::new(), flexible: true };
+    inner.put_length(endpoints.len());
     for endpoint in endpoints {
-        inner.open.put_i32(endpoint.broker.0);
-        inner.string(&endpoint.host);
-        inner.open.put_i32(i32::from(endpoint.port));
+        inner.current.put_i32(endpoint.broker.0);
+        inner.put_string(&endpoint.host);
+        inner.current.put_i32(i32::from(endpoint.port));
         match &endpoint.rack {
-            Some(rack) => inner.string(rack),
-            None => inner.varint(0),
+            Some(rack) => inner.put_string(rack),
+            None => inner.put_varint(0),
         }
-        inner.varint(0);
+        inner.put_varint(0);
     }
-    to.varint(1);
-    to.tagged(0, &inner.open);
+    to.put_varint(1);
+    to.put_tagged_field(0, &inner.current);
 }
 
 /// Converts the crate's decoded response, for our own clients.
@@ -329,7 +329,7 @@ fn partition_from_wire(
             aborted.into_iter().map(one).collect()
         }),
         preferred_read_replica: broker(data.preferred_read_replica.0),
-        records: whole_batches(&data.records.unwrap_or_default())?,
+        records: complete_batches(&data.records.unwrap_or_default())?,
         current_leader: (leader.leader_epoch >= 0)
             .then(|| LeaderHint { broker: broker(leader.leader_id.0), epoch: leader.leader_epoch }),
         diverging_epoch: (diverging.end_offset >= 0)
@@ -338,7 +338,7 @@ fn partition_from_wire(
 }
 
 /// The complete batches, because a broker may cut the last one at the size limit (Kafka's does).
-fn whole_batches(bytes: &Bytes) -> Result<Vec<Batch>, BatchError> {
+fn complete_batches(bytes: &Bytes) -> Result<Vec<Batch>, BatchError> {
     let mut batches = Vec::new();
     let mut at = 0;
     while at < bytes.len() {
@@ -377,8 +377,8 @@ mod tests {
             base_sequence: -1,
             record_count: 1,
         };
-        let body = if base_offset % 2 == 0 { vec![7; 2 * COPIED_UP_TO_BYTES] } else { b"record".to_vec() };
-        Batch::seal(header, Bytes::from(body))
+        let body = if base_offset % 2 == 0 { vec![7; 2 * MAX_COPIED_BYTES] } else { b"record".to_vec() };
+        Batch::from_parts(header, Bytes::from(body))
     }
 
     fn reply(version: i16) -> FetchReply {
@@ -390,12 +390,12 @@ mod tests {
             aborted: Some(vec![AbortedTransaction { producer_id: 3, first_offset: 4 }]),
             preferred_read_replica: (version >= 11).then_some(BrokerId(2)),
             records: vec![batch(6), batch(7)],
-            ..FetchReplyPartition::failed(0, ErrorCode::None)
+            ..FetchReplyPartition::from_error(0, ErrorCode::None)
         };
         let moved = FetchReplyPartition {
             current_leader: (version >= 12).then_some(LeaderHint { broker: Some(BrokerId(3)), epoch: 7 }),
             diverging_epoch: (version >= 12).then_some(EpochEnd { epoch: 1, end_offset: 4 }),
-            ..FetchReplyPartition::failed(1, ErrorCode::NotLeaderOrFollower)
+            ..FetchReplyPartition::from_error(1, ErrorCode::NotLeaderOrFollower)
         };
         let by_id = version >= 13;
         let topic = FetchReplyTopic {
@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn every_version_is_what_the_crate_reads() {
+    fn kafka_protocol_decodes_every_version() {
         for version in 4..=18 {
             let written = encode(&reply(version), version);
             let mut bytes = Bytes::from(written.concat());
@@ -425,11 +425,11 @@ mod tests {
     }
 
     #[test]
-    fn records_go_by_reference() {
+    fn records_are_not_copied() {
         let reply = reply(16);
         let body = reply.topics[0].partitions[0].records[0].body().clone();
-        let pieces = encode(&reply, 16);
-        assert!(pieces.iter().any(|piece| piece.as_ptr() == body.as_ptr()));
-        assert_eq!(pieces.len(), 3, "a head and a small body are among the fields");
+        let chunks = encode(&reply, 16);
+        assert!(chunks.iter().any(|piece| piece.as_ptr() == body.as_ptr()));
+        assert_eq!(chunks.len(), 3, "a head and a small body are among the fields");
     }
 }

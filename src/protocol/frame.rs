@@ -52,7 +52,7 @@ impl FrameSplitter {
     }
 
     /// The length of the frame at the buffer's start; `None` if its length field is incomplete.
-    fn length(&self, buffer: &[u8]) -> Result<Option<usize>, FrameError> {
+    fn frame_length(&self, buffer: &[u8]) -> Result<Option<usize>, FrameError> {
         let Some(prefix) = buffer.first_chunk::<LENGTH_SIZE>() else { return Ok(None) };
         let claimed = i32::from_be_bytes(*prefix);
         let length = usize::try_from(claimed).map_err(|_| FrameError::Negative(claimed))?;
@@ -66,8 +66,8 @@ impl FrameSplitter {
     ///
     /// # Errors
     /// If the length is invalid; then the stream cannot be used any more.
-    pub fn next(&self, buffer: &mut BytesMut) -> Result<Option<Bytes>, FrameError> {
-        match self.length(buffer)? {
+    pub fn next_frame(&self, buffer: &mut BytesMut) -> Result<Option<Bytes>, FrameError> {
+        match self.frame_length(buffer)? {
             Some(length) if buffer.len() - LENGTH_SIZE >= length => {
                 buffer.advance(LENGTH_SIZE);
                 Ok(Some(buffer.split_to(length).freeze()))
@@ -80,9 +80,9 @@ impl FrameSplitter {
     /// claimed length, which is higher if the frame `is_budgeted`. A buffer that has to grow later is copied.
     ///
     /// # Errors
-    /// As [`FrameSplitter::next`].
-    pub fn room(&self, buffer: &[u8], is_budgeted: bool) -> Result<usize, FrameError> {
-        let Some(length) = self.length(buffer)? else { return Ok(IDLE_READ_BYTES) };
+    /// As [`FrameSplitter::next_frame`].
+    pub fn read_capacity(&self, buffer: &[u8], is_budgeted: bool) -> Result<usize, FrameError> {
+        let Some(length) = self.frame_length(buffer)? else { return Ok(IDLE_READ_BYTES) };
         let rest = (length + LENGTH_SIZE).saturating_sub(buffer.len());
         let ahead = if is_budgeted { BUDGETED_AHEAD_BYTES } else { READ_AHEAD_BYTES };
         let least = if length < IDLE_READ_BYTES { IDLE_READ_BYTES } else { 1 };
@@ -96,7 +96,7 @@ mod tests {
     use bytes::BufMut;
 
     #[test]
-    fn frames_come_out_whole_however_they_came_in() {
+    fn frames_are_reassembled_from_chunks_of_any_size() {
         let splitter = FrameSplitter::new(10);
         let mut stream = BytesMut::new();
         for body in [&b"one"[..], b"", b"ten bytes!"] {
@@ -108,7 +108,7 @@ mod tests {
             let mut frames = Vec::new();
             for chunk in stream.chunks(step) {
                 buffer.put_slice(chunk);
-                while let Some(frame) = splitter.next(&mut buffer).expect("good lengths") {
+                while let Some(frame) = splitter.next_frame(&mut buffer).expect("good lengths") {
                     frames.push(frame);
                 }
             }
@@ -118,10 +118,10 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_is_no_copy() {
+    fn a_frame_is_not_copied() {
         let mut buffer = BytesMut::from(&b"\0\0\0\x03onerest"[..]);
         let at = buffer[LENGTH_SIZE..].as_ptr();
-        let frame = FrameSplitter::default().next(&mut buffer).expect("a good length").expect("a frame");
+        let frame = FrameSplitter::default().next_frame(&mut buffer).expect("a good length").expect("a frame");
         assert_eq!(frame.as_ptr(), at);
     }
 
@@ -129,32 +129,32 @@ mod tests {
     fn impossible_lengths_are_refused_by_their_prefix() {
         let splitter = FrameSplitter::new(1000);
         let mut negative = BytesMut::from(&[0xFF; 4][..]);
-        assert_eq!(splitter.next(&mut negative), Err(FrameError::Negative(-1)));
-        assert_eq!(splitter.room(&[0xFF; 4], false), Err(FrameError::Negative(-1)));
+        assert_eq!(splitter.next_frame(&mut negative), Err(FrameError::Negative(-1)));
+        assert_eq!(splitter.read_capacity(&[0xFF; 4], false), Err(FrameError::Negative(-1)));
         let mut long = BytesMut::from(&[0, 0, 3, 0xE9][..]);
-        assert_eq!(splitter.next(&mut long), Err(FrameError::TooLong { length: 1001, limit: 1000 }));
-        assert_eq!(splitter.next(&mut BytesMut::from(&[0, 0, 3][..])), Ok(None));
+        assert_eq!(splitter.next_frame(&mut long), Err(FrameError::TooLong { length: 1001, limit: 1000 }));
+        assert_eq!(splitter.next_frame(&mut BytesMut::from(&[0, 0, 3][..])), Ok(None));
     }
 
     #[test]
-    fn room_follows_what_has_come_and_not_what_is_claimed() {
+    fn capacity_follows_the_received_bytes_and_not_the_claimed_length() {
         let splitter = FrameSplitter::default();
         let claim = i32::try_from(DEFAULT_LIMIT_BYTES).expect("fits").to_be_bytes();
-        assert_eq!(splitter.room(&claim, false), Ok(READ_AHEAD_BYTES));
-        let mut come = claim.to_vec();
-        come.resize(3 * READ_AHEAD_BYTES, 0);
-        assert_eq!(splitter.room(&come, false), Ok(3 * READ_AHEAD_BYTES));
-        assert_eq!(splitter.room(&[], false), Ok(IDLE_READ_BYTES));
-        assert_eq!(splitter.room(&claim, true), Ok(BUDGETED_AHEAD_BYTES));
+        assert_eq!(splitter.read_capacity(&claim, false), Ok(READ_AHEAD_BYTES));
+        let mut buffer = claim.to_vec();
+        buffer.resize(3 * READ_AHEAD_BYTES, 0);
+        assert_eq!(splitter.read_capacity(&buffer, false), Ok(3 * READ_AHEAD_BYTES));
+        assert_eq!(splitter.read_capacity(&[], false), Ok(IDLE_READ_BYTES));
+        assert_eq!(splitter.read_capacity(&claim, true), Ok(BUDGETED_AHEAD_BYTES));
     }
 
     #[test]
     fn the_buffer_of_a_budgeted_frame_never_grows() {
         let length = 5 * READ_AHEAD_BYTES;
-        let mut come = i32::try_from(length).expect("fits").to_be_bytes().to_vec();
+        let mut buffer = i32::try_from(length).expect("fits").to_be_bytes().to_vec();
         for received in [0, 8_000, READ_AHEAD_BYTES, length - 10] {
-            come.resize(LENGTH_SIZE + received, 0);
-            assert_eq!(FrameSplitter::default().room(&come, true), Ok(length - received));
+            buffer.resize(LENGTH_SIZE + received, 0);
+            assert_eq!(FrameSplitter::default().read_capacity(&buffer, true), Ok(length - received));
         }
     }
 }

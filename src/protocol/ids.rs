@@ -108,8 +108,8 @@ impl LogDir {
         (1..=count).map(LogDir)
     }
 
-    /// Its place in a list of all, from 0.
-    pub fn place(self) -> usize {
+    /// Its index among a broker's log directories, from 0.
+    pub fn index(self) -> usize {
         usize::from(self.0) - 1
     }
 }
@@ -132,8 +132,8 @@ impl LogId {
 
     /// The directory of the log. Ids that no broker assigns count as ids in the last one.
     pub fn dir(self) -> LogDir {
-        let place = u8::try_from(self.0 >> LogId::DIR_SHIFT).unwrap_or(u8::MAX);
-        LogDir(place.min(LogDir::MAX - 1) + 1)
+        let index = u8::try_from(self.0 >> LogId::DIR_SHIFT).unwrap_or(u8::MAX);
+        LogDir(index.min(LogDir::MAX - 1) + 1)
     }
 
     /// Its number: of two logs, the later one has the higher.

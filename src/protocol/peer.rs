@@ -303,12 +303,12 @@ pub struct RegisterBrokerRequest {
     /// Whether it is a voter of the metadata quorum (`process.roles` holds `controller`).
     pub is_controller: bool,
     /// The records that its disk has lost.
-    pub damage: Damage,
+    pub damage: DamagedReplicas,
 }
 
 /// The replicas of a broker that have lost records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Damage {
+pub struct DamagedReplicas {
     /// Each with the offset up to which it is complete.
     pub partitions: SortedMap<PartitionId, i64>,
     /// Whether all other replicas are empty.
@@ -381,12 +381,12 @@ pub struct AlterPartitionItem {
 pub struct AlterPartitionResponse {
     /// An error for the complete request.
     pub error: ErrorCode,
-    pub partitions: Vec<AlterPartitionAnswer>,
+    pub partitions: Vec<AlterPartitionResult>,
 }
 
 /// One partition of an [`AlterPartitionResponse`].
 #[derive(Debug, Clone, PartialEq)]
-pub struct AlterPartitionAnswer {
+pub struct AlterPartitionResult {
     pub partition: PartitionId,
     /// `None`, or why it failed.
     pub error: ErrorCode,
@@ -481,12 +481,12 @@ pub struct ReplicaFetchResponse {
     pub error: ErrorCode,
     pub session_id: i32,
     /// Partitions with records or changes.
-    pub partitions: Vec<ReplicaFetchAnswer>,
+    pub partitions: Vec<ReplicaFetchResult>,
 }
 
 /// One partition of a [`ReplicaFetchResponse`].
 #[derive(Debug, Clone, PartialEq)]
-pub struct ReplicaFetchAnswer {
+pub struct ReplicaFetchResult {
     pub partition: PartitionId,
     /// `None`, or why it failed.
     pub error: ErrorCode,

@@ -14,7 +14,7 @@ pub const ITERATIONS_MIN: u32 = 4_096;
 
 /// How a client proves which user it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Mechanism {
+pub enum SaslMechanism {
     /// Name and password as they are.
     Plain,
     /// A proof of the password, with SHA-256.
@@ -25,48 +25,48 @@ pub enum Mechanism {
     OauthBearer,
 }
 
-impl Mechanism {
+impl SaslMechanism {
     /// All supported mechanisms.
-    pub const ALL: [Mechanism; 4] =
-        [Mechanism::Plain, Mechanism::ScramSha256, Mechanism::ScramSha512, Mechanism::OauthBearer];
+    pub const ALL: [SaslMechanism; 4] =
+        [SaslMechanism::Plain, SaslMechanism::ScramSha256, SaslMechanism::ScramSha512, SaslMechanism::OauthBearer];
 
     /// Its registered name.
     pub fn name(self) -> &'static str {
         match self {
-            Mechanism::Plain => "PLAIN",
-            Mechanism::ScramSha256 => "SCRAM-SHA-256",
-            Mechanism::ScramSha512 => "SCRAM-SHA-512",
-            Mechanism::OauthBearer => "OAUTHBEARER",
+            SaslMechanism::Plain => "PLAIN",
+            SaslMechanism::ScramSha256 => "SCRAM-SHA-256",
+            SaslMechanism::ScramSha512 => "SCRAM-SHA-512",
+            SaslMechanism::OauthBearer => "OAUTHBEARER",
         }
     }
 
     /// The salted password, which a cluster stores instead of the password; `None`: not for this mechanism.
-    pub fn salted(self, password: &str, salt: &[u8], iterations: NonZeroU32) -> Option<Vec<u8>> {
-        Some(self.scram()?.salted(password, salt, iterations))
+    pub fn salted_password(self, password: &str, salt: &[u8], iterations: NonZeroU32) -> Option<Vec<u8>> {
+        Some(self.scram_hash()?.salted_password(password, salt, iterations))
     }
 
     /// The hash of a SCRAM mechanism; `None` for the others.
-    pub fn scram(self) -> Option<ScramHash> {
+    pub fn scram_hash(self) -> Option<ScramHash> {
         match self {
-            Mechanism::ScramSha256 => Some(ScramHash::Sha256),
-            Mechanism::ScramSha512 => Some(ScramHash::Sha512),
-            Mechanism::Plain | Mechanism::OauthBearer => None,
+            SaslMechanism::ScramSha256 => Some(ScramHash::Sha256),
+            SaslMechanism::ScramSha512 => Some(ScramHash::Sha512),
+            SaslMechanism::Plain | SaslMechanism::OauthBearer => None,
         }
     }
 }
 
-impl fmt::Display for Mechanism {
+impl fmt::Display for SaslMechanism {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
-impl FromStr for Mechanism {
+impl FromStr for SaslMechanism {
     type Err = String;
-    fn from_str(text: &str) -> Result<Mechanism, String> {
-        let found = Mechanism::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(text.trim()));
+    fn from_str(text: &str) -> Result<SaslMechanism, String> {
+        let found = SaslMechanism::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(text.trim()));
         found.ok_or_else(|| {
-            let known = Mechanism::ALL.map(Mechanism::name).join(", ");
+            let known = SaslMechanism::ALL.map(SaslMechanism::name).join(", ");
             format!("the mechanism {text} is not spoken here: {known} are")
         })
     }
@@ -84,21 +84,21 @@ pub enum ScramHash {
 impl ScramHash {
     /// `HMAC(key, text)`.
     pub fn hmac(self, key: &[u8], text: &[u8]) -> hmac::Tag {
-        hmac::sign(&self.key(key), text)
+        hmac::sign(&self.hmac_key(key), text)
     }
 
     /// A key for signing and for verifying.
-    pub fn key(self, key: &[u8]) -> hmac::Key {
+    pub fn hmac_key(self, key: &[u8]) -> hmac::Key {
         hmac::Key::new(if matches!(self, ScramHash::Sha256) { hmac::HMAC_SHA256 } else { hmac::HMAC_SHA512 }, key)
     }
 
     /// `H(text)`.
-    pub fn of(self, text: &[u8]) -> digest::Digest {
+    pub fn digest(self, text: &[u8]) -> digest::Digest {
         digest::digest(if matches!(self, ScramHash::Sha256) { &digest::SHA256 } else { &digest::SHA512 }, text)
     }
 
     /// `Hi(password, salt, iterations)`: the password, salted and hashed repeatedly.
-    pub fn salted(self, password: &str, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
+    pub fn salted_password(self, password: &str, salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
         let (algorithm, length) = match self {
             ScramHash::Sha256 => (pbkdf2::PBKDF2_HMAC_SHA256, digest::SHA256_OUTPUT_LEN),
             ScramHash::Sha512 => (pbkdf2::PBKDF2_HMAC_SHA512, digest::SHA512_OUTPUT_LEN),

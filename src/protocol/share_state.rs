@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// The group has no start offset yet.
-pub const NO_START: i64 = -1;
+pub const NO_START_OFFSET: i64 = -1;
 
 /// The stored state of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Delivery {
+pub enum DeliveryState {
     /// It can be delivered to a member.
     Available,
     /// A member has accepted it.
@@ -21,22 +21,22 @@ pub enum Delivery {
     Archived,
 }
 
-impl Delivery {
+impl DeliveryState {
     /// Kafka's number for it.
     pub fn number(self) -> i8 {
         match self {
-            Delivery::Available => 0,
-            Delivery::Acknowledged => 2,
-            Delivery::Archived => 4,
+            DeliveryState::Available => 0,
+            DeliveryState::Acknowledged => 2,
+            DeliveryState::Archived => 4,
         }
     }
 
     /// The state with a number. Unknown ones, from later releases, count as available: the record is redelivered.
-    pub fn from_number(number: i8) -> Delivery {
+    pub fn from_number(number: i8) -> DeliveryState {
         match number {
-            2 => Delivery::Acknowledged,
-            4 => Delivery::Archived,
-            _ => Delivery::Available,
+            2 => DeliveryState::Acknowledged,
+            4 => DeliveryState::Archived,
+            _ => DeliveryState::Available,
         }
     }
 }
@@ -48,18 +48,18 @@ pub struct StateBatch {
     pub first: i64,
     pub last: i64,
     /// Their state.
-    pub state: Delivery,
+    pub state: DeliveryState,
     /// The delivery count.
     pub count: i16,
 }
 
 /// A request to the coordinator of a share partition's state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ShareStateAsk {
+pub enum ShareStateOp {
     /// Initializes the state, or resets it with a higher epoch.
     Initialize {
         state_epoch: i32,
-        /// The group's start offset; [`NO_START`] leaves it to the leader.
+        /// The group's start offset; [`NO_START_OFFSET`] leaves it to the leader.
         start_offset: i64,
     },
     /// The partition's leader reads the state. From then on requests of older leaders are refused.
@@ -75,7 +75,7 @@ pub enum ShareStateAsk {
         state_epoch: i32,
         /// The leader's epoch.
         leader_epoch: i32,
-        /// The first unfinished record; [`NO_START`] for no change.
+        /// The first unfinished record; [`NO_START_OFFSET`] for no change.
         start_offset: i64,
         /// How many records from there on are finished; −1 if that is unknown.
         complete_count: i32,
@@ -93,18 +93,18 @@ pub enum ShareStateAsk {
 pub struct ShareStateRequest {
     pub group: Arc<str>,
     pub partition: PartitionId,
-    pub ask: ShareStateAsk,
+    pub op: ShareStateOp,
 }
 
 impl ShareStateRequest {
     /// The name of Kafka's API.
     pub fn api_name(&self) -> &'static str {
-        match self.ask {
-            ShareStateAsk::Initialize { .. } => "InitializeShareGroupState",
-            ShareStateAsk::Read { .. } => "ReadShareGroupState",
-            ShareStateAsk::Write { .. } => "WriteShareGroupState",
-            ShareStateAsk::Delete => "DeleteShareGroupState",
-            ShareStateAsk::Summary => "ReadShareGroupStateSummary",
+        match self.op {
+            ShareStateOp::Initialize { .. } => "InitializeShareGroupState",
+            ShareStateOp::Read { .. } => "ReadShareGroupState",
+            ShareStateOp::Write { .. } => "WriteShareGroupState",
+            ShareStateOp::Delete => "DeleteShareGroupState",
+            ShareStateOp::Summary => "ReadShareGroupStateSummary",
         }
     }
 }
@@ -131,14 +131,14 @@ pub struct ShareStateResponse {
 
 impl ShareStateResponse {
     /// A response with nothing but an error code.
-    pub fn plain(api_name: &'static str, error: ErrorCode) -> ShareStateResponse {
+    pub fn from_error(api_name: &'static str, error: ErrorCode) -> ShareStateResponse {
         ShareStateResponse {
             api_name,
             error,
             state_epoch: 0,
             number: 0,
             leader_epoch: 0,
-            start_offset: NO_START,
+            start_offset: NO_START_OFFSET,
             complete_count: -1,
             batches: Vec::new(),
         }

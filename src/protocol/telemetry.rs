@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 /// The prefix of all metric names.
 const PREFIX: &str = "org.apache.kafka.";
 /// The maximum decompressed size of a push, in bytes: a client has a few hundred metrics.
-const UNPACKED_MAX: usize = 8 * 1024 * 1024;
+const MAX_DECOMPRESSED_BYTES: usize = 8 * 1024 * 1024;
 
 /// The metrics of an application's client, as far as it has sent them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Measured {
+pub struct ClientMetrics {
     /// The average latency of a producer's requests, in microseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_latency_us: Option<u64>,
@@ -39,76 +39,84 @@ pub struct Measured {
 }
 
 /// A metric that is read: its name after [`PREFIX`], our units per unit of the metric, and its field.
-struct Known {
+struct MetricDef {
     name: &'static str,
     factor: f64,
     /// Whether it is a mean time. For an interval without measurements librdkafka reports 0, and Java's client no number.
     is_mean: bool,
-    place: fn(&mut Measured) -> &mut Option<u64>,
+    field: fn(&mut ClientMetrics) -> &mut Option<u64>,
 }
 
-const fn mean(name: &'static str, place: fn(&mut Measured) -> &mut Option<u64>) -> Known {
-    Known { name, factor: 1e3, is_mean: true, place }
+const fn mean_metric(name: &'static str, field: fn(&mut ClientMetrics) -> &mut Option<u64>) -> MetricDef {
+    MetricDef { name, factor: 1e3, is_mean: true, field }
 }
 
-const fn other(name: &'static str, factor: f64, place: fn(&mut Measured) -> &mut Option<u64>) -> Known {
-    Known { name, factor, is_mean: false, place }
+const fn scaled_metric(
+    name: &'static str,
+    factor: f64,
+    field: fn(&mut ClientMetrics) -> &mut Option<u64>,
+) -> MetricDef {
+    MetricDef { name, factor, is_mean: false, field }
 }
 
-const KNOWN: [Known; 6] = [
-    mean("producer.request.latency.avg", |told| &mut told.request_latency_us),
-    mean("producer.record.queue.time.avg", |told| &mut told.queue_time_us),
-    other("producer.record.retry.total", 1.0, |told| &mut told.retries),
-    other("consumer.time.between.poll.max", 1e3, |told| &mut told.between_polls_us),
-    other("consumer.poll.idle.ratio.avg", 1e6, |told| &mut told.idle_ratio),
-    mean("consumer.coordinator.commit.latency.avg", |told| &mut told.commit_latency_us),
+const METRICS: [MetricDef; 6] = [
+    mean_metric("producer.request.latency.avg", |told| &mut told.request_latency_us),
+    mean_metric("producer.record.queue.time.avg", |told| &mut told.queue_time_us),
+    scaled_metric("producer.record.retry.total", 1.0, |told| &mut told.retries),
+    scaled_metric("consumer.time.between.poll.max", 1e3, |told| &mut told.between_polls_us),
+    scaled_metric("consumer.poll.idle.ratio.avg", 1e6, |told| &mut told.idle_ratio),
+    mean_metric("consumer.coordinator.commit.latency.avg", |told| &mut told.commit_latency_us),
 ];
 
 /// The names of the metrics that brokers request from clients.
-pub fn names() -> impl Iterator<Item = String> {
-    KNOWN.iter().map(|known| format!("{PREFIX}{}", known.name))
+pub fn metric_names() -> impl Iterator<Item = String> {
+    METRICS.iter().map(|def| format!("{PREFIX}{}", def.name))
 }
 
 /// Why a push cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("no metrics: {0}")]
-pub struct Unreadable(String);
+pub struct MetricsDecodeError(String);
 
-impl Measured {
+impl ClientMetrics {
     /// Reads a push with a compression codec.
     ///
     /// # Errors
     /// If the codec or Protobuf cannot decode it.
-    pub fn read(codec: Compression, packed: &[u8]) -> Result<Measured, Unreadable> {
-        let plain = codec.decompress_up_to(packed, UNPACKED_MAX).map_err(|error| Unreadable(error.to_string()))?;
-        let mut told = Measured::default();
+    pub fn decode(codec: Compression, compressed: &[u8]) -> Result<ClientMetrics, MetricsDecodeError> {
+        let plain = codec
+            .decompress_up_to(compressed, MAX_DECOMPRESSED_BYTES)
+            .map_err(|error| MetricsDecodeError(error.to_string()))?;
+        let mut metrics = ClientMetrics::default();
         // MetricsData contains resources, these contain scopes, and these the metrics.
-        each(&plain, 1, &mut |resource| {
-            each(resource, 2, &mut |scope| each(scope, 2, &mut |metric| told.add(metric)))
+        for_each_message(&plain, 1, &mut |resource| {
+            for_each_message(resource, 2, &mut |scope| {
+                for_each_message(scope, 2, &mut |metric| metrics.add_metric(metric))
+            })
         })?;
-        Ok(told)
+        Ok(metrics)
     }
 
-    fn add(&mut self, metric: &[u8]) -> Result<(), Unreadable> {
+    fn add_metric(&mut self, metric: &[u8]) -> Result<(), MetricsDecodeError> {
         let (mut name, mut value) = (&[][..], None);
-        let mut fields = Fields(metric);
-        while let Some((number, field)) = fields.next()? {
+        let mut fields = ProtoReader(metric);
+        while let Some((number, field)) = fields.next_field()? {
             match (number, field) {
-                (1, Field::Bytes(text)) => name = text,
+                (1, ProtoField::Bytes(text)) => name = text,
                 // Gauges and sums both have their points in field 1. The last point is the newest.
-                (5 | 7, Field::Bytes(points)) => each(points, 1, &mut |point| {
-                    value = number_of(point)?.or(value);
+                (5 | 7, ProtoField::Bytes(points)) => for_each_message(points, 1, &mut |point| {
+                    value = point_value(point)?.or(value);
                     Ok(())
                 })?,
                 _ => {}
             }
         }
         let name = name.strip_prefix(PREFIX.as_bytes()).unwrap_or_default();
-        if let (Some(known), Some(value)) = (KNOWN.iter().find(|known| known.name.as_bytes() == name), value) {
-            let scaled = value * known.factor;
-            let is_measured = scaled > 0.0 || scaled == 0.0 && !known.is_mean;
+        if let (Some(def), Some(value)) = (METRICS.iter().find(|def| def.name.as_bytes() == name), value) {
+            let scaled = value * def.factor;
+            let is_measured = scaled > 0.0 || scaled == 0.0 && !def.is_mean;
             if scaled.is_finite() && is_measured {
-                *(known.place)(self) = Some(scaled as u64);
+                *(def.field)(self) = Some(scaled as u64);
             }
         }
         Ok(())
@@ -116,8 +124,8 @@ impl Measured {
 
     /// For each metric the worse value of two clients of one application.
     #[must_use]
-    pub fn with(self, other: Measured) -> Measured {
-        Measured {
+    pub fn worst_of(self, other: ClientMetrics) -> ClientMetrics {
+        ClientMetrics {
             request_latency_us: self.request_latency_us.max(other.request_latency_us),
             queue_time_us: self.queue_time_us.max(other.queue_time_us),
             retries: self.retries.max(other.retries),
@@ -129,49 +137,53 @@ impl Measured {
 
     /// Adds an earlier push: mean times remain from the last interval that had any.
     #[must_use]
-    pub fn after(mut self, earlier: Option<Measured>) -> Measured {
+    pub fn with_previous_means(mut self, earlier: Option<ClientMetrics>) -> ClientMetrics {
         let mut earlier = earlier.unwrap_or_default();
-        for known in KNOWN.iter().filter(|known| known.is_mean) {
-            let newest = (known.place)(&mut self);
-            *newest = newest.or(*(known.place)(&mut earlier));
+        for def in METRICS.iter().filter(|def| def.is_mean) {
+            let newest = (def.field)(&mut self);
+            *newest = newest.or(*(def.field)(&mut earlier));
         }
         self
     }
 
     /// Whether it has no metric.
     pub fn is_empty(&self) -> bool {
-        *self == Measured::default()
+        *self == ClientMetrics::default()
     }
 }
 
 /// The value of a data point.
-fn number_of(point: &[u8]) -> Result<Option<f64>, Unreadable> {
+fn point_value(point: &[u8]) -> Result<Option<f64>, MetricsDecodeError> {
     let mut value = None;
-    let mut fields = Fields(point);
-    while let Some((number, field)) = fields.next()? {
+    let mut fields = ProtoReader(point);
+    while let Some((number, field)) = fields.next_field()? {
         match (number, field) {
-            (4, Field::Fixed64(bits)) => value = Some(f64::from_bits(bits)),
-            (6, Field::Fixed64(bits)) => value = Some(bits.cast_signed() as f64),
+            (4, ProtoField::Fixed64(bits)) => value = Some(f64::from_bits(bits)),
+            (6, ProtoField::Fixed64(bits)) => value = Some(bits.cast_signed() as f64),
             _ => {}
         }
     }
     Ok(value)
 }
 
-/// Calls `see` for every message in a repeated field.
-fn each(message: &[u8], wanted: u64, see: &mut dyn FnMut(&[u8]) -> Result<(), Unreadable>) -> Result<(), Unreadable> {
-    let mut fields = Fields(message);
-    while let Some((number, field)) = fields.next()? {
-        if let Field::Bytes(inner) = field
-            && number == wanted
+/// Calls `visit` for every message in a repeated field.
+fn for_each_message(
+    message: &[u8],
+    field_number: u64,
+    visit: &mut dyn FnMut(&[u8]) -> Result<(), MetricsDecodeError>,
+) -> Result<(), MetricsDecodeError> {
+    let mut fields = ProtoReader(message);
+    while let Some((number, field)) = fields.next_field()? {
+        if let ProtoField::Bytes(inner) = field
+            && number == field_number
         {
-            see(inner)?;
+            visit(inner)?;
         }
     }
     Ok(())
 }
 
-enum Field<'a> {
+enum ProtoField<'a> {
     Bytes(&'a [u8]),
     Fixed64(u64),
     /// A type that is not read.
@@ -179,44 +191,44 @@ enum Field<'a> {
 }
 
 /// The remaining fields of a message.
-struct Fields<'a>(&'a [u8]);
+struct ProtoReader<'a>(&'a [u8]);
 
-impl<'a> Fields<'a> {
-    fn next(&mut self) -> Result<Option<(u64, Field<'a>)>, Unreadable> {
+impl<'a> ProtoReader<'a> {
+    fn next_field(&mut self) -> Result<Option<(u64, ProtoField<'a>)>, MetricsDecodeError> {
         if self.0.is_empty() {
             return Ok(None);
         }
-        let tag = self.varint()?;
+        let tag = self.read_varint()?;
         let field = match tag & 7 {
-            0 => self.varint().map(|_| Field::Other)?,
-            1 => Field::Fixed64(u64::from_le_bytes(*self.take(8)?.first_chunk().expect("eight bytes"))),
+            0 => self.read_varint().map(|_| ProtoField::Other)?,
+            1 => ProtoField::Fixed64(u64::from_le_bytes(*self.read_bytes(8)?.first_chunk().expect("eight bytes"))),
             2 => {
-                let length = usize::try_from(self.varint()?).unwrap_or(usize::MAX);
-                Field::Bytes(self.take(length)?)
+                let length = usize::try_from(self.read_varint()?).unwrap_or(usize::MAX);
+                ProtoField::Bytes(self.read_bytes(length)?)
             }
-            5 => self.take(4).map(|_| Field::Other)?,
-            other => return Err(Unreadable(format!("a field of wire type {other}"))),
+            5 => self.read_bytes(4).map(|_| ProtoField::Other)?,
+            other => return Err(MetricsDecodeError(format!("a field of wire type {other}"))),
         };
         Ok(Some((tag >> 3, field)))
     }
 
-    fn take(&mut self, length: usize) -> Result<&'a [u8], Unreadable> {
+    fn read_bytes(&mut self, length: usize) -> Result<&'a [u8], MetricsDecodeError> {
         let (taken, rest) =
-            self.0.split_at_checked(length).ok_or_else(|| Unreadable("a field is cut off".to_owned()))?;
+            self.0.split_at_checked(length).ok_or_else(|| MetricsDecodeError("a field is cut off".to_owned()))?;
         self.0 = rest;
         Ok(taken)
     }
 
-    fn varint(&mut self) -> Result<u64, Unreadable> {
+    fn read_varint(&mut self) -> Result<u64, MetricsDecodeError> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
-            let byte = self.take(1)?[0];
+            let byte = self.read_bytes(1)?[0];
             value |= u64::from(byte & 0x7F) << shift;
             if byte < 0x80 {
                 return Ok(value);
             }
         }
-        Err(Unreadable("a number is too long".to_owned()))
+        Err(MetricsDecodeError("a number is too long".to_owned()))
     }
 }
 
@@ -243,7 +255,7 @@ mod tests {
     fn metric(name: &str, kind: u64, value: Result<f64, i64>) -> Vec<u8> {
         let (number, bits) = match value {
             Ok(double) => (4, double.to_bits()),
-            Err(whole) => (6, whole.cast_unsigned()),
+            Err(integer) => (6, integer.cast_unsigned()),
         };
         let time = [varint(3 << 3 | 1), 7_u64.to_le_bytes().to_vec()].concat();
         let point = [time, varint(number << 3 | 1), bits.to_le_bytes().to_vec()].concat();
@@ -259,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_known_is_read_and_the_rest_is_passed_over() {
+    fn known_metrics_are_decoded_and_others_skipped() {
         let pushed = push(&[
             metric("org.apache.kafka.producer.request.latency.avg", 5, Ok(12.5)),
             metric("org.apache.kafka.producer.record.retry.total", 7, Ok(3.0)),
@@ -268,50 +280,50 @@ mod tests {
             metric("org.apache.kafka.consumer.poll.idle.ratio.avg", 5, Ok(f64::NAN)),
             metric("org.apache.kafka.consumer.speed", 5, Ok(1.0)),
         ]);
-        let expected = Measured {
+        let expected = ClientMetrics {
             request_latency_us: Some(12_500),
             retries: Some(3),
             between_polls_us: Some(6_200_000),
             commit_latency_us: Some(4_000),
-            ..Measured::default()
+            ..ClientMetrics::default()
         };
         for codec in Compression::ALL {
-            let packed = codec.compress(pushed.clone()).expect("packed");
-            assert_eq!(Measured::read(codec, &packed), Ok(expected), "{codec:?}");
+            let compressed = codec.compress(pushed.clone()).expect("packed");
+            assert_eq!(ClientMetrics::decode(codec, &compressed), Ok(expected), "{codec:?}");
         }
-        assert!(Measured::read(Compression::Gzip, &pushed).is_err());
-        assert_eq!(Measured::read(Compression::None, &[]), Ok(Measured::default()));
+        assert!(ClientMetrics::decode(Compression::Gzip, &pushed).is_err());
+        assert_eq!(ClientMetrics::decode(Compression::None, &[]), Ok(ClientMetrics::default()));
     }
 
     #[test]
     fn a_latency_stays_through_intervals_without_requests() {
         let commits = |latency| push(&[metric("org.apache.kafka.consumer.coordinator.commit.latency.avg", 5, latency)]);
-        let read = |pushed: &Bytes| Measured::read(Compression::None, pushed).expect("metrics");
+        let read = |pushed: &Bytes| ClientMetrics::decode(Compression::None, pushed).expect("metrics");
         let busy = read(&commits(Ok(1.5)));
         for idle in [Ok(0.0), Err(0), Ok(f64::NAN)] {
             let idle = read(&commits(idle));
-            assert_eq!((idle, idle.after(Some(busy))), (Measured::default(), busy));
+            assert_eq!((idle, idle.with_previous_means(Some(busy))), (ClientMetrics::default(), busy));
         }
-        assert_eq!(read(&commits(Ok(2.0))).after(Some(busy)).commit_latency_us, Some(2_000));
+        assert_eq!(read(&commits(Ok(2.0))).with_previous_means(Some(busy)).commit_latency_us, Some(2_000));
     }
 
     #[test]
-    fn hostile_bytes_are_an_error_or_mean_nothing() {
-        let whole = push(&[metric("org.apache.kafka.producer.request.latency.avg", 5, Ok(1.0))]);
-        for length in 1..whole.len() {
-            assert!(Measured::read(Compression::None, &whole[..length]).is_err(), "cut off after {length}");
+    fn malformed_bytes_never_panic() {
+        let valid = push(&[metric("org.apache.kafka.producer.request.latency.avg", 5, Ok(1.0))]);
+        for length in 1..valid.len() {
+            assert!(ClientMetrics::decode(Compression::None, &valid[..length]).is_err(), "cut off after {length}");
         }
         let mut noise = 0x9E37_79B9_7F4A_7C15_u64;
         for _ in 0..5_000 {
-            let mut bytes = whole.to_vec();
+            let mut bytes = valid.to_vec();
             for _ in 0..4 {
                 noise = noise.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                let place = (noise >> 33) as usize % bytes.len();
-                bytes[place] = (noise >> 20) as u8;
+                let index = (noise >> 33) as usize % bytes.len();
+                bytes[index] = (noise >> 20) as u8;
             }
-            let _ = Measured::read(Compression::None, &bytes);
+            let _ = ClientMetrics::decode(Compression::None, &bytes);
         }
-        assert!(Measured::read(Compression::None, &[0xFF; 32]).is_err());
-        assert!(Measured::read(Compression::None, b"\x0A\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\x01").is_err());
+        assert!(ClientMetrics::decode(Compression::None, &[0xFF; 32]).is_err());
+        assert!(ClientMetrics::decode(Compression::None, b"\x0A\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\x01").is_err());
     }
 }

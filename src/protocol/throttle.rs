@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn versions_without_the_field_leave_it_out() {
-        let fetch = FetchReply::failed(ErrorCode::None);
+        let fetch = FetchReply::from_error(ErrorCode::None);
         let responses: [Response; 4] = [
             m::ProduceResponse::default().into(),
             m::HeartbeatResponse::default().into(),

@@ -9,7 +9,7 @@
 use crate::protocol::api::ApiKey;
 use crate::protocol::ids::TopicId;
 use crate::protocol::schema::{FieldType, Schema};
-use crate::protocol::walk::{self, Visit};
+use crate::protocol::walk::{self, FieldVisitor};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;
@@ -17,42 +17,47 @@ use std::ops::Range;
 use uuid::Uuid;
 
 /// The first version with topic ids.
-pub const IDS_FROM: i16 = 10;
+pub const TOPIC_IDS_FROM: i16 = 10;
 /// The last version with topic names.
-pub const NAMES_UPTO: i16 = 9;
+pub const TOPIC_NAMES_UPTO: i16 = 9;
 
 /// Whether this module encodes the version, and not `kafka-protocol`.
-pub(super) fn has_ids(api: ApiKey, version: i16) -> bool {
-    matches!(api, ApiKey::OffsetCommit | ApiKey::OffsetFetch) && version >= IDS_FROM
+pub(super) fn uses_topic_ids(api: ApiKey, version: i16) -> bool {
+    matches!(api, ApiKey::OffsetCommit | ApiKey::OffsetFetch) && version >= TOPIC_IDS_FROM
 }
 
 /// The name that represents a topic id.
-pub fn name_of(id: TopicId) -> TopicName {
+pub fn id_to_name(id: TopicId) -> TopicName {
     TopicName(StrBytes::from_string(id.0.to_string()))
 }
 
 /// The topic id that a name represents.
-pub fn id_of(name: &str) -> Option<TopicId> {
+pub fn name_to_id(name: &str) -> Option<TopicId> {
     Uuid::parse_str(name).ok().map(TopicId)
 }
 
 /// The positions of a field's values, and their content.
-struct Places {
+struct FieldPositions {
     field: &'static str,
-    found: Vec<(Range<usize>, Range<usize>)>,
+    ranges: Vec<(Range<usize>, Range<usize>)>,
 }
 
-impl Places {
-    fn of(field: &'static str, body: &[u8], schema: &Schema, version: i16) -> Result<Places, walk::WalkError> {
-        let mut places = Places { field, found: Vec::new() };
-        match walk::walk(body, 0, schema, version, walk::RESPONSE_ELEMENTS, &mut places) {
-            Ok(()) | Err(walk::WalkError::LeftOver(_)) => Ok(places),
+impl FieldPositions {
+    fn find(
+        field: &'static str,
+        body: &[u8],
+        schema: &Schema,
+        version: i16,
+    ) -> Result<FieldPositions, walk::WalkError> {
+        let mut positions = FieldPositions { field, ranges: Vec::new() };
+        match walk::walk(body, 0, schema, version, walk::MAX_RESPONSE_ELEMENTS, &mut positions) {
+            Ok(()) | Err(walk::WalkError::TrailingBytes(_)) => Ok(positions),
             Err(error) => Err(error),
         }
     }
 }
 
-impl Visit for Places {
+impl FieldVisitor for FieldPositions {
     fn open(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: usize) {}
     fn close(&mut self, _: usize) {}
     fn value(
@@ -64,7 +69,7 @@ impl Visit for Places {
         content: Option<Range<usize>>,
     ) {
         if field == self.field {
-            self.found.push((all, content.unwrap_or_default()));
+            self.ranges.push((all, content.unwrap_or_default()));
         }
     }
 }
@@ -73,11 +78,11 @@ impl Visit for Places {
 ///
 /// # Errors
 /// If the bytes are not a valid body.
-pub(super) fn with_names(body: &[u8], schema: &Schema, version: i16) -> Result<Bytes, walk::WalkError> {
-    let places = Places::of("TopicId", body, schema, version)?;
-    let mut to = BytesMut::with_capacity(body.len() + 32 * places.found.len());
+pub(super) fn ids_to_names(body: &[u8], schema: &Schema, version: i16) -> Result<Bytes, walk::WalkError> {
+    let positions = FieldPositions::find("TopicId", body, schema, version)?;
+    let mut to = BytesMut::with_capacity(body.len() + 32 * positions.ranges.len());
     let mut at = 0;
-    for (all, content) in places.found {
+    for (all, content) in positions.ranges {
         to.put_slice(&body[at..all.start]);
         let id = Uuid::from_slice(&body[content]).unwrap_or_default().to_string();
         // The length plus one fits in a single byte: a UUID has 36 characters.
@@ -93,13 +98,13 @@ pub(super) fn with_names(body: &[u8], schema: &Schema, version: i16) -> Result<B
 ///
 /// # Errors
 /// If a name does not represent a topic id.
-pub(super) fn with_ids(body: &[u8], schema: &Schema) -> Result<Bytes, String> {
-    let places = Places::of("Name", body, schema, NAMES_UPTO).map_err(|error| error.to_string())?;
+pub(super) fn names_to_ids(body: &[u8], schema: &Schema) -> Result<Bytes, String> {
+    let positions = FieldPositions::find("Name", body, schema, TOPIC_NAMES_UPTO).map_err(|error| error.to_string())?;
     let mut to = BytesMut::with_capacity(body.len());
     let mut at = 0;
-    for (all, content) in places.found {
+    for (all, content) in positions.ranges {
         to.put_slice(&body[at..all.start]);
-        let id = std::str::from_utf8(&body[content]).ok().and_then(id_of);
+        let id = std::str::from_utf8(&body[content]).ok().and_then(name_to_id);
         to.put_slice(id.ok_or("a topic is named where its id has to stand")?.0.as_bytes());
         at = all.end;
     }

@@ -42,8 +42,8 @@ pub fn api_versions_response(
         return response;
     }
     // Clients before version 4 treat a lowest level of 0 as an error (KAFKA-17011).
-    let is_told = |feature: &&SupportedFeature| version >= 4 || feature.min_level > 0;
-    let supported = supported.iter().filter(is_told).map(|feature| {
+    let is_listed = |feature: &&SupportedFeature| version >= 4 || feature.min_level > 0;
+    let supported = supported.iter().filter(is_listed).map(|feature| {
         SupportedFeatureKey::default()
             .with_name(StrBytes::from_static_str(feature.name))
             .with_min_version(feature.min_level)
@@ -74,7 +74,7 @@ fn api_keys() -> Vec<ApiVersion> {
 /// The response to an unsupported request; `None` if the connection is closed without one, as in Kafka. Only
 /// ApiVersions with too high a version gets a response: version 0 with UNSUPPORTED_VERSION and the table, so that the
 /// client can retry with a supported version.
-pub fn answer_to_unserved(error: &DecodeError) -> Option<EncodedFrame> {
+pub fn unsupported_version_response(error: &DecodeError) -> Option<EncodedFrame> {
     let DecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, correlation_id, .. } = *error else { return None };
     let header =
         RequestHeader { api: ApiKey::ApiVersions, version: 0, correlation_id, client_id: None, client_host: None };
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn every_version_tells_the_table_and_as_much_of_features_as_it_can() {
+    fn every_version_lists_the_apis_and_the_features_that_it_can_encode() {
         let levels = vec![("kraft.version".to_owned(), 1), ("off".to_owned(), 0)];
         let finalized = FinalizedFeatures { epoch: 9, levels };
         for version in 0..=4 {
@@ -111,11 +111,11 @@ mod tests {
             assert_eq!(read.api_keys.len(), ApiKey::ALL.len());
             let produce = read.api_keys.iter().find(|api| api.api_key == 0).expect("Produce");
             assert_eq!((produce.min_version, produce.max_version), (0, 13));
-            let told: Vec<&str> = read.supported_features.iter().map(|feature| feature.name.as_str()).collect();
+            let listed: Vec<&str> = read.supported_features.iter().map(|feature| feature.name.as_str()).collect();
             match version {
-                0..=2 => assert!(told.is_empty()),
-                3 => assert_eq!(told, ["metadata.version"]),
-                _ => assert_eq!(told, ["kraft.version", "metadata.version"]),
+                0..=2 => assert!(listed.is_empty()),
+                3 => assert_eq!(listed, ["metadata.version"]),
+                _ => assert_eq!(listed, ["kraft.version", "metadata.version"]),
             }
             assert_eq!(read.finalized_features.len(), usize::from(version >= 3));
             assert_eq!(read.finalized_features_epoch, if version >= 3 { 9 } else { -1 });
@@ -123,13 +123,13 @@ mod tests {
     }
 
     #[test]
-    fn a_version_from_the_future_is_answered_with_version_zero() {
+    fn an_unsupported_version_gets_a_response_of_version_zero() {
         let unsupported = |api| DecodeError::UnsupportedVersion { api, version: 5, correlation_id: 77 };
-        let frame = answer_to_unserved(&unsupported(ApiKey::ApiVersions)).expect("an answer").to_bytes();
+        let frame = unsupported_version_response(&unsupported(ApiKey::ApiVersions)).expect("an answer").to_bytes();
         // Length, correlation id, then version 0: error, count, six bytes an API.
         assert_eq!(&frame[4..10], &[0, 0, 0, 77, 0, 35]);
         assert_eq!(frame.len(), 4 + 4 + 2 + 4 + 6 * ApiKey::ALL.len());
-        assert_eq!(answer_to_unserved(&unsupported(ApiKey::Produce)), None);
-        assert_eq!(answer_to_unserved(&DecodeError::UnknownApi(99)), None);
+        assert_eq!(unsupported_version_response(&unsupported(ApiKey::Produce)), None);
+        assert_eq!(unsupported_version_response(&DecodeError::UnknownApi(99)), None);
     }
 }

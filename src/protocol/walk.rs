@@ -4,7 +4,7 @@
 //! After this check every length and count is backed by bytes, no required field is null, tagged fields have their
 //! claimed length, and the number of elements is bounded, so decoding allocates a bounded multiple of the frame.
 //!
-//! [`check`] allocates nothing. With a [`Visit`], the same code returns the position of each field (`tree.rs`). Values
+//! [`validate`] allocates nothing. With a [`FieldVisitor`], the same code returns the position of each field (`field_tree.rs`). Values
 //! and record batches are not checked.
 
 use crate::protocol::schema::{Field, FieldType, Schema};
@@ -12,9 +12,9 @@ use std::ops::Range;
 
 /// The maximum number of elements in a request (of arrays of anything but numbers, and unknown tagged fields). Each can
 /// take some 150 bytes in memory, however short it is in the message.
-pub const REQUEST_ELEMENTS: usize = 1 << 18;
+pub const MAX_REQUEST_ELEMENTS: usize = 1 << 18;
 /// The maximum number of elements in a response: enough for the metadata of a million partitions.
-pub const RESPONSE_ELEMENTS: usize = 1 << 22;
+pub const MAX_RESPONSE_ELEMENTS: usize = 1 << 22;
 
 /// Why bytes do not match a schema.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -68,14 +68,14 @@ pub enum WalkError {
     TooManyElements(usize),
     /// Bytes after the last field.
     #[error("{0} bytes are left over")]
-    LeftOver(usize),
+    TrailingBytes(usize),
 }
 
 /// The longest string, in bytes, in both encodings.
-const LONGEST_STRING: usize = 32_767;
+const MAX_STRING_BYTES: usize = 32_767;
 
 /// Receives the fields during a walk. Positions are byte offsets in the walked bytes.
-pub trait Visit {
+pub trait FieldVisitor {
     /// A structure or an array starts, or one structure in an array (`index`).
     fn open(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize);
     /// The structure or array that was opened last ends.
@@ -91,7 +91,7 @@ pub trait Visit {
     );
 }
 
-impl Visit for () {
+impl FieldVisitor for () {
     fn open(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: usize) {}
     fn close(&mut self, _: usize) {}
     fn value(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: Range<usize>, _: Option<Range<usize>>) {}
@@ -101,7 +101,7 @@ impl Visit for () {
 ///
 /// # Errors
 /// If they are not, or have more than `elements` elements.
-pub fn check(bytes: &[u8], schema: &Schema, version: i16, elements: usize) -> Result<(), WalkError> {
+pub fn validate(bytes: &[u8], schema: &Schema, version: i16, elements: usize) -> Result<(), WalkError> {
     walk(bytes, 0, schema, version, elements, &mut ())
 }
 
@@ -115,18 +115,18 @@ pub fn walk(
     schema: &Schema,
     version: i16,
     elements: usize,
-    visit: &mut impl Visit,
+    visit: &mut impl FieldVisitor,
 ) -> Result<(), WalkError> {
     let is_flexible = version >= schema.flexible_from;
-    let mut walker = Walker { bytes, at, version, is_flexible, elements_left: elements, elements, visit };
-    walker.structure(schema.name, schema.fields)?;
+    let mut walker = SchemaWalker { bytes, at, version, is_flexible, elements_left: elements, elements, visit };
+    walker.walk_struct(schema.name, schema.fields)?;
     match walker.remaining() {
         0 => Ok(()),
-        rest => Err(WalkError::LeftOver(rest)),
+        rest => Err(WalkError::TrailingBytes(rest)),
     }
 }
 
-struct Walker<'a, V> {
+struct SchemaWalker<'a, V> {
     bytes: &'a [u8],
     at: usize,
     version: i16,
@@ -136,35 +136,35 @@ struct Walker<'a, V> {
     visit: &'a mut V,
 }
 
-impl<V: Visit> Walker<'_, V> {
+impl<V: FieldVisitor> SchemaWalker<'_, V> {
     fn remaining(&self) -> usize {
         self.bytes.len() - self.at
     }
 
-    fn truncated(&self, field: &'static str, needed: usize) -> WalkError {
+    fn truncated_error(&self, field: &'static str, needed: usize) -> WalkError {
         WalkError::Truncated { field, needed, remaining: self.remaining() }
     }
 
-    fn take(&mut self, field: &'static str, size: usize) -> Result<Range<usize>, WalkError> {
+    fn read_range(&mut self, field: &'static str, size: usize) -> Result<Range<usize>, WalkError> {
         if size > self.remaining() {
-            return Err(self.truncated(field, size));
+            return Err(self.truncated_error(field, size));
         }
         let range = self.at..self.at + size;
         self.at = range.end;
         Ok(range)
     }
 
-    fn take_array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WalkError> {
-        let range = self.take(field, N)?;
+    fn read_array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WalkError> {
+        let range = self.read_range(field, N)?;
         Ok(self.bytes[range].try_into().expect("N bytes"))
     }
 
     /// A number of up to 32 bits in groups of seven. The crate stops after five bytes whatever the fifth contains, and
     /// drops bits that do not fit. Both are errors here.
-    fn varint(&mut self, field: &'static str) -> Result<u32, WalkError> {
+    fn read_varint(&mut self, field: &'static str) -> Result<u32, WalkError> {
         let mut value = 0_u64;
         for shift in (0..35).step_by(7) {
-            let [byte] = self.take_array(field)?;
+            let [byte] = self.read_array(field)?;
             value |= u64::from(byte & 0x7F) << shift;
             if byte & 0x80 == 0 {
                 return u32::try_from(value).map_err(|_| WalkError::LongVarint { field });
@@ -174,13 +174,13 @@ impl<V: Visit> Walker<'_, V> {
     }
 
     /// A length or count; `None` for null.
-    fn length(&mut self, field: &'static str, is_short: bool) -> Result<Option<usize>, WalkError> {
+    fn read_length(&mut self, field: &'static str, is_short: bool) -> Result<Option<usize>, WalkError> {
         let length = if self.is_flexible {
-            i64::from(self.varint(field)?) - 1
+            i64::from(self.read_varint(field)?) - 1
         } else if is_short {
-            i64::from(i16::from_be_bytes(self.take_array(field)?))
+            i64::from(i16::from_be_bytes(self.read_array(field)?))
         } else {
-            i64::from(i32::from_be_bytes(self.take_array(field)?))
+            i64::from(i32::from_be_bytes(self.read_array(field)?))
         };
         match length {
             -1 => Ok(None),
@@ -188,44 +188,44 @@ impl<V: Visit> Walker<'_, V> {
         }
     }
 
-    fn spend(&mut self, elements: usize) -> Result<(), WalkError> {
+    fn count_elements(&mut self, elements: usize) -> Result<(), WalkError> {
         let left = self.elements_left.checked_sub(elements);
         self.elements_left = left.ok_or(WalkError::TooManyElements(self.elements))?;
         Ok(())
     }
 
-    fn structure(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WalkError> {
+    fn walk_struct(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WalkError> {
         let version = self.version;
         for field in fields.iter().filter(|field| field.tag.is_none() && field.is_in(version)) {
-            self.value(field.name, None, field.kind, field.is_nullable(version))?;
+            self.walk_value(field.name, None, field.kind, field.is_nullable(version))?;
         }
-        if self.is_flexible { self.tagged_fields(name, fields) } else { Ok(()) }
+        if self.is_flexible { self.walk_tagged_fields(name, fields) } else { Ok(()) }
     }
 
-    fn tagged_fields(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WalkError> {
-        let count = usize::try_from(self.varint(name)?).expect("32 bits fit");
+    fn walk_tagged_fields(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WalkError> {
+        let count = usize::try_from(self.read_varint(name)?).expect("32 bits fit");
         // Each needs a tag and a size.
         if count > self.remaining() / 2 {
-            return Err(self.truncated(name, count.saturating_mul(2)));
+            return Err(self.truncated_error(name, count.saturating_mul(2)));
         }
-        self.spend(count)?;
+        self.count_elements(count)?;
         for _ in 0..count {
-            let tag = self.varint(name)?;
-            let size = usize::try_from(self.varint(name)?).expect("32 bits fit");
+            let tag = self.read_varint(name)?;
+            let size = usize::try_from(self.read_varint(name)?).expect("32 bits fit");
             if size > self.remaining() {
-                return Err(self.truncated(name, size));
+                return Err(self.truncated_error(name, size));
             }
             let end = self.at + size;
             match fields.iter().find(|field| field.tag == Some(tag) && field.is_in(self.version)) {
                 // The crate ignores the size of a known field, so it has to be right.
                 Some(field) => {
-                    self.value(field.name, None, field.kind, field.is_nullable(self.version))?;
+                    self.walk_value(field.name, None, field.kind, field.is_nullable(self.version))?;
                     if self.at != end {
                         return Err(WalkError::TagSize { field: field.name });
                     }
                 }
                 None => {
-                    let range = self.take(name, size)?;
+                    let range = self.read_range(name, size)?;
                     self.visit.value("unknown tagged field", None, FieldType::Bytes, range.clone(), Some(range));
                 }
             }
@@ -233,7 +233,7 @@ impl<V: Visit> Walker<'_, V> {
         Ok(())
     }
 
-    fn value(
+    fn walk_value(
         &mut self,
         field: &'static str,
         index: Option<usize>,
@@ -242,36 +242,36 @@ impl<V: Visit> Walker<'_, V> {
     ) -> Result<(), WalkError> {
         let start = self.at;
         if let Some(size) = kind.fixed_size() {
-            let range = self.take(field, size)?;
+            let range = self.read_range(field, size)?;
             self.visit.value(field, index, kind, range.clone(), Some(range));
             return Ok(());
         }
         let is_present = match kind {
             FieldType::Struct(fields) => {
                 // A nullable structure begins with a byte: negative if it is null.
-                if is_nullable && i8::from_be_bytes(self.take_array(field)?) < 0 {
+                if is_nullable && i8::from_be_bytes(self.read_array(field)?) < 0 {
                     false
                 } else {
                     self.visit.open(field, index, kind, start);
-                    self.structure(field, fields)?;
+                    self.walk_struct(field, fields)?;
                     self.visit.close(self.at);
                     true
                 }
             }
-            FieldType::Array(element) => match self.length(field, false)? {
+            FieldType::Array(element) => match self.read_length(field, false)? {
                 Some(count) => {
-                    self.array(field, *element, count, start)?;
+                    self.walk_array(field, *element, count, start)?;
                     true
                 }
                 None => false,
             },
-            _ => match self.length(field, kind == FieldType::String)? {
+            _ => match self.read_length(field, kind == FieldType::String)? {
                 // The old encoding cannot represent longer ones, and Kafka has the same limit in both.
-                Some(length) if kind == FieldType::String && length > LONGEST_STRING => {
+                Some(length) if kind == FieldType::String && length > MAX_STRING_BYTES => {
                     return Err(WalkError::LongString { field, length });
                 }
                 Some(length) => {
-                    let content = self.take(field, length)?;
+                    let content = self.read_range(field, length)?;
                     self.visit.value(field, index, kind, start..content.end, Some(content));
                     true
                 }
@@ -288,18 +288,24 @@ impl<V: Visit> Walker<'_, V> {
         }
     }
 
-    fn array(&mut self, field: &'static str, element: FieldType, count: usize, start: usize) -> Result<(), WalkError> {
+    fn walk_array(
+        &mut self,
+        field: &'static str,
+        element: FieldType,
+        count: usize,
+        start: usize,
+    ) -> Result<(), WalkError> {
         // Every element needs at least one byte, or its fixed size.
         let needed = count.saturating_mul(element.fixed_size().unwrap_or(1));
         if needed > self.remaining() {
-            return Err(self.truncated(field, needed));
+            return Err(self.truncated_error(field, needed));
         }
         if element.fixed_size().is_none() {
-            self.spend(count)?;
+            self.count_elements(count)?;
         }
         self.visit.open(field, None, FieldType::Array(&FieldType::Bytes), start);
         for index in 0..count {
-            self.value(field, Some(index), element, false)?;
+            self.walk_value(field, Some(index), element, false)?;
         }
         self.visit.close(self.at);
         Ok(())
@@ -312,21 +318,21 @@ mod tests {
     use crate::protocol::api::ApiKey;
     use crate::protocol::schema;
 
-    fn refused(api: ApiKey, version: i16, body: &[u8]) -> WalkError {
-        check(body, schema::request(api), version, REQUEST_ELEMENTS).expect_err("hostile bytes")
+    fn walk_error(api: ApiKey, version: i16, body: &[u8]) -> WalkError {
+        validate(body, schema::request(api), version, MAX_REQUEST_ELEMENTS).expect_err("hostile bytes")
     }
 
     #[test]
     fn a_count_without_bytes_is_refused() {
-        let error = refused(ApiKey::Metadata, 0, &[0x7F, 0xFF, 0xFF, 0xFF]);
+        let error = walk_error(ApiKey::Metadata, 0, &[0x7F, 0xFF, 0xFF, 0xFF]);
         let claimed = usize::try_from(i32::MAX).expect("fits");
         assert_eq!(error, WalkError::Truncated { field: "Topics", needed: claimed, remaining: 0 });
-        let error = refused(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x0F]);
+        let error = walk_error(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x0F]);
         assert!(matches!(error, WalkError::Truncated { field: "Topics", .. }), "{error}");
     }
 
     #[test]
-    fn a_string_is_no_longer_than_the_old_encoding_could_say() {
+    fn a_flexible_string_has_the_length_limit_of_the_old_encoding() {
         // ConsumerGroupDescribe 0: one group id; lengths are one more than they are.
         let named = |length: usize| {
             let mut body = vec![2];
@@ -337,35 +343,35 @@ mod tests {
             body
         };
         let schema = schema::request(ApiKey::ConsumerGroupDescribe);
-        assert_eq!(check(&named(32_767), schema, 0, 10), Ok(()));
-        let error = check(&named(32_768), schema, 0, 10).expect_err("too long");
+        assert_eq!(validate(&named(32_767), schema, 0, 10), Ok(()));
+        let error = validate(&named(32_768), schema, 0, 10).expect_err("too long");
         assert!(matches!(error, WalkError::LongString { length: 32_768, .. }), "{error}");
     }
 
     #[test]
     fn lengths_nulls_and_tags_have_to_be_right() {
         assert_eq!(
-            refused(ApiKey::Metadata, 0, &[0xFF, 0xFF, 0xFF, 0xFE]),
+            walk_error(ApiKey::Metadata, 0, &[0xFF, 0xFF, 0xFF, 0xFE]),
             WalkError::NegativeLength { field: "Topics", length: -2 }
         );
         // Null topics: from version 1 on only.
-        assert_eq!(refused(ApiKey::Metadata, 0, &[0xFF; 4]), WalkError::UnexpectedNull { field: "Topics" });
-        assert_eq!(check(&[0xFF; 4], schema::request(ApiKey::Metadata), 1, 1), Ok(()));
-        assert_eq!(refused(ApiKey::Metadata, 9, &[0xFF; 6]), WalkError::LongVarint { field: "Topics" });
+        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0xFF; 4]), WalkError::UnexpectedNull { field: "Topics" });
+        assert_eq!(validate(&[0xFF; 4], schema::request(ApiKey::Metadata), 1, 1), Ok(()));
+        assert_eq!(walk_error(ApiKey::Metadata, 9, &[0xFF; 6]), WalkError::LongVarint { field: "Topics" });
         assert_eq!(
-            refused(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x1F]),
+            walk_error(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x1F]),
             WalkError::LongVarint { field: "Topics" }
         );
-        assert_eq!(refused(ApiKey::Metadata, 0, &[0, 0, 0, 0, 9]), WalkError::LeftOver(1));
+        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0, 0, 0, 0, 9]), WalkError::TrailingBytes(1));
         // ListConfigResources 0: an unknown tag with three bytes is valid, with four not.
         let schema = schema::request(ApiKey::ListConfigResources);
-        assert_eq!(check(&[1, 77, 3, 1, 2, 3], schema, 0, 1), Ok(()));
-        assert!(matches!(check(&[1, 77, 4, 1, 2, 3], schema, 0, 1), Err(WalkError::Truncated { .. })));
-        assert_eq!(check(&[1, 77, 3, 1, 2, 3], schema, 0, 0), Err(WalkError::TooManyElements(0)));
+        assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 1), Ok(()));
+        assert!(matches!(validate(&[1, 77, 4, 1, 2, 3], schema, 0, 1), Err(WalkError::Truncated { .. })));
+        assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 0), Err(WalkError::TooManyElements(0)));
     }
 
     #[test]
-    fn a_known_tag_is_as_long_as_it_says() {
+    fn a_known_tag_must_have_its_claimed_size() {
         // Fetch 12: everything zero and empty, and the cluster id as tag 0.
         let with_tag = |size: u8| {
             let mut body = vec![0; 4 + 4 + 4 + 4 + 1 + 4 + 4];
@@ -374,7 +380,7 @@ mod tests {
             body
         };
         let schema = schema::request(ApiKey::Fetch);
-        assert_eq!(check(&with_tag(3), schema, 12, 1), Ok(()));
-        assert_eq!(check(&with_tag(2), schema, 12, 1), Err(WalkError::TagSize { field: "ClusterId" }));
+        assert_eq!(validate(&with_tag(3), schema, 12, 1), Ok(()));
+        assert_eq!(validate(&with_tag(2), schema, 12, 1), Err(WalkError::TagSize { field: "ClusterId" }));
     }
 }

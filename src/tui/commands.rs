@@ -6,21 +6,21 @@
 use super::saving;
 use super::theme::ThemeName;
 use crate::common::language::{
-    ClientKind, Command, CommandDoc, Completion, CompletionValue, ConsoleCommand, SortOrder, Switch, parse_line,
+    ClientKind, Command, CommandDoc, Completion, CompletionValue, ConsoleCommand, OnOff, SortOrder, parse_line,
     parse_words, split_words,
 };
 use crate::common::lessons::{lesson, lessons};
-use crate::common::picture::story::Demo;
+use crate::common::picture::lesson_model::Lesson;
 use crate::common::picture::view::{PartitionName, RowSort};
 use std::path::{Path, PathBuf};
 
 /// One of the console's own commands.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Own {
+pub enum LocalCommand {
     /// `theme dark`.
     Theme(ThemeName),
     /// `theme 16`: the terminal's own 16 colours.
-    Sixteen,
+    AnsiColors,
     /// `mouse off`.
     Mouse(bool),
     /// `screenshot FILE.svg`.
@@ -46,95 +46,95 @@ pub enum Own {
     /// `copy java app`.
     CopySettings(ClientKind, String),
     /// `xray orders-0 --offset 12840`.
-    Xray {
+    PartitionDetail {
         /// Which partition; `None`: the selected one.
         partition: Option<PartitionName>,
         /// From which offset on; `None`: the end.
         offset: Option<i64>,
     },
     /// `keep crash.krec`.
-    Keep(PathBuf),
+    SaveRecording(PathBuf),
     /// `sql select count(*) from orders`; empty: opens the editor.
     Sql(String),
     /// `learn leader-failover`; `None`: the list of lessons.
-    Learn(Option<&'static Demo>),
+    Learn(Option<&'static Lesson>),
     Help,
     Quit,
 }
 
 /// Parses a line if it begins with one of these commands.
-pub fn parse(line: &str) -> Option<Result<Own, String>> {
+pub fn parse(line: &str) -> Option<Result<LocalCommand, String>> {
     let verb = line.split_whitespace().next()?;
     let rest = line.trim_start()[verb.len()..].trim();
     if verb == "help" {
-        return Some(Ok(Own::Help));
+        return Some(Ok(LocalCommand::Help));
     }
     if !Command::is_console_verb(verb) {
         return None;
     }
     // Names of files and filters are one argument, even with spaces.
     let is_text = matches!(verb, "screenshot" | "record" | "keep" | "filter" | "sql") && !rest.is_empty();
-    let is_quoted = split_words(rest).is_ok_and(|words| words.len() == 1);
+    let is_quoted = split_words(rest).is_ok_and(|args| args.len() == 1);
     let command =
         if is_text && !is_quoted { parse_words(&[verb.to_owned(), rest.to_owned()]) } else { parse_line(line) };
     match command {
-        Ok(Command::Console(command)) => Some(own(command)),
+        Ok(Command::Console(command)) => Some(to_local(command)),
         Ok(_) => None,
         Err(error) => Some(Err(error.to_string())),
     }
 }
 
-fn own(command: ConsoleCommand) -> Result<Own, String> {
-    let is_on = |state| state == Switch::On;
+fn to_local(command: ConsoleCommand) -> Result<LocalCommand, String> {
+    let is_on = |state| state == OnOff::On;
     Ok(match command {
-        ConsoleCommand::Theme { name } if name == "16" => Own::Sixteen,
-        ConsoleCommand::Theme { name } => Own::Theme(ThemeName::parse(&name).ok_or_else(|| {
+        ConsoleCommand::Theme { name } if name == "16" => LocalCommand::AnsiColors,
+        ConsoleCommand::Theme { name } => LocalCommand::Theme(ThemeName::parse(&name).ok_or_else(|| {
             let names: Vec<_> = ThemeName::ALL.iter().map(|theme| theme.name()).collect();
             format!("There is no theme “{name}”. There are {} and 16.", names.join(", "))
         })?),
-        ConsoleCommand::Mouse { state } => Own::Mouse(is_on(state)),
-        ConsoleCommand::Legend { state } => Own::Legend(is_on(state)),
-        ConsoleCommand::Motion { state } => Own::Motion(is_on(state)),
-        ConsoleCommand::Screenshot { file } => Own::Screenshot(file),
-        ConsoleCommand::Record { file } => Own::Record((file != Path::new("off")).then_some(file)),
-        ConsoleCommand::Keep { file } => Own::Keep(file),
-        ConsoleCommand::Save { name, force } => save(&name, force)?,
-        ConsoleCommand::Filter { text } => Own::Filter(text.unwrap_or_default()),
-        ConsoleCommand::Sort { order } => Own::Sort(match order {
+        ConsoleCommand::Mouse { state } => LocalCommand::Mouse(is_on(state)),
+        ConsoleCommand::Legend { state } => LocalCommand::Legend(is_on(state)),
+        ConsoleCommand::Motion { state } => LocalCommand::Motion(is_on(state)),
+        ConsoleCommand::Screenshot { file } => LocalCommand::Screenshot(file),
+        ConsoleCommand::Record { file } => LocalCommand::Record((file != Path::new("off")).then_some(file)),
+        ConsoleCommand::Keep { file } => LocalCommand::SaveRecording(file),
+        ConsoleCommand::Save { name, force } => parse_save(&name, force)?,
+        ConsoleCommand::Filter { text } => LocalCommand::Filter(text.unwrap_or_default()),
+        ConsoleCommand::Sort { order } => LocalCommand::Sort(match order {
             SortOrder::Worst => RowSort::WorstFirst,
             SortOrder::Name => RowSort::Name,
             SortOrder::Behind => RowSort::RecordsBehind,
             SortOrder::Rate => RowSort::Rate,
         }),
-        ConsoleCommand::Xray { partition, offset } => Own::Xray {
+        ConsoleCommand::Xray { partition, offset } => LocalCommand::PartitionDetail {
             partition: partition.map(|partition| PartitionName::new(&partition.topic, partition.partition)),
             offset,
         },
-        ConsoleCommand::Sql { query } => Own::Sql(query.unwrap_or_default()),
-        ConsoleCommand::Learn { name: None } => Own::Learn(None),
+        ConsoleCommand::Sql { query } => LocalCommand::Sql(query.unwrap_or_default()),
+        ConsoleCommand::Learn { name: None } => LocalCommand::Learn(None),
         ConsoleCommand::Learn { name: Some(name) } => {
             let known = lesson(&name);
-            Own::Learn(Some(known.ok_or_else(|| format!("There is no lesson “{name}”: 9 lists them."))?))
+            LocalCommand::Learn(Some(known.ok_or_else(|| format!("There is no lesson “{name}”: 9 lists them."))?))
         }
-        ConsoleCommand::Copy { client: None, .. } => Own::Copy,
+        ConsoleCommand::Copy { client: None, .. } => LocalCommand::Copy,
         ConsoleCommand::Copy { client: Some(client), user } => {
-            Own::CopySettings(client, user.unwrap_or_else(|| "app".to_owned()))
+            LocalCommand::CopySettings(client, user.unwrap_or_else(|| "app".to_owned()))
         }
-        ConsoleCommand::Quit => Own::Quit,
+        ConsoleCommand::Quit => LocalCommand::Quit,
     })
 }
 
 /// Parses the arguments of `save`.
-fn save(words: &[String], overwrite: bool) -> Result<Own, String> {
-    let name = match words {
+fn parse_save(args: &[String], overwrite: bool) -> Result<LocalCommand, String> {
+    let name = match args {
         [] => None,
         [name] => Some(name.strip_suffix(".md").unwrap_or(name).to_owned()),
         _ => return Err("a demo's name is one word: save lost-leader".to_owned()),
     };
-    if let Some(name) = name.as_ref().filter(|name| !saving::is_name(name)) {
+    if let Some(name) = name.as_ref().filter(|name| !saving::is_valid_name(name)) {
         return Err(format!("“{name}” is no name of a demo: letters, digits, dot, dash and underscore"));
     }
-    Ok(Own::Save { name, overwrite })
+    Ok(LocalCommand::Save { name, overwrite })
 }
 
 /// Completes the arguments of these commands.
@@ -142,7 +142,7 @@ pub fn complete(line: &str) -> Option<Completion> {
     let (verb, _) = line.split_once(' ')?;
     let values: Vec<&str> = match verb {
         "theme" => ThemeName::ALL.iter().map(|theme| theme.name()).chain(["16"]).collect(),
-        "learn" => lessons().iter().map(|demo| demo.name.as_str()).collect(),
+        "learn" => lessons().iter().map(|lesson| lesson.name.as_str()).collect(),
         _ => return None,
     };
     let from = verb.len() + 1;
@@ -152,11 +152,11 @@ pub fn complete(line: &str) -> Option<Completion> {
         .filter(|value| value.starts_with(typed.trim()))
         .map(|value| CompletionValue { text: value.to_string(), ..CompletionValue::default() })
         .collect();
-    Some(Completion { from, argument: "VALUE".into(), values, open: false })
+    Some(Completion { from, argument: "VALUE".into(), values, allows_other: false })
 }
 
 /// The commands in the palette: those of the language, and `help`, which the console runs itself.
-pub fn palette(language: &[CommandDoc]) -> Vec<CommandDoc> {
+pub fn palette_commands(language: &[CommandDoc]) -> Vec<CommandDoc> {
     let help = CommandDoc {
         name: "help".to_owned(),
         usage: "help".to_owned(),
@@ -171,12 +171,12 @@ pub fn palette(language: &[CommandDoc]) -> Vec<CommandDoc> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::language::catalogue;
+    use crate::common::language::command_docs;
 
     /// The palette shows these examples, so each must be valid.
     #[test]
     fn every_example_works() {
-        for doc in palette(&catalogue()).into_iter().filter(|doc| Command::is_console_verb(&doc.name)) {
+        for doc in palette_commands(&command_docs()).into_iter().filter(|doc| Command::is_console_verb(&doc.name)) {
             assert!(matches!(parse(&doc.example), Some(Ok(_))), "{}", doc.example);
         }
     }
@@ -185,17 +185,20 @@ mod tests {
     fn other_verbs_belong_to_the_cluster() {
         assert_eq!(parse("kill 2"), None);
         assert_eq!(parse(""), None);
-        assert_eq!((parse("q"), parse("exit")), (Some(Ok(Own::Quit)), Some(Ok(Own::Quit))));
+        assert_eq!((parse("q"), parse("exit")), (Some(Ok(LocalCommand::Quit)), Some(Ok(LocalCommand::Quit))));
         assert!(matches!(parse("theme pink"), Some(Err(_))));
     }
 
     #[test]
     fn names_of_files_and_filters_may_have_spaces() {
         let file = |line: &str| parse(line).and_then(Result::ok);
-        assert_eq!(file("screenshot my cluster.svg"), Some(Own::Screenshot(PathBuf::from("my cluster.svg"))));
-        assert_eq!(file("screenshot 'my cluster.svg'"), Some(Own::Screenshot(PathBuf::from("my cluster.svg"))));
-        assert_eq!(file("filter"), Some(Own::Filter(String::new())));
-        assert_eq!(file("filter -x !y"), Some(Own::Filter("-x !y".to_owned())));
-        assert_eq!(file("record off"), Some(Own::Record(None)));
+        assert_eq!(file("screenshot my cluster.svg"), Some(LocalCommand::Screenshot(PathBuf::from("my cluster.svg"))));
+        assert_eq!(
+            file("screenshot 'my cluster.svg'"),
+            Some(LocalCommand::Screenshot(PathBuf::from("my cluster.svg")))
+        );
+        assert_eq!(file("filter"), Some(LocalCommand::Filter(String::new())));
+        assert_eq!(file("filter -x !y"), Some(LocalCommand::Filter("-x !y".to_owned())));
+        assert_eq!(file("record off"), Some(LocalCommand::Record(None)));
     }
 }

@@ -1,7 +1,7 @@
 //! Every symbol of the console, each one cell wide, and its ASCII replacement.
 //!
 //! Invariants: no symbol has an emoji form, which some terminals draw two cells wide. Every non-ASCII character of this
-//! file is in [`ascii`].
+//! file is in [`to_ascii`].
 //!
 //! Not here: roles. A symbol always stands beside a word or at a place with the same meaning.
 
@@ -59,12 +59,12 @@ pub const DONE: &str = "✓";
 pub const BOTH_WAYS: &str = "⇄";
 pub const ENTER: &str = "↵";
 /// A hidden letter.
-pub const UNSEEN: &str = "•";
+pub const MASKED: &str = "•";
 /// Steps of a spark, lowest first; never the full block, so that rows stay apart.
 pub const SPARK: [&str; 7] = ["▁", "▂", "▃", "▄", "▅", "▆", "▇"];
 
 /// The ASCII replacement of a symbol; `None` if it is ASCII already, or if it came from the user's data.
-fn ascii_of(character: char) -> Option<&'static str> {
+fn ascii_replacement(character: char) -> Option<&'static str> {
     Some(match character {
         '◆' => "L",
         '★' => "C",
@@ -109,7 +109,7 @@ fn ascii_of(character: char) -> Option<&'static str> {
 }
 
 /// Replaces everything that is not ASCII in the finished buffer; unknown symbols become `?`.
-pub fn ascii(buffer: &mut Buffer) {
+pub fn to_ascii(buffer: &mut Buffer) {
     for cell in &mut buffer.content {
         let symbol = cell.symbol();
         if symbol.is_ascii() {
@@ -117,7 +117,7 @@ pub fn ascii(buffer: &mut Buffer) {
         }
         let mut characters = symbol.chars();
         let replacement = match (characters.next(), characters.next()) {
-            (Some(character), None) => ascii_of(character).unwrap_or("?"),
+            (Some(character), None) => ascii_replacement(character).unwrap_or("?"),
             _ => "?",
         };
         cell.set_symbol(replacement);
@@ -162,12 +162,12 @@ mod tests {
             DONE,
             BOTH_WAYS,
             ENTER,
-            UNSEEN,
+            MASKED,
         ];
         for glyph in single.into_iter().chain(SPARK) {
             assert_eq!(glyph.width(), 1, "{glyph}");
             let character = glyph.chars().next().unwrap();
-            assert!(ascii_of(character).is_some(), "{glyph} has no ASCII form");
+            assert!(ascii_replacement(character).is_some(), "{glyph} has no ASCII form");
         }
     }
 

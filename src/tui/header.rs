@@ -5,17 +5,17 @@
 //!  kfk  1 Cluster  2  3  4  5  6  7  9             2 faults    ● LIVE  12:04:31.5
 //! ```
 //! Invariants: the open tab has its name, and so has the tab with the lessons if there is room. Active faults are shown
-//! at every width. Drawing and clicks use the same layout ([`tabs`]).
+//! at every width. Drawing and clicks use the same layout ([`layout_tabs`]).
 
 use super::glyphs;
-use super::layout::{Frame, Width};
+use super::layout::{FrameLayout, WidthClass};
 use super::model::Model;
-use super::numbers::{count, moment, plural};
-use super::pen::{Pen, Piece, piece, pieces_width, width};
+use super::numbers::{format_count, format_time, plural};
+use super::pen::{Pen, StyledText, styled, styled_width, width};
 use super::screens::Screen;
-use super::theme::{Ground, Role, Theme};
+use super::theme::{Background, ColorRole, Theme};
 use super::widgets::attached;
-use crate::common::picture::view::{ClockMode, ClusterView, LessonView, WorldFacts};
+use crate::common::picture::view::{ClockMode, ClusterView, LessonView, SimulationInfo};
 use ratatui::layout::Rect;
 
 /// A tab: its screen, its first column, and its text.
@@ -26,62 +26,63 @@ struct Tab {
     text: String,
 }
 
-fn clock_chip(view: &ClusterView) -> (String, Role) {
-    if view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::waits) {
-        return (format!(" {} WAITS FOR YOU ", glyphs::HALTED), Role::Lag);
+fn clock_chip(view: &ClusterView) -> (String, ColorRole) {
+    if view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::is_waiting) {
+        return (format!(" {} WAITS FOR YOU ", glyphs::HALTED), ColorRole::Lag);
     }
     if let (ClockMode::Live { .. }, Some(attached)) = (view.clock, &view.host.attached) {
         // The data of an attached cluster is as old as its last response.
-        return (format!(" {} {} ", glyphs::ALIVE, attached::age(attached)), Role::Sync);
+        return (format!(" {} {} ", glyphs::ALIVE, attached::format_age(attached)), ColorRole::Sync);
     }
     match view.clock {
-        ClockMode::Live { speed_permille: 1_000 } => (format!(" {} LIVE ", glyphs::ALIVE), Role::Sync),
+        ClockMode::Live { speed_permille: 1_000 } => (format!(" {} LIVE ", glyphs::ALIVE), ColorRole::Sync),
         ClockMode::Live { speed_permille } => {
             let speed = f64::from(speed_permille) / 1_000.0;
-            (format!(" {} LIVE ×{speed} ", glyphs::ALIVE), Role::Sync)
+            (format!(" {} LIVE ×{speed} ", glyphs::ALIVE), ColorRole::Sync)
         }
-        ClockMode::Paused { stale_ms: None } => (format!(" {} PAUSED ", glyphs::HALTED), Role::Lag),
+        ClockMode::Paused { stale_ms: None } => (format!(" {} PAUSED ", glyphs::HALTED), ColorRole::Lag),
         ClockMode::Paused { stale_ms: Some(stale) } => {
-            (format!(" {} STALE {} s ", glyphs::HALTED, stale / 1_000), Role::Lag)
+            (format!(" {} STALE {} s ", glyphs::HALTED, stale / 1_000), ColorRole::Lag)
         }
         ClockMode::Rewound { behind_ms } => {
             let behind = format!("{}.{} s", behind_ms / 1_000, behind_ms % 1_000 / 100);
-            (format!(" {} REWOUND T−{behind} ", glyphs::REWOUND), Role::Lead)
+            (format!(" {} REWOUND T−{behind} ", glyphs::REWOUND), ColorRole::Lead)
         }
     }
 }
 
 /// Below this width the header of an attached cluster has no time, and no tabs of screens without data: whether the
 /// cluster may be changed comes first.
-const OUTSIDE_CELLS: u16 = 70;
+const ATTACHED_WIDTH_MIN: u16 = 70;
 
-fn is_tight(view: &ClusterView, frame: Frame) -> bool {
-    view.host.attached.is_some() && frame.area.width < OUTSIDE_CELLS
+fn is_tight(view: &ClusterView, frame: FrameLayout) -> bool {
+    view.host.attached.is_some() && frame.area.width < ATTACHED_WIDTH_MIN
 }
 
 /// The time at the right end.
-fn time(view: &ClusterView, frame: Frame) -> String {
+fn time_text(view: &ClusterView, frame: FrameLayout) -> String {
     if is_tight(view, frame) {
         return String::new();
     }
     let decimals = match view.host.attached {
         Some(_) => 0,
-        None if frame.width >= Width::Full => 3,
+        None if frame.width >= WidthClass::Full => 3,
         None => 1,
     };
-    format!(" {} ", moment(view, view.at_ms, decimals))
+    format!(" {} ", format_time(view, view.at_ms, decimals))
 }
 
 /// The tabs. If the names do not all fit beside the clock and the faults, only the open tab and the lessons have one,
 /// then only the open tab, then none.
-fn tabs(model: &Model, view: &ClusterView, frame: Frame) -> Vec<Tab> {
-    let is_narrow = frame.width == Width::Narrow;
+fn layout_tabs(model: &Model, view: &ClusterView, frame: FrameLayout) -> Vec<Tab> {
+    let is_narrow = frame.width == WidthClass::Narrow;
     let from = frame.area.x + if is_narrow { 5 } else { 12 };
-    let faults = pieces_width(&faults_chip(view, &model.theme, false));
-    let attached = pieces_width(&attached::chip(view, &model.theme, frame));
-    let right = width(&time(view, frame)) + width(&clock_chip(view).0) + faults + attached;
-    let room = frame.area.right().saturating_sub(from + right);
-    let is_there = |screen: &Screen| !is_tight(view, frame) || *screen == model.screen || attached::shows(*screen);
+    let faults = styled_width(&faults_chip(view, &model.theme, false));
+    let attached = styled_width(&attached::mode_chip(view, &model.theme, frame));
+    let right = width(&time_text(view, frame)) + width(&clock_chip(view).0) + faults + attached;
+    let available = frame.area.right().saturating_sub(from + right);
+    let is_there =
+        |screen: &Screen| !is_tight(view, frame) || *screen == model.screen || attached::supports_screen(*screen);
     let screens: Vec<Screen> = Screen::ALL.into_iter().filter(is_there).collect();
     let texts = |named: &[Screen]| -> Vec<String> {
         let text = |screen: Screen| match named.contains(&screen) {
@@ -92,7 +93,7 @@ fn tabs(model: &Model, view: &ClusterView, frame: Frame) -> Vec<Tab> {
     };
     let open = [model.screen, Screen::Learn];
     let named: &[&[Screen]] = if is_narrow { &[&open[..1], &[]] } else { &[&Screen::ALL, &open, &open[..1]] };
-    let fits = |texts: &Vec<String>| texts.iter().map(|text| width(text)).sum::<u16>() + 2 <= room;
+    let fits = |texts: &Vec<String>| texts.iter().map(|text| width(text)).sum::<u16>() + 2 <= available;
     let shown = named.iter().copied().chain([&[][..]]).map(texts).find(fits);
     // Then the digits are close together, but the faults are visible.
     let shown = shown.unwrap_or_else(|| screens.iter().map(|screen| format!(" {}", screen.digit())).collect());
@@ -106,98 +107,102 @@ fn tabs(model: &Model, view: &ClusterView, frame: Frame) -> Vec<Tab> {
 }
 
 /// The key of the tab at a cell.
-pub fn tab_at(model: &Model, view: &ClusterView, frame: Frame, (x, y): (u16, u16)) -> Option<&'static str> {
-    let tabs = tabs(model, view, frame);
+pub fn tab_at(model: &Model, view: &ClusterView, frame: FrameLayout, (x, y): (u16, u16)) -> Option<&'static str> {
+    let tabs = layout_tabs(model, view, frame);
     let is_there = |tab: &&Tab| y == frame.header && (tab.x..tab.x + width(&tab.text)).contains(&x);
     tabs.iter().find(is_there).map(|tab| tab.screen.digit())
 }
 
 /// Draws the row.
-pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame) {
+pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
     let theme = pen.theme;
     let (x, y, end) = (frame.area.x, frame.header, frame.area.right());
-    pen.ground(Rect { y, height: 1, ..frame.area }, Ground::Raise);
-    if frame.width == Width::Narrow {
-        pen.text(x + 1, y, 4, "kfk", theme.bold(Role::Text));
+    pen.set_background(Rect { y, height: 1, ..frame.area }, Background::Raised);
+    if frame.width == WidthClass::Narrow {
+        pen.text(x + 1, y, 4, "kfk", theme.bold(ColorRole::Text));
     } else {
-        let brand = pen.text(x + 1, y, 5, "kafka", theme.bold(Role::Focus));
-        pen.text(brand, y, 4, "rium", theme.bold(Role::Text));
+        let brand = pen.text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
+        pen.text(brand, y, 4, "rium", theme.bold(ColorRole::Text));
     }
     let mut at = x;
-    for tab in tabs(model, view, frame) {
+    for tab in layout_tabs(model, view, frame) {
         let style = match tab.screen {
-            screen if screen == model.screen => theme.chip(Role::Focus),
+            screen if screen == model.screen => theme.chip(ColorRole::Focus),
             // The lesson's tab is bright, so that the user finds the way back.
-            Screen::Learn if view.lesson.is_some() => theme.bold(Role::Focus),
-            _ => theme.fg(Role::Dim),
+            Screen::Learn if view.lesson.is_some() => theme.bold(ColorRole::Focus),
+            _ => theme.fg(ColorRole::Dim),
         };
         at = pen.text(tab.x, y, width(&tab.text), &tab.text, style);
     }
     let (chip, role) = clock_chip(view);
-    let mut right = pen.right(at, end, y, &time(view, frame), theme.bold(Role::Text));
-    right = pen.right(at, right, y, &chip, theme.chip(role)).saturating_sub(1);
-    let has_key = frame.width >= Width::Medium && model.past.is_none();
+    let mut right = pen.text_right(at, end, y, &time_text(view, frame), theme.bold(ColorRole::Text));
+    right = pen.text_right(at, right, y, &chip, theme.chip(role)).saturating_sub(1);
+    let has_key = frame.width >= WidthClass::Medium && model.past.is_none();
     let (full, bare) = (faults_chip(view, theme, has_key), faults_chip(view, theme, false));
-    if let Some(chip) = [&full, &bare].into_iter().find(|chip| at + pieces_width(chip) <= right) {
-        right = pen.pieces_right(at, right, y, chip);
+    if let Some(chip) = [&full, &bare].into_iter().find(|chip| at + styled_width(chip) <= right) {
+        right = pen.styled_text_right(at, right, y, chip);
     } else if let Some(chip) = bare.first() {
         // Without a gap it always has room.
-        right = pen.pieces_right(at, right + 1, y, std::slice::from_ref(chip));
+        right = pen.styled_text_right(at, right + 1, y, std::slice::from_ref(chip));
     }
-    let chip = attached::chip(view, theme, frame);
-    let fits = at + pieces_width(&chip) <= right;
-    right = pen.pieces_right(at, right, y, &if fits { chip } else { attached::bare_chip(view, theme) });
+    let chip = attached::mode_chip(view, theme, frame);
+    let fits = at + styled_width(&chip) <= right;
+    right = pen.styled_text_right(at, right, y, &if fits { chip } else { attached::short_mode_chip(view, theme) });
     at += 1;
     if let Some(notice) = &view.host.notice {
-        right =
-            pen.pieces_right(at, right, y, &[piece(format!("{} {notice}  ", glyphs::ATTENTION), theme.fg(Role::Lag))]);
+        right = pen.styled_text_right(
+            at,
+            right,
+            y,
+            &[styled(format!("{} {notice}  ", glyphs::ATTENTION), theme.fg(ColorRole::Lag))],
+        );
     }
     match (view.host.world, &view.host.attached) {
-        (Some(world), _) => world_facts(pen, view, world, at, right, y),
-        (None, Some(_)) => attached::facts(pen, view, at, right, y),
-        (None, None) => servers(pen, view, at, right, y),
+        (Some(world), _) => draw_sim_info(pen, view, world, at, right, y),
+        (None, Some(_)) => attached::draw_summary(pen, view, at, right, y),
+        (None, None) => draw_servers(pen, view, at, right, y),
     }
 }
 
 /// `2 faults u undo `: nothing while there are none.
-fn faults_chip(view: &ClusterView, theme: &Theme, has_key: bool) -> Vec<Piece<'static>> {
+fn faults_chip(view: &ClusterView, theme: &Theme, has_key: bool) -> Vec<StyledText<'static>> {
     if view.faults.is_empty() {
         return Vec::new();
     }
     let text = plural(view.faults.len() as u64, "fault");
-    let mut chip = vec![piece(format!(" {text} "), theme.chip(Role::Lag))];
+    let mut chip = vec![styled(format!(" {text} "), theme.chip(ColorRole::Lag))];
     if has_key {
-        chip.push(piece(" u", theme.bold(Role::Focus)));
-        chip.push(piece(" undo ", theme.fg(Role::Dim)));
+        chip.push(styled(" u", theme.bold(ColorRole::Focus)));
+        chip.push(styled(" undo ", theme.fg(ColorRole::Dim)));
     }
-    chip.push(piece(" ", theme.fg(Role::Dim)));
+    chip.push(styled(" ", theme.fg(ColorRole::Dim)));
     chip
 }
 
 /// Facts about the simulated cluster, as many as fit.
-fn world_facts(pen: &mut Pen<'_>, view: &ClusterView, world: WorldFacts, from: u16, until: u16, y: u16) {
+fn draw_sim_info(pen: &mut Pen<'_>, view: &ClusterView, world: SimulationInfo, from: u16, until: u16, y: u16) {
     let theme = pen.theme;
     let host = format!("{} · {}   ", view.host.name, plural(view.brokers.len() as u64, "broker"));
     let branch = if world.branch > 1 { format!("  branch {}", world.branch) } else { String::new() };
     let seed = format!("seed {}", world.seed);
-    let step = format!("  step {}", count(world.steps));
+    let step = format!("  step {}", format_count(world.steps));
     for (host, step) in [(host.as_str(), step.as_str()), ("", &step), (&host, ""), ("", "")] {
         let pieces = [
-            piece(host, theme.fg(Role::Dim)),
-            piece(seed.as_str(), theme.fg(Role::Client)),
-            piece(branch.as_str(), theme.bold(Role::Lead)),
-            piece(step, theme.fg(Role::Dim)),
-            piece("  ", theme.fg(Role::Dim)),
+            styled(host, theme.fg(ColorRole::Dim)),
+            styled(seed.as_str(), theme.fg(ColorRole::Client)),
+            styled(branch.as_str(), theme.bold(ColorRole::Lead)),
+            styled(step, theme.fg(ColorRole::Dim)),
+            styled("  ", theme.fg(ColorRole::Dim)),
         ];
-        if from + pieces_width(&pieces) <= until {
-            pen.pieces_right(from, until, y, &pieces);
+        if from + styled_width(&pieces) <= until {
+            pen.styled_text_right(from, until, y, &pieces);
             return;
         }
     }
 }
 
 /// The host and the bootstrap servers, as much as fits.
-fn servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
+fn draw_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
     let theme = pen.theme;
     let host = format!("{} · {}", view.host.name, plural(view.brokers.len() as u64, "broker"));
     let all = &view.host.bootstrap_servers;
@@ -219,20 +224,20 @@ fn servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16)
         [(host.as_str(), all.as_str()), (&host, &range), (&host, &short), ("", &range), ("", &short), ("", first)];
     let forms = forms.map(|(host, servers)| (host, servers, ""));
     for (host, servers, http) in with_http.into_iter().filter(|_| !http.is_empty()).chain(forms) {
-        let mut pieces: Vec<Piece<'_>> = Vec::new();
+        let mut pieces: Vec<StyledText<'_>> = Vec::new();
         if !host.is_empty() {
-            pieces.push(piece(format!("{host}   "), theme.fg(Role::Dim)));
+            pieces.push(styled(format!("{host}   "), theme.fg(ColorRole::Dim)));
         }
         if !servers.is_empty() {
-            pieces.push(piece("y ", theme.bold(Role::Focus)));
-            pieces.push(piece(servers.to_string(), theme.fg(Role::Client)));
+            pieces.push(styled("y ", theme.bold(ColorRole::Focus)));
+            pieces.push(styled(servers.to_string(), theme.fg(ColorRole::Client)));
         }
         if !http.is_empty() {
-            pieces.push(piece(format!("  {http}"), theme.fg(Role::Client)));
+            pieces.push(styled(format!("  {http}"), theme.fg(ColorRole::Client)));
         }
-        pieces.push(piece("  ", theme.fg(Role::Dim)));
-        if from + pieces_width(&pieces) <= until {
-            pen.pieces_right(from, until, y, &pieces);
+        pieces.push(styled("  ", theme.fg(ColorRole::Dim)));
+        if from + styled_width(&pieces) <= until {
+            pen.styled_text_right(from, until, y, &pieces);
             return;
         }
     }

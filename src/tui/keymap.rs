@@ -3,26 +3,26 @@
 //! A row has the names of its keys (`j k ↓ ↑`), and binds these keys, so hints, `?` and the manual always match. An
 //! action is a function of its screen. Shared keys without an action (`↵`, `Tab`) are handled by the screen.
 //!
-//! Invariants: a screen binds a key once, and a shared key only if its row says so ([`Binding::instead`]). Most
+//! Invariants: a screen binds a key once, and a shared key only if its row says so ([`KeyBinding::overriding`]). Most
 //! lower-case keys only read, and most upper-case keys change something.
 //!
 //! Not here: keys in text fields and dialogs (the last row of a dialog lists them).
 
-use super::list::Move;
+use super::list::ListMove;
 use super::model::Model;
 use super::msg::Cmd;
-use super::screens::{Parts, Screen};
+use super::screens::{Screen, ScreenSpec};
 use super::update::{self, changes, time};
-use crate::common::picture::view::HostFacts;
+use crate::common::picture::view::HostInfo;
 use crate::sorted::Sorting;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 /// What a key does.
-pub type Does = fn(&mut Model) -> Vec<Cmd>;
+pub type KeyAction = fn(&mut Model) -> Vec<Cmd>;
 
 /// The section of the help that lists a binding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Group {
+pub enum KeyGroup {
     /// The same everywhere.
     Everywhere,
     /// The clock.
@@ -35,7 +35,7 @@ pub enum Group {
 
 /// What a binding needs of the host to be offered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Need {
+pub enum Requirement {
     Nothing,
     /// A cluster, not only a recording.
     Cluster,
@@ -52,7 +52,7 @@ pub enum Need {
     /// `Capabilities::rewind` or `Capabilities::recall`.
     Past,
     /// `Capabilities::step`, or a recording with single frames.
-    Pictures,
+    Frames,
     /// `Capabilities::faults`.
     Faults,
     /// `Capabilities::demo`.
@@ -63,24 +63,24 @@ pub enum Need {
     Sql,
 }
 
-impl Need {
+impl Requirement {
     /// Whether the host can do it.
-    pub fn met(self, host: &HostFacts) -> bool {
+    pub fn is_met(self, host: &HostInfo) -> bool {
         let can = host.can;
         match self {
-            Need::Nothing => true,
-            Need::Cluster => !host.is_recording(),
-            Need::Change => host.may_change(),
-            Need::Pause => can.pause,
-            Need::Slow => can.slow,
-            Need::Step => can.step,
-            Need::Rewind => can.rewind,
-            Need::Past => can.rewind || can.recall,
-            Need::Pictures => can.step || can.recall,
-            Need::Faults => can.faults,
-            Need::Demo => can.demo,
-            Need::Refresh => can.refresh,
-            Need::Sql => can.sql,
+            Requirement::Nothing => true,
+            Requirement::Cluster => !host.is_recording(),
+            Requirement::Change => host.may_change(),
+            Requirement::Pause => can.pause,
+            Requirement::Slow => can.slow,
+            Requirement::Step => can.step,
+            Requirement::Rewind => can.rewind,
+            Requirement::Past => can.rewind || can.recall,
+            Requirement::Frames => can.step || can.recall,
+            Requirement::Faults => can.faults,
+            Requirement::Demo => can.demo,
+            Requirement::Refresh => can.refresh,
+            Requirement::Sql => can.sql,
         }
     }
 }
@@ -89,191 +89,194 @@ impl Need {
 #[derive(Debug, Clone, Copy)]
 pub struct Hint {
     /// Its place in the row.
-    pub place: u8,
+    pub position: u8,
     /// The keys as the row shows them.
-    pub shown: &'static str,
+    pub keys: &'static str,
     /// A word or two; empty while the key has no effect.
-    pub word: fn(&Model) -> &'static str,
+    pub label: fn(&Model) -> &'static str,
 }
 
-/// One row of a table.
+/// A key binding: one row of a key table.
 #[derive(Debug, Clone, Copy)]
-pub struct Binding {
+pub struct KeyBinding {
     /// The keys, as they are written and bound.
-    pub shown: &'static str,
+    pub keys: &'static str,
     /// A line for the help; empty: it is not listed.
     pub help: &'static str,
     /// The action. `None`: the row only describes keys of another row.
-    pub does: Option<Does>,
+    pub action: Option<KeyAction>,
     /// Its section of the help.
-    pub group: Group,
-    pub need: Need,
+    pub group: KeyGroup,
+    pub need: Requirement,
     /// Its entry in the hint row.
     pub hint: Option<Hint>,
     /// The commands of the language that it runs.
     pub commands: &'static [&'static str],
     /// It changes or queries the present cluster, so it is refused in the past.
-    pub is_for_present: bool,
+    pub is_present_only: bool,
     /// On this screen it replaces a key that all other screens share.
-    pub is_instead: bool,
+    pub overrides_shared: bool,
     /// It works even if the terminal is too small to show anything.
-    pub is_unseen: bool,
+    pub ignores_min_size: bool,
     /// The screen itself handles these keys while the user types or answers.
-    pub is_typed: bool,
+    pub is_screen_handled: bool,
 }
 
-pub const fn key(shown: &'static str, help: &'static str, does: Does) -> Binding {
-    Binding { does: Some(does), ..told(shown, help) }
+pub const fn key(keys: &'static str, help: &'static str, action: KeyAction) -> KeyBinding {
+    KeyBinding { action: Some(action), ..help_only(keys, help) }
 }
 
 /// Describes keys that another row binds.
-pub const fn told(shown: &'static str, help: &'static str) -> Binding {
-    Binding {
-        shown,
+pub const fn help_only(keys: &'static str, help: &'static str) -> KeyBinding {
+    KeyBinding {
+        keys,
         help,
-        does: None,
-        group: Group::Screen,
-        need: Need::Nothing,
+        action: None,
+        group: KeyGroup::Screen,
+        need: Requirement::Nothing,
         hint: None,
         commands: &[],
-        is_for_present: false,
-        is_instead: false,
-        is_unseen: false,
-        is_typed: false,
+        is_present_only: false,
+        overrides_shared: false,
+        ignores_min_size: false,
+        is_screen_handled: false,
     }
 }
 
 /// A shared key in the hint row of a screen that has no help text for it.
-pub const fn hinted(shown: &'static str, place: u8, word: fn(&Model) -> &'static str) -> Binding {
-    told(shown, "").hint(place, shown, word)
+pub const fn hint_only(keys: &'static str, position: u8, label: fn(&Model) -> &'static str) -> KeyBinding {
+    help_only(keys, "").hint(position, keys, label)
 }
 
-impl Binding {
+impl KeyBinding {
     /// With what it needs of the host.
-    pub const fn needs(self, need: Need) -> Binding {
-        Binding { need, ..self }
+    pub const fn needs(self, need: Requirement) -> KeyBinding {
+        KeyBinding { need, ..self }
     }
 
     /// With its place in the hint row.
-    pub const fn hint(self, place: u8, shown: &'static str, word: fn(&Model) -> &'static str) -> Binding {
-        Binding { hint: Some(Hint { place, shown, word }), ..self }
+    pub const fn hint(self, position: u8, keys: &'static str, label: fn(&Model) -> &'static str) -> KeyBinding {
+        KeyBinding { hint: Some(Hint { position, keys, label }), ..self }
     }
 
     /// With the commands that it stands for.
-    pub const fn runs(self, commands: &'static [&'static str]) -> Binding {
-        Binding { commands, ..self }
+    pub const fn runs(self, commands: &'static [&'static str]) -> KeyBinding {
+        KeyBinding { commands, ..self }
     }
 
-    /// Refused in the past.
-    pub const fn in_present(self) -> Binding {
-        Binding { is_for_present: true, ..self }
+    /// Marks the binding as rejected while the past is shown.
+    pub const fn present_only(self) -> KeyBinding {
+        KeyBinding { is_present_only: true, ..self }
     }
 
     /// Replaces a shared key.
-    pub const fn instead(self) -> Binding {
-        Binding { is_instead: true, ..self }
+    pub const fn overriding(self) -> KeyBinding {
+        KeyBinding { overrides_shared: true, ..self }
     }
 
     /// A variant of the same key that does less; another row describes it.
-    pub const fn unlisted(self, does: Does) -> Binding {
-        Binding { group: Group::Unlisted, does: Some(does), commands: &[], ..self }
+    pub const fn unlisted(self, action: KeyAction) -> KeyBinding {
+        KeyBinding { group: KeyGroup::Unlisted, action: Some(action), commands: &[], ..self }
     }
 
     /// Handled by the screen itself.
-    pub const fn typed(self) -> Binding {
-        Binding { is_typed: true, ..self }
+    pub const fn screen_handled(self) -> KeyBinding {
+        KeyBinding { is_screen_handled: true, ..self }
     }
 
-    const fn unseen(self) -> Binding {
-        Binding { is_unseen: true, ..self }
+    const fn at_any_size(self) -> KeyBinding {
+        KeyBinding { ignores_min_size: true, ..self }
     }
 
-    const fn of(self, group: Group) -> Binding {
-        Binding { group, ..self }
+    const fn in_group(self, group: KeyGroup) -> KeyBinding {
+        KeyBinding { group, ..self }
     }
 
     /// Whether the row has a key of this name.
-    pub fn has(&self, name: &str) -> bool {
-        self.shown.split(' ').any(|shown| shown == name)
+    pub fn has_key(&self, name: &str) -> bool {
+        self.keys.split(' ').any(|keys| keys == name)
     }
 }
 
-/// A screen's table.
+/// The key bindings of one screen.
 #[derive(Debug, Clone, Copy)]
-pub struct Keys(pub &'static [Binding]);
+pub struct KeyTable(pub &'static [KeyBinding]);
 
-impl Keys {
+impl KeyTable {
     /// The rows of the help: what each needs, its keys, and its text.
-    pub fn iter(self) -> impl Iterator<Item = (&'static Need, &'static str, &'static str)> {
-        let is_listed = |row: &&Binding| row.group != Group::Unlisted && !row.help.is_empty();
-        self.0.iter().filter(is_listed).map(|row| (&row.need, row.shown, row.help))
+    pub fn iter(self) -> impl Iterator<Item = (&'static Requirement, &'static str, &'static str)> {
+        let is_listed = |row: &&KeyBinding| row.group != KeyGroup::Unlisted && !row.help.is_empty();
+        self.0.iter().filter(is_listed).map(|row| (&row.need, row.keys, row.help))
     }
 
     /// The present hint row: keys and their words, in order.
     pub fn hints(self, model: &Model) -> Vec<(&'static str, &'static str)> {
         let host = &model.view.host;
-        let mut hints: Vec<Hint> = self.0.iter().filter(|row| row.need.met(host)).filter_map(|row| row.hint).collect();
-        hints.order_by_key(|hint| hint.place);
-        let said = hints.into_iter().map(|hint| (hint.shown, (hint.word)(model)));
-        said.filter(|(_, word)| !word.is_empty()).collect()
+        let mut hints: Vec<Hint> =
+            self.0.iter().filter(|row| row.need.is_met(host)).filter_map(|row| row.hint).collect();
+        hints.order_by_key(|hint| hint.position);
+        let labels = hints.into_iter().map(|hint| (hint.keys, (hint.label)(model)));
+        labels.filter(|(_, label)| !label.is_empty()).collect()
     }
 }
 
-const fn everywhere(shown: &'static str, help: &'static str, does: Does) -> Binding {
-    key(shown, help, does).of(Group::Everywhere)
+const fn global_key(keys: &'static str, help: &'static str, action: KeyAction) -> KeyBinding {
+    key(keys, help, action).in_group(KeyGroup::Everywhere)
 }
 
-const fn clock(shown: &'static str, help: &'static str, need: Need, does: Does) -> Binding {
-    key(shown, help, does).needs(need).of(Group::Time)
+const fn time_key(keys: &'static str, help: &'static str, need: Requirement, action: KeyAction) -> KeyBinding {
+    key(keys, help, action).needs(need).in_group(KeyGroup::Time)
 }
 
 /// The shared keys, without those that open a screen.
-const SHARED: &[Binding] = &[
-    told("Tab", "next pane").of(Group::Everywhere),
-    told("⇧Tab", "previous pane").of(Group::Everywhere),
-    told("↵", "open").of(Group::Everywhere),
-    told("Esc", "back").of(Group::Everywhere),
-    everywhere(":", "every command", |model| update::open_palette(model, "")),
-    told("/", "filter this list").of(Group::Everywhere).runs(&["filter"]),
-    everywhere("? F1", "this help", update::help).runs(&["help"]),
-    everywhere("w", "explain the headline or row", update::why),
-    told("x", "all actions").of(Group::Everywhere),
-    everywhere("r", "refresh", |_| vec![Cmd::Refresh]).needs(Need::Refresh),
-    everywhere("y", "copy the bootstrap servers", update::copy_servers).runs(&["copy"]),
-    everywhere("Ctrl-S", "save a screenshot (SVG)", update::take_picture).runs(&["screenshot"]),
-    everywhere("P", "presenter mode", update::present),
-    everywhere("q", "quit", update::quit).runs(&["quit"]).unseen(),
-    everywhere("Ctrl-C", "quit (twice: at once)", update::quit).unseen(),
-    everywhere("Ctrl-Z", "suspend the console (fg)", |_| vec![Cmd::ToShell]),
-    everywhere("H", "remove every fault", changes::heal).needs(Need::Faults).runs(&["heal"]).in_present(),
-    everywhere("u", "undo the last fault", changes::undo).needs(Need::Faults).runs(&["undo"]).in_present(),
-    key("Ctrl-L", "draw everything again", |_| vec![Cmd::Redraw]).of(Group::Unlisted),
-    key("Ctrl-P", "every command", |model| update::open_palette(model, "")).of(Group::Unlisted),
-    clock("Space", "pause, run", Need::Pause, time::pause_or_run).runs(&["pause", "run"]).unseen(),
-    clock(".", "a step forward", Need::Pictures, time::step).runs(&["step"]),
-    clock(",", "a step back", Need::Pictures, time::step_back),
-    clock("[", "a second back", Need::Past, time::second_back).runs(&["rewind"]),
-    clock("]", "a second forward", Need::Past, time::second_on),
-    clock("B", "start a new history here", Need::Rewind, time::branch).runs(&["branch"]),
-    clock("{", "previous event", Need::Nothing, |model| time::event(model, false)),
-    clock("}", "next event", Need::Nothing, |model| time::event(model, true)),
-    clock("-", "slower", Need::Slow, |model| time::speed(model, false)).in_present(),
-    clock("=", "faster", Need::Slow, |model| time::speed(model, true)).in_present(),
-    clock("+", "faster", Need::Slow, |model| time::speed(model, true)).in_present().of(Group::Unlisted),
-    clock("End", "return to the present", Need::Nothing, time::live),
-    clock("'", "go to the message or mark", Need::Nothing, update::go_there),
-    clock("m", "mark this time", Need::Past, time::mark),
-    clock("Z", "length of the timeline", Need::Nothing, time::change_window),
+const SHARED: &[KeyBinding] = &[
+    help_only("Tab", "next pane").in_group(KeyGroup::Everywhere),
+    help_only("⇧Tab", "previous pane").in_group(KeyGroup::Everywhere),
+    help_only("↵", "open").in_group(KeyGroup::Everywhere),
+    help_only("Esc", "back").in_group(KeyGroup::Everywhere),
+    global_key(":", "every command", |model| update::open_palette(model, "")),
+    help_only("/", "filter this list").in_group(KeyGroup::Everywhere).runs(&["filter"]),
+    global_key("? F1", "this help", update::open_help).runs(&["help"]),
+    global_key("w", "explain the headline or row", update::open_explanation),
+    help_only("x", "all actions").in_group(KeyGroup::Everywhere),
+    global_key("r", "refresh", |_| vec![Cmd::Refresh]).needs(Requirement::Refresh),
+    global_key("y", "copy the bootstrap servers", update::copy_servers).runs(&["copy"]),
+    global_key("Ctrl-S", "save a screenshot (SVG)", update::take_screenshot).runs(&["screenshot"]),
+    global_key("P", "presenter mode", update::toggle_presenter),
+    global_key("q", "quit", update::quit).runs(&["quit"]).at_any_size(),
+    global_key("Ctrl-C", "quit (twice: at once)", update::quit).at_any_size(),
+    global_key("Ctrl-Z", "suspend the console (fg)", |_| vec![Cmd::Suspend]),
+    global_key("H", "remove every fault", changes::heal).needs(Requirement::Faults).runs(&["heal"]).present_only(),
+    global_key("u", "undo the last fault", changes::undo).needs(Requirement::Faults).runs(&["undo"]).present_only(),
+    key("Ctrl-L", "draw everything again", |_| vec![Cmd::Redraw]).in_group(KeyGroup::Unlisted),
+    key("Ctrl-P", "every command", |model| update::open_palette(model, "")).in_group(KeyGroup::Unlisted),
+    time_key("Space", "pause, run", Requirement::Pause, time::toggle_pause).runs(&["pause", "run"]).at_any_size(),
+    time_key(".", "a step forward", Requirement::Frames, time::step).runs(&["step"]),
+    time_key(",", "a step back", Requirement::Frames, time::step_back),
+    time_key("[", "a second back", Requirement::Past, time::second_back).runs(&["rewind"]),
+    time_key("]", "a second forward", Requirement::Past, time::second_forward),
+    time_key("B", "start a new history here", Requirement::Rewind, time::branch).runs(&["branch"]),
+    time_key("{", "previous event", Requirement::Nothing, |model| time::jump_to_event(model, false)),
+    time_key("}", "next event", Requirement::Nothing, |model| time::jump_to_event(model, true)),
+    time_key("-", "slower", Requirement::Slow, |model| time::change_speed(model, false)).present_only(),
+    time_key("=", "faster", Requirement::Slow, |model| time::change_speed(model, true)).present_only(),
+    time_key("+", "faster", Requirement::Slow, |model| time::change_speed(model, true))
+        .present_only()
+        .in_group(KeyGroup::Unlisted),
+    time_key("End", "return to the present", Requirement::Nothing, time::go_live),
+    time_key("'", "go to the message or mark", Requirement::Nothing, update::go_to_toast_target),
+    time_key("m", "mark this time", Requirement::Past, time::add_mark),
+    time_key("Z", "length of the timeline", Requirement::Nothing, time::cycle_window),
 ];
 
 /// All keys that every screen shares; those that open a screen come first.
-pub const KEYMAP: &[Binding] = &{
+pub const KEYMAP: &[KeyBinding] = &{
     let mut all = [SHARED[0]; Screen::ALL.len() + SHARED.len()];
     let mut at = 0;
     while at < all.len() {
         all[at] = match at.checked_sub(Screen::ALL.len()) {
             Some(shared) => SHARED[shared],
-            None => Screen::ALL[at].parts().tab.of(Group::Everywhere),
+            None => Screen::ALL[at].parts().tab.in_group(KeyGroup::Everywhere),
         };
         at += 1;
     }
@@ -281,44 +284,55 @@ pub const KEYMAP: &[Binding] = &{
 };
 
 /// Keys that move the selection, on every screen.
-const MOVES: [(&str, Move); 8] = [
-    ("k ↑", Move::Up),
-    ("j ↓", Move::Down),
-    ("h ←", Move::Left),
-    ("l →", Move::Right),
-    ("PgUp Ctrl-U", Move::PageUp),
-    ("PgDn Ctrl-D", Move::PageDown),
-    ("g Home", Move::First),
-    ("G", Move::Last),
+const MOVES: [(&str, ListMove); 8] = [
+    ("k ↑", ListMove::Up),
+    ("j ↓", ListMove::Down),
+    ("h ←", ListMove::Left),
+    ("l →", ListMove::Right),
+    ("PgUp Ctrl-U", ListMove::PageUp),
+    ("PgDn Ctrl-D", ListMove::PageDown),
+    ("g Home", ListMove::First),
+    ("G", ListMove::Last),
 ];
 
 /// Kills the selected broker.
-pub const KILL: Binding = key("K", "kill −9", changes::kill).needs(Need::Faults).runs(&["kill"]).in_present();
+pub const KILL: KeyBinding =
+    key("K", "kill −9", changes::kill).needs(Requirement::Faults).runs(&["kill"]).present_only();
 /// Restarts it, or starts it.
-pub const RESTART: Binding =
-    key("R", "restart, or start", changes::restart).needs(Need::Faults).runs(&["restart", "start"]).in_present();
+pub const RESTART: KeyBinding = key("R", "restart, or start", changes::restart)
+    .needs(Requirement::Faults)
+    .runs(&["restart", "start"])
+    .present_only();
 /// Suspends or resumes it.
-pub const SUSPEND: Binding =
-    key("S", "suspend, resume", changes::suspend).needs(Need::Faults).runs(&["suspend", "resume"]).in_present();
+pub const SUSPEND: KeyBinding = key("S", "suspend, resume", changes::suspend)
+    .needs(Requirement::Faults)
+    .runs(&["suspend", "resume"])
+    .present_only();
 /// Cuts its power.
-pub const POWER_LOSS: Binding =
-    key("O", "power loss", changes::power_loss).needs(Need::Faults).runs(&["powerloss"]).in_present();
+pub const POWER_LOSS: KeyBinding =
+    key("O", "power loss", changes::power_loss).needs(Requirement::Faults).runs(&["powerloss"]).present_only();
 /// Asks which of its links to cut.
-pub const CUT: Binding =
-    key("X", "cut a link, both ways", changes::open_cut).needs(Need::Faults).runs(&["link cut"]).in_present();
+pub const CUT: KeyBinding = key("X", "cut a link, both ways", changes::open_cut_menu)
+    .needs(Requirement::Faults)
+    .runs(&["link cut"])
+    .present_only();
 /// Opens the form of a record.
-pub const PRODUCE: Binding = key("p", "produce", update::produce).needs(Need::Change).runs(&["produce"]).in_present();
+pub const PRODUCE: KeyBinding =
+    key("p", "produce", update::open_produce_form).needs(Requirement::Change).runs(&["produce"]).present_only();
 /// Opens the form of a consumer.
-pub const CONSUME: Binding = key("c", "consume", update::consume).needs(Need::Cluster).runs(&["consume"]).in_present();
+pub const CONSUME: KeyBinding =
+    key("c", "consume", update::open_consume_form).needs(Requirement::Cluster).runs(&["consume"]).present_only();
 /// Opens the form of a topic.
-pub const NEW_TOPIC: Binding =
-    key("n", "new topic", update::new_topic).needs(Need::Change).runs(&["topic create"]).in_present();
+pub const NEW_TOPIC: KeyBinding =
+    key("n", "new topic", update::open_topic_form).needs(Requirement::Change).runs(&["topic create"]).present_only();
 /// Deletes the topic of the selected partition.
-pub const DELETE_TOPIC: Binding =
-    key("D", "delete the topic", changes::delete).needs(Need::Change).runs(&["topic delete"]).in_present();
+pub const DELETE_TOPIC: KeyBinding = key("D", "delete the topic", changes::delete_topic)
+    .needs(Requirement::Change)
+    .runs(&["topic delete"])
+    .present_only();
 
 /// The name of a key press in the tables; `None`: no table has it.
-pub fn name(event: &KeyEvent) -> Option<String> {
+pub fn key_name(event: &KeyEvent) -> Option<String> {
     let has = |modifier| event.modifiers.contains(modifier);
     if has(KeyModifiers::ALT) {
         return None;
@@ -355,59 +369,59 @@ pub fn name(event: &KeyEvent) -> Option<String> {
 }
 
 /// The row that binds a key on a screen: its own before the shared ones.
-pub fn find(parts: &Parts, name: &str) -> Option<&'static Binding> {
-    parts.keys.0.iter().chain(KEYMAP).find(|row| row.does.is_some() && row.has(name))
+pub fn find_binding(parts: &ScreenSpec, name: &str) -> Option<&'static KeyBinding> {
+    parts.keys.0.iter().chain(KEYMAP).find(|row| row.action.is_some() && row.has_key(name))
 }
 
 /// How a key moves the selection.
-pub fn movement(name: &str) -> Option<Move> {
-    MOVES.into_iter().find(|(shown, _)| shown.split(' ').any(|key| key == name)).map(|(_, to)| to)
+pub fn movement(name: &str) -> Option<ListMove> {
+    MOVES.into_iter().find(|(keys, _)| keys.split(' ').any(|key| key == name)).map(|(_, to)| to)
 }
 
 /// The name of a key on a screen, and its help text.
-pub fn meaning(parts: &Parts, name: &str) -> Option<(&'static str, &'static str)> {
-    let row = parts.keys.0.iter().chain(KEYMAP).find(|row| !row.help.is_empty() && row.has(name))?;
-    Some((row.shown.split(' ').find(|shown| *shown == name)?, row.help))
+pub fn key_help(parts: &ScreenSpec, name: &str) -> Option<(&'static str, &'static str)> {
+    let row = parts.keys.0.iter().chain(KEYMAP).find(|row| !row.help.is_empty() && row.has_key(name))?;
+    Some((row.keys.split(' ').find(|keys| *keys == name)?, row.help))
 }
 
 /// The key for a command. The palette shows it, so that users learn the shortcut.
 pub fn key_for_command(name: &str) -> Option<&'static str> {
     let own = Screen::ALL.iter().flat_map(|screen| screen.parts().keys.0);
-    KEYMAP.iter().chain(own).find(|row| row.commands.contains(&name)).map(|row| row.shown)
+    KEYMAP.iter().chain(own).find(|row| row.commands.contains(&name)).map(|row| row.keys)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::view::{Attached, Capabilities};
+    use crate::common::picture::view::{AttachedStatus, Capabilities};
     use crate::sorted::SortedSet;
-    use crate::tui::screens::messages;
+    use crate::tui::screens::records;
 
-    fn tables() -> impl Iterator<Item = &'static Parts> {
-        Screen::ALL.into_iter().map(Screen::parts).chain([&messages::PARTS])
+    fn tables() -> impl Iterator<Item = &'static ScreenSpec> {
+        Screen::ALL.into_iter().map(Screen::parts).chain([&records::PARTS])
     }
 
-    fn words(shown: &str) -> impl Iterator<Item = &str> {
-        shown.split([' ', '–']).filter(|word| !["…", ""].contains(word))
+    fn key_names(keys: &str) -> impl Iterator<Item = &str> {
+        keys.split([' ', '–']).filter(|word| !["…", ""].contains(word))
     }
 
     #[test]
     fn no_screen_binds_a_key_twice() {
         for parts in tables() {
-            let mut bound: SortedSet<&str> = MOVES.iter().flat_map(|(shown, _)| words(shown)).collect();
-            let own = parts.keys.0.iter().filter(|row| row.does.is_some());
-            let is_replaced = |word: &str| own.clone().any(|row| row.is_instead && row.has(word));
-            let shared = KEYMAP.iter().filter(|row| row.does.is_some()).flat_map(|row| words(row.shown));
+            let mut bound: SortedSet<&str> = MOVES.iter().flat_map(|(keys, _)| key_names(keys)).collect();
+            let own = parts.keys.0.iter().filter(|row| row.action.is_some());
+            let is_replaced = |word: &str| own.clone().any(|row| row.overrides_shared && row.has_key(word));
+            let shared = KEYMAP.iter().filter(|row| row.action.is_some()).flat_map(|row| key_names(row.keys));
             let shared = shared.filter(|word| !is_replaced(word));
-            for word in own.clone().flat_map(|row| words(row.shown)).chain(shared) {
+            for word in own.clone().flat_map(|row| key_names(row.keys)).chain(shared) {
                 assert!(bound.insert(word), "{}: {word} is bound twice", parts.name);
             }
-            for row in own.filter(|row| row.is_instead) {
+            for row in own.filter(|row| row.overrides_shared) {
                 assert!(
-                    KEYMAP.iter().any(|shared| shared.has(row.shown)),
+                    KEYMAP.iter().any(|shared| shared.has_key(row.keys)),
                     "{}: {} replaces nothing",
                     parts.name,
-                    row.shown
+                    row.keys
                 );
             }
         }
@@ -415,13 +429,13 @@ mod tests {
 
     /// A row or hint for a key without an effect would mislead.
     #[test]
-    fn what_is_told_of_a_key_is_bound() {
+    fn every_key_in_help_and_hints_is_bound() {
         for parts in tables() {
-            let hints = parts.keys.0.iter().filter_map(|row| Some((row, row.hint?.shown)));
-            let told = parts.keys.0.iter().map(|row| (row, row.shown)).chain(hints);
-            for (row, shown) in told.filter(|(row, _)| !row.is_typed) {
-                let is_bound = |word: &str| movement(word).is_some() || find(parts, word).is_some();
-                for word in words(shown) {
+            let hints = parts.keys.0.iter().filter_map(|row| Some((row, row.hint?.keys)));
+            let described = parts.keys.0.iter().map(|row| (row, row.keys)).chain(hints);
+            for (row, keys) in described.filter(|(row, _)| !row.is_screen_handled) {
+                let is_bound = |word: &str| movement(word).is_some() || find_binding(parts, word).is_some();
+                for word in key_names(keys) {
                     // A narrow row writes `hjkl` for four of them.
                     let is_bound = is_bound(word) || word.chars().all(|letter| is_bound(&letter.to_string()));
                     assert!(is_bound, "{}: {word} of “{}” does nothing", parts.name, row.help);
@@ -431,16 +445,16 @@ mod tests {
     }
 
     #[test]
-    fn a_recording_offers_no_key_that_asks_a_cluster_and_one_to_look_at_none_that_changes_it() {
+    fn a_recording_offers_no_cluster_key_and_a_read_only_cluster_no_key_that_changes_it() {
         let recording =
-            HostFacts { can: Capabilities { recall: true, ..Capabilities::default() }, ..HostFacts::default() };
-        let rows = tables().flat_map(|parts| parts.keys.0).chain(KEYMAP).filter(|row| row.is_for_present);
-        let offered: Vec<_> = rows.filter(|row| row.need.met(&recording)).map(|row| (row.shown, row.help)).collect();
+            HostInfo { can: Capabilities { recall: true, ..Capabilities::default() }, ..HostInfo::default() };
+        let rows = tables().flat_map(|parts| parts.keys.0).chain(KEYMAP).filter(|row| row.is_present_only);
+        let offered: Vec<_> = rows.filter(|row| row.need.is_met(&recording)).map(|row| (row.keys, row.help)).collect();
         assert_eq!(offered, []);
         let can = Capabilities { pause: true, recall: true, ..Capabilities::default() };
-        let read_only = HostFacts { can, attached: Some(Attached::default()), ..HostFacts::default() };
+        let read_only = HostInfo { can, attached: Some(AttachedStatus::default()), ..HostInfo::default() };
         assert_eq!(
-            [PRODUCE, NEW_TOPIC, DELETE_TOPIC, CONSUME].map(|row| row.need.met(&read_only)),
+            [PRODUCE, NEW_TOPIC, DELETE_TOPIC, CONSUME].map(|row| row.need.is_met(&read_only)),
             [false, false, false, true]
         );
     }
@@ -462,23 +476,23 @@ mod tests {
             KeyCode::PageDown,
         ]);
         let modifiers = [KeyModifiers::NONE, KeyModifiers::CONTROL];
-        let pressed = codes.flat_map(|code| modifiers.map(|held| name(&KeyEvent::new(code, held))));
+        let pressed = codes.flat_map(|code| modifiers.map(|held| key_name(&KeyEvent::new(code, held))));
         let pressed: SortedSet<String> = pressed.flatten().collect();
-        let own = tables().flat_map(|parts| parts.keys.0).chain(KEYMAP).map(|row| row.shown);
-        for word in own.chain(MOVES.map(|(shown, _)| shown)).flat_map(words) {
+        let own = tables().flat_map(|parts| parts.keys.0).chain(KEYMAP).map(|row| row.keys);
+        for word in own.chain(MOVES.map(|(keys, _)| keys)).flat_map(key_names) {
             assert!(pressed.contains(word), "no key is called {word}");
         }
     }
 
     #[test]
     fn shift_is_understood_in_both_protocols() {
-        let name = |code, modifiers| name(&KeyEvent::new(code, modifiers));
-        assert_eq!(name(KeyCode::Char('K'), KeyModifiers::SHIFT).as_deref(), Some("K"));
-        assert_eq!(name(KeyCode::Char('k'), KeyModifiers::SHIFT).as_deref(), Some("K"));
-        assert_eq!(name(KeyCode::Char('k'), KeyModifiers::NONE).as_deref(), Some("k"));
-        assert_eq!(name(KeyCode::Char('k'), KeyModifiers::ALT), None);
-        assert_eq!(name(KeyCode::Tab, KeyModifiers::SHIFT), name(KeyCode::BackTab, KeyModifiers::SHIFT));
-        assert_eq!(name(KeyCode::Char('s'), KeyModifiers::CONTROL).as_deref(), Some("Ctrl-S"));
+        let key_name = |code, modifiers| key_name(&KeyEvent::new(code, modifiers));
+        assert_eq!(key_name(KeyCode::Char('K'), KeyModifiers::SHIFT).as_deref(), Some("K"));
+        assert_eq!(key_name(KeyCode::Char('k'), KeyModifiers::SHIFT).as_deref(), Some("K"));
+        assert_eq!(key_name(KeyCode::Char('k'), KeyModifiers::NONE).as_deref(), Some("k"));
+        assert_eq!(key_name(KeyCode::Char('k'), KeyModifiers::ALT), None);
+        assert_eq!(key_name(KeyCode::Tab, KeyModifiers::SHIFT), key_name(KeyCode::BackTab, KeyModifiers::SHIFT));
+        assert_eq!(key_name(KeyCode::Char('s'), KeyModifiers::CONTROL).as_deref(), Some("Ctrl-S"));
     }
 
     #[test]

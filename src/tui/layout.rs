@@ -9,15 +9,15 @@
 
 use crate::common::picture::view::{BrokerCard, BrokerId, BrokerState, PartitionRow};
 use crate::sorted::Sorting;
-use crate::tui::widgets::logbar::CellShape;
+use crate::tui::widgets::logbar::BarShape;
 use ratatui::layout::Rect;
 
 /// The smallest size the cluster is drawn at.
-pub const LEAST: (u16, u16) = (60, 16);
+pub const MIN_SIZE: (u16, u16) = (60, 16);
 
 /// Classes of width.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Width {
+pub enum WidthClass {
     /// 60–99: one pane, digits as tabs, the short headline.
     Narrow,
     /// 100–139: short labels, the medium headline.
@@ -28,20 +28,20 @@ pub enum Width {
     Wide,
 }
 
-impl Width {
-    fn of(cells: u16) -> Width {
+impl WidthClass {
+    fn from_columns(cells: u16) -> WidthClass {
         match cells {
-            ..100 => Width::Narrow,
-            100..140 => Width::Medium,
-            140..180 => Width::Full,
-            _ => Width::Wide,
+            ..100 => WidthClass::Narrow,
+            100..140 => WidthClass::Medium,
+            140..180 => WidthClass::Full,
+            _ => WidthClass::Wide,
         }
     }
 }
 
 /// Classes of height.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Height {
+pub enum HeightClass {
     /// 16–29: no borders, one row of timeline.
     Short,
     /// 30–39: cards of 5 rows, timeline of 4.
@@ -50,19 +50,19 @@ pub enum Height {
     Tall,
 }
 
-impl Height {
-    fn of(rows: u16) -> Height {
+impl HeightClass {
+    fn from_rows(rows: u16) -> HeightClass {
         match rows {
-            ..30 => Height::Short,
-            30..40 => Height::Middle,
-            _ => Height::Tall,
+            ..30 => HeightClass::Short,
+            30..40 => HeightClass::Middle,
+            _ => HeightClass::Tall,
         }
     }
 }
 
 /// How many rows a screen leaves for the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Share {
+pub enum TimelineShare {
     /// As usual for the height.
     Usual,
     /// Lanes with names on a tall terminal, else one row: for screens that use every row.
@@ -71,14 +71,14 @@ pub enum Share {
     Least,
 }
 
-/// The frame around every screen.
+/// The layout around every screen: header, headline, body, timeline and hints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Frame {
+pub struct FrameLayout {
     pub area: Rect,
     /// Class of width.
-    pub width: Width,
+    pub width: WidthClass,
     /// Class of height.
-    pub height: Height,
+    pub height: HeightClass,
     /// Row of the header.
     pub header: u16,
     /// Row of the headline.
@@ -91,44 +91,55 @@ pub struct Frame {
     /// Row of the hints.
     pub hints: u16,
     /// Whether this is the view beside a lesson: larger, with fewer elements.
-    pub is_stage: bool,
+    pub is_lesson_view: bool,
 }
 
-impl Frame {
+impl FrameLayout {
     /// The frame of a screen that is shown beside a lesson: all of `area` is its body.
-    pub fn within(area: Rect) -> Frame {
-        let (width, height) = (Width::of(area.width), Height::of(area.height));
+    pub fn within(area: Rect) -> FrameLayout {
+        let (width, height) = (WidthClass::from_columns(area.width), HeightClass::from_rows(area.height));
         let none = Rect { y: area.bottom(), height: 0, ..area };
         let (header, headline, hints) = (area.y, area.y, area.bottom());
-        Frame { area, width, height, header, headline, ledger: None, body: area, timeline: none, hints, is_stage: true }
+        FrameLayout {
+            area,
+            width,
+            height,
+            header,
+            headline,
+            ledger: None,
+            body: area,
+            timeline: none,
+            hints,
+            is_lesson_view: true,
+        }
     }
 
     /// The frame for an area, or `None` where it is too small.
-    pub fn of(area: Rect, share: Share) -> Option<Frame> {
-        if area.width < LEAST.0 || area.height < LEAST.1 {
+    pub fn new(area: Rect, share: TimelineShare) -> Option<FrameLayout> {
+        if area.width < MIN_SIZE.0 || area.height < MIN_SIZE.1 {
             return None;
         }
-        let (width, height) = (Width::of(area.width), Height::of(area.height));
-        let (headline, body_from) = if height == Height::Short { (1, 2) } else { (2, 4) };
+        let (width, height) = (WidthClass::from_columns(area.width), HeightClass::from_rows(area.height));
+        let (headline, body_from) = if height == HeightClass::Short { (1, 2) } else { (2, 4) };
         let timeline = match (height, share) {
-            (Height::Short, _) | (_, Share::Least) | (Height::Middle, Share::Less) => 1,
-            (Height::Middle, Share::Usual) | (Height::Tall, Share::Less) => 4,
-            (Height::Tall, Share::Usual) => 6,
+            (HeightClass::Short, _) | (_, TimelineShare::Least) | (HeightClass::Middle, TimelineShare::Less) => 1,
+            (HeightClass::Middle, TimelineShare::Usual) | (HeightClass::Tall, TimelineShare::Less) => 4,
+            (HeightClass::Tall, TimelineShare::Usual) => 6,
         };
         let hints = area.bottom() - 1;
         let timeline = Rect { x: area.x, y: hints - timeline, width: area.width, height: timeline };
         let body_y = area.y + body_from;
-        Some(Frame {
+        Some(FrameLayout {
             area,
             width,
             height,
             header: area.y,
             headline: area.y + headline,
-            ledger: (height != Height::Short).then_some(area.y + 3),
+            ledger: (height != HeightClass::Short).then_some(area.y + 3),
             body: Rect { x: area.x, y: body_y, width: area.width, height: timeline.y.saturating_sub(body_y) },
             timeline,
             hints,
-            is_stage: false,
+            is_lesson_view: false,
         })
     }
 }
@@ -136,22 +147,22 @@ impl Frame {
 /// With fewer rows there is no row for the ledger.
 const LEDGER_ROWS: u16 = 20;
 
-impl Frame {
+impl FrameLayout {
     /// The same with a row for the ledger even if rows are scarce: the body then has one less.
     #[must_use]
-    pub fn with_ledger(self) -> Frame {
+    pub fn with_ledger(self) -> FrameLayout {
         if self.ledger.is_some() || self.area.height < LEDGER_ROWS {
             return self;
         }
         let body = Rect { y: self.body.y + 1, height: self.body.height.saturating_sub(1), ..self.body };
-        Frame { ledger: Some(self.body.y), body, ..self }
+        FrameLayout { ledger: Some(self.body.y), body, ..self }
     }
 }
 
 /// One broker's column of the matrix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Column {
-    /// Place of the broker in [`crate::common::picture::view::ClusterView::brokers`].
+pub struct BrokerColumn {
+    /// The index of the broker in [`crate::common::picture::view::ClusterView::brokers`].
     pub index: usize,
     pub broker: BrokerId,
     /// Where the column begins.
@@ -162,7 +173,7 @@ pub struct Column {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterLayout {
     /// The frame around it.
-    pub frame: Frame,
+    pub frame: FrameLayout,
     /// Totals and cards.
     pub heads: Rect,
     /// Row of the column headings.
@@ -172,11 +183,11 @@ pub struct ClusterLayout {
     /// Row of the legend.
     pub legend: Option<u16>,
     /// The columns that fit.
-    pub columns: Vec<Column>,
+    pub columns: Vec<BrokerColumn>,
     /// Brokers that do not fit.
     pub hidden: usize,
     /// How a cell of the matrix is laid out.
-    pub shape: CellShape,
+    pub shape: BarShape,
     /// Cells for a partition's name, from column 3.
     pub name_cells: u16,
     /// Column where the epoch ends.
@@ -189,7 +200,7 @@ pub struct ClusterLayout {
 
 /// What a layout depends on besides the size.
 #[derive(Debug, Clone, Copy)]
-pub struct Contents<'a> {
+pub struct LayoutInput<'a> {
     pub brokers: &'a [BrokerCard],
     /// The broker of the selected column.
     pub selected_broker: Option<BrokerId>,
@@ -201,58 +212,58 @@ pub struct Contents<'a> {
 }
 
 /// The cells beside the matrix, left and right, and the narrowest and widest column, for a width.
-fn measures(width: Width) -> (u16, u16, u16, u16) {
+fn column_metrics(width: WidthClass) -> (u16, u16, u16, u16) {
     match width {
-        Width::Narrow => (18, 0, 12, 20),
-        Width::Medium => (21, 14, 17, 28),
-        Width::Full => (28, 22, 22, 36),
-        Width::Wide => (38, 24, 24, 44),
+        WidthClass::Narrow => (18, 0, 12, 20),
+        WidthClass::Medium => (21, 14, 17, 28),
+        WidthClass::Full => (28, 22, 22, 36),
+        WidthClass::Wide => (38, 24, 24, 44),
     }
 }
 
 /// The width class for columns of names: with few brokers there is room for full names.
-fn names_width(width: Width, brokers: usize) -> Width {
-    if width == Width::Full && brokers <= 3 { Width::Wide } else { width }
+fn names_width(width: WidthClass, brokers: usize) -> WidthClass {
+    if width == WidthClass::Full && brokers <= 3 { WidthClass::Wide } else { width }
 }
 
 impl ClusterLayout {
-    pub fn of(frame: Frame, contents: Contents<'_>) -> ClusterLayout {
-        let compact = contents.dense || frame.height == Height::Short;
+    pub fn new(frame: FrameLayout, input: LayoutInput<'_>) -> ClusterLayout {
+        let compact = input.dense || frame.height == HeightClass::Short;
         let head_rows = match frame.height {
             _ if compact => 2,
-            Height::Middle | Height::Short => 5,
-            Height::Tall => 6,
+            HeightClass::Middle | HeightClass::Short => 5,
+            HeightClass::Tall => 6,
         };
         let body = frame.body;
         let heads = Rect { height: head_rows.min(body.height), ..body };
-        let headings = (frame.height != Height::Short).then_some(heads.bottom());
+        let headings = (frame.height != HeightClass::Short).then_some(heads.bottom());
         let table_y = heads.bottom() + u16::from(headings.is_some());
-        let legend_rows = u16::from(contents.legend && !contents.dense && body.bottom() > table_y + 6);
+        let legend_rows = u16::from(input.legend && !input.dense && body.bottom() > table_y + 6);
         let table_end = body.bottom().saturating_sub(legend_rows).max(table_y);
-        let names = names_width(frame.width, contents.brokers.len());
-        let (left, ..) = measures(names);
-        let (_, right, least, widest) = measures(frame.width);
-        let room = frame.area.width - left - right;
-        let fit = usize::from((room / least).max(1));
-        let shown = visible_brokers(contents, fit);
+        let names = names_width(frame.width, input.brokers.len());
+        let (left, ..) = column_metrics(names);
+        let (_, right, least, widest) = column_metrics(frame.width);
+        let available = frame.area.width - left - right;
+        let fit = usize::from((available / least).max(1));
+        let shown = visible_brokers(input, fit);
         let count = shown.len().max(1) as u16;
-        let stride = (room / count).clamp(least, widest);
+        let stride = (available / count).clamp(least, widest);
         let columns = shown
             .iter()
             .zip(0..)
-            .map(|(&index, place)| Column {
+            .map(|(&index, position)| BrokerColumn {
                 index,
-                broker: contents.brokers[index].id,
-                x: frame.area.x + left + place * stride,
+                broker: input.brokers[index].id,
+                x: frame.area.x + left + position * stride,
             })
             .collect();
         let matrix_end = frame.area.x + left + count * stride;
         let (bar, gap) = match frame.width {
-            Width::Narrow => (stride - 7, 0),
-            Width::Medium => (stride - 9, 1),
-            Width::Full | Width::Wide => (stride - 11, 1),
+            WidthClass::Narrow => (stride - 7, 0),
+            WidthClass::Medium => (stride - 9, 1),
+            WidthClass::Full | WidthClass::Wide => (stride - 11, 1),
         };
-        let long_words = frame.width >= Width::Full;
+        let long_labels = frame.width >= WidthClass::Full;
         ClusterLayout {
             frame,
             heads,
@@ -260,29 +271,29 @@ impl ClusterLayout {
             table: Rect { y: table_y, height: table_end - table_y, ..body },
             legend: (legend_rows > 0).then_some(table_end),
             columns,
-            hidden: contents.brokers.len() - shown.len(),
-            shape: CellShape { bar, gap, width: stride - 1, long_words },
+            hidden: input.brokers.len() - shown.len(),
+            shape: BarShape { bar, gap, width: stride - 1, long_labels },
             name_cells: match names {
-                Width::Narrow => 10,
-                Width::Medium => 12,
-                Width::Full => 15,
-                Width::Wide => 23,
+                WidthClass::Narrow => 10,
+                WidthClass::Medium => 12,
+                WidthClass::Full => 15,
+                WidthClass::Wide => 23,
             },
             epoch_end: match names {
-                Width::Narrow | Width::Medium => None,
-                Width::Full => Some(21),
-                Width::Wide => Some(31),
+                WidthClass::Narrow | WidthClass::Medium => None,
+                WidthClass::Full => Some(21),
+                WidthClass::Wide => Some(31),
             },
             isr: match names {
-                Width::Narrow => 14,
-                Width::Medium => 16,
-                Width::Full => 23,
-                Width::Wide => 33,
+                WidthClass::Narrow => 14,
+                WidthClass::Medium => 16,
+                WidthClass::Full => 23,
+                WidthClass::Wide => 33,
             },
             high_watermark: match frame.width {
-                Width::Narrow => None,
-                Width::Medium => Some((matrix_end + 9, matrix_end + 10)),
-                Width::Full | Width::Wide => Some((matrix_end + 9, matrix_end + 11)),
+                WidthClass::Narrow => None,
+                WidthClass::Medium => Some((matrix_end + 9, matrix_end + 10)),
+                WidthClass::Full | WidthClass::Wide => Some((matrix_end + 9, matrix_end + 11)),
             },
         }
     }
@@ -298,30 +309,30 @@ impl ClusterLayout {
     }
 
     /// The area of a column's card.
-    pub fn card(&self, column: &Column) -> Rect {
+    pub fn card(&self, column: &BrokerColumn) -> Rect {
         Rect { x: column.x, y: self.heads.y, width: self.shape.width, height: self.heads.height }
     }
 
     /// The column at a cell of the screen.
-    pub fn column_at(&self, x: u16) -> Option<&Column> {
+    pub fn column_at(&self, x: u16) -> Option<&BrokerColumn> {
         self.columns.iter().find(|column| (column.x..column.x + self.stride()).contains(&x))
     }
 }
 
 /// The brokers that get a column when not all fit, in the order of their ids: the selected one, dead and slow ones, the
 /// selected row's replicas, then the others.
-fn visible_brokers(contents: Contents<'_>, fit: usize) -> Vec<usize> {
-    let brokers = contents.brokers;
+fn visible_brokers(input: LayoutInput<'_>, fit: usize) -> Vec<usize> {
+    let brokers = input.brokers;
     let mut order: Vec<usize> = (0..brokers.len()).collect();
     if brokers.len() > fit {
         let rank = |index: &usize| {
             let card = &brokers[*index];
             let in_row = |row: &PartitionRow| row.replicas.iter().any(|replica| replica.broker == card.id);
-            if contents.selected_broker == Some(card.id) {
+            if input.selected_broker == Some(card.id) {
                 0
             } else if card.state != BrokerState::Running || !card.faults.is_empty() {
                 1
-            } else if contents.selected_row.is_some_and(in_row) {
+            } else if input.selected_row.is_some_and(in_row) {
                 2
             } else {
                 3
@@ -423,7 +434,7 @@ mod tests {
                 for first in 0..30 {
                     let mut list = ListState::<()> { index: selected, first, ..ListState::default() };
                     let shows = |first| table_lines(first, 30, 7, height, true).contains(&TableLine::Row(selected));
-                    list.keep_in_sight(30, height.into(), shows);
+                    list.scroll_to_selection(30, height.into(), shows);
                     assert!(height < 3 || shows(list.first), "{height} {selected} {first}");
                 }
             }

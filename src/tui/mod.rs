@@ -3,10 +3,10 @@
 //! [`update::update`] takes a message, changes the `model` and returns commands as data. [`draw::draw`] draws model and view into a buffer.
 //! [`run::run`] is the loop around them. A screen is a folder of `screens`, with its [`screens::Parts`]; dialogs are a closed enum.
 //!
-//! Invariants: only [`crate::common::picture::view::ClusterPort`] gives access to the cluster. `draw` and `update` are pure. Colours are only in
+//! Invariants: only [`crate::common::picture::view::ConsoleBackend`] gives access to the cluster. `draw` and `update` are pure. Colours are only in
 //! `theme`, symbols in `glyphs`, keys in `keymap` and in each screen's `keys`.
 
-pub mod cast;
+pub mod asciicast;
 pub mod commands;
 pub mod draw;
 pub mod glyphs;

@@ -2,24 +2,24 @@
 //!
 //! Invariants: only [`super::update`] changes it. It stores the names of selected items, never their positions.
 
-use super::layout::{Frame, Share, TableLine, table_lines};
-use super::msg::Forecast;
+use super::layout::{FrameLayout, TableLine, TimelineShare, table_lines};
+use super::msg::CommandForecast;
 use super::overlays::Overlay;
 use super::overlays::toast::Toast;
 use super::screens::cluster::WINDOW_MS;
-use super::screens::messages::{self, Messages};
-use super::screens::query::{self, Query};
-use super::screens::{Parts, cluster, learn};
-use super::theme::{Depth, Theme};
-use super::widgets::timeline::Axis;
+use super::screens::query::{self, QueryScreen};
+use super::screens::records::{self, RecordsScreen};
+use super::screens::{ScreenSpec, cluster, learn};
+use super::theme::{ColorDepth, Theme};
+use super::widgets::timeline::TimeAxis;
 use super::{headline, screens};
 use crate::common::language::CommandDoc;
-use crate::common::picture::view::{ClusterView, PartitionRow, ViewRequest, WhyAbout};
+use crate::common::picture::view::{ClusterView, ExplainSubject, PartitionRow, ViewRequest};
 use ratatui::layout::Rect;
 use std::sync::Arc;
 
 pub use super::screens::Screen;
-pub use super::screens::cluster::Pane;
+pub use super::screens::cluster::ClusterPane;
 
 /// The state of the console.
 #[derive(Debug, Clone)]
@@ -35,7 +35,7 @@ pub struct Model {
     /// Colours.
     pub theme: Theme,
     /// How many colours the terminal has.
-    pub depth: Depth,
+    pub depth: ColorDepth,
     /// Whether the console handles the mouse.
     pub mouse: bool,
     /// Whether the legend is shown.
@@ -49,9 +49,9 @@ pub struct Model {
     pub quorum: screens::quorum::QuorumScreen,
     pub wire: screens::wire::WireScreen,
     /// The records of a topic, on the Topics screen, if they are open.
-    pub messages: Option<Messages>,
+    pub messages: Option<RecordsScreen>,
     /// The SQL editor, which replaces them, if it is open.
-    pub query: Option<Query>,
+    pub query: Option<QueryScreen>,
     pub faults: screens::faults::FaultsScreen,
     pub pipelines: screens::pipelines::PipelinesScreen,
     pub learn: learn::LearnScreen,
@@ -63,13 +63,13 @@ pub struct Model {
     /// The lines that were run, the newest last, without duplicates.
     pub history: Vec<String>,
     /// The effect that the hint row shows.
-    pub armed: Option<Armed>,
+    pub pending_confirm: Option<PendingConfirm>,
     /// The change whose effect was requested: it runs at once if it is harmless, else the effect is shown first.
-    pub asked_change: Option<String>,
+    pub pending_change: Option<String>,
     /// The newest event that was checked for messages.
-    pub seen_event: Option<u64>,
+    pub last_event: Option<u64>,
     /// The time in the recording that is shown; `None`: the present.
-    pub past: Option<Past>,
+    pub past: Option<PastPosition>,
     /// The marked times, in cluster time.
     pub marks: Vec<u64>,
     /// The times from which a simulated cluster was rewound to an event, the latest first.
@@ -77,18 +77,18 @@ pub struct Model {
     /// The time of the last screenshot, in cluster time, and the number of screenshots with this time.
     pub screenshots: (u64, u32),
     /// Whether an audience sees each key and its meaning.
-    pub presents: bool,
+    pub is_presenting: bool,
     /// The key that is shown.
-    pub echo: Option<Echo>,
+    pub echo: Option<KeyEcho>,
     /// When and where the mouse was pressed last, for the double click.
     pub last_click: Option<(u64, u16, u16)>,
     /// The time axis when the mouse was pressed on it: a drag refers to it although the timeline moves.
-    pub dragged: Option<Axis>,
+    pub dragged: Option<TimeAxis>,
 }
 
 /// A time in the recording of a live cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Past {
+pub struct PastPosition {
     /// The moment, in cluster time.
     pub at_ms: u64,
     /// The end of the timeline, in cluster time: it does not move while the user looks around.
@@ -99,20 +99,20 @@ pub struct Past {
 
 /// A pressed key, as an audience sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Echo {
+pub struct KeyEcho {
     /// How it is written.
-    pub shown: &'static str,
+    pub keys: &'static str,
     /// What it means.
     pub help: &'static str,
     /// Since when it is shown, in real time.
     pub since_ms: u64,
 }
 
-/// An effect in the hint row: if its key is pressed again, the line runs.
+/// A command whose effect the hint row shows: it runs if its key is pressed again.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Armed {
+pub struct PendingConfirm {
     /// The line and its effect.
-    pub forecast: Forecast,
+    pub forecast: CommandForecast,
     /// Since when it is shown, in real time.
     pub since_ms: u64,
     /// The simulated cluster was rewound: the line starts a new history.
@@ -147,14 +147,14 @@ impl Model {
             overlays: Vec::new(),
             toasts: Vec::new(),
             history: Vec::new(),
-            armed: None,
-            asked_change: None,
-            seen_event: None,
+            pending_confirm: None,
+            pending_change: None,
+            last_event: None,
             past: None,
             marks: Vec::new(),
             screenshots: (0, 0),
             rewound_from: Vec::new(),
-            presents: false,
+            is_presenting: false,
             echo: None,
             last_click: None,
             dragged: None,
@@ -162,50 +162,50 @@ impl Model {
     }
 
     /// The frame, or `None` where the terminal is too small.
-    pub fn frame(&self) -> Option<Frame> {
-        self.frame_of(self.area, &self.view)
+    pub fn frame(&self) -> Option<FrameLayout> {
+        self.frame_for(self.area, &self.view)
     }
 
     /// The frame for a view. A ledger has a row even at 80 × 24, but not in a lesson, which needs the rows for its text.
-    pub fn frame_of(&self, area: Rect, view: &ClusterView) -> Option<Frame> {
-        let frame = Frame::of(area, self.share())?;
-        let is_told = view.lesson.is_some() && self.screen == Screen::Learn;
-        let has_gaps = view.host.attached.as_ref().is_some_and(|attached| !attached.unseen.is_empty());
-        let has_row = (view.ledger.is_some() || has_gaps) && !is_told;
+    pub fn frame_for(&self, area: Rect, view: &ClusterView) -> Option<FrameLayout> {
+        let frame = FrameLayout::new(area, self.timeline_share())?;
+        let is_lesson = view.lesson.is_some() && self.screen == Screen::Learn;
+        let has_gaps = view.host.attached.as_ref().is_some_and(|attached| !attached.missing.is_empty());
+        let has_row = (view.ledger.is_some() || has_gaps) && !is_lesson;
         Some(if has_row { frame.with_ledger() } else { frame })
     }
 
     /// The parts of the open screen: records replace their topics, and the SQL editor replaces both.
-    pub fn parts(&self) -> &'static Parts {
+    pub fn parts(&self) -> &'static ScreenSpec {
         match (&self.query, self.shown_messages()) {
             (Some(_), _) if self.screen == Screen::Topics => &query::PARTS,
-            (_, Some(_)) => &messages::PARTS,
+            (_, Some(_)) => &records::PARTS,
             _ => self.screen.parts(),
         }
     }
 
     /// The screen that is drawn: in a lesson the one that it describes.
-    pub fn stage(&self) -> Screen {
+    pub fn displayed_screen(&self) -> Screen {
         match &self.view.lesson {
-            Some(lesson) if self.screen == Screen::Learn => learn::screen_of(&lesson.focus),
+            Some(lesson) if self.screen == Screen::Learn => learn::screen_for_focus(&lesson.focus),
             _ => self.screen,
         }
     }
 
-    /// The frame of [`Model::stage`].
-    pub fn stage_frame(&self) -> Option<Frame> {
+    /// The frame of [`Model::displayed_screen`].
+    pub fn displayed_frame(&self) -> Option<FrameLayout> {
         let frame = self.frame()?;
         match &self.view.lesson {
             // As wide as the terminal; the height depends on the text.
-            Some(_) if self.screen == Screen::Learn && self.presents => Some(Frame::within(self.area)),
-            Some(lesson) if self.screen == Screen::Learn => Some(learn::stage_frame(frame, lesson.demo.scenes.len())),
+            Some(_) if self.screen == Screen::Learn && self.is_presenting => Some(FrameLayout::within(self.area)),
+            Some(lesson) if self.screen == Screen::Learn => Some(learn::stage_frame(frame, lesson.lesson.scenes.len())),
             _ => Some(frame),
         }
     }
 
     /// The rows that the screen leaves for the timeline.
-    pub fn share(&self) -> Share {
-        if self.cluster.dense { Share::Least } else { self.screen.parts().share }
+    pub fn timeline_share(&self) -> TimelineShare {
+        if self.cluster.dense { TimelineShare::Least } else { self.screen.parts().share }
     }
 
     /// The length of the timeline. A lesson takes seconds, which would fill only a few columns of the usual length.
@@ -220,15 +220,15 @@ impl Model {
     /// the data of the screen. The window has as many rows as the terminal.
     pub fn view_request(&self) -> ViewRequest {
         let list = &self.cluster.list;
-        let mut want = ViewRequest {
+        let mut request = ViewRequest {
             first_row: list.first,
             row_count: usize::from(self.area.height.max(16)),
-            filter: list.wanted().to_owned(),
+            filter: list.active_filter().to_owned(),
             sort: self.cluster.sort,
             opened: Some(self.cluster.opened.clone()),
             selected: list.selected.clone(),
-            why: self.overlays.iter().rev().find_map(|overlay| match overlay {
-                Overlay::Why(about, _) => Some(about.clone()),
+            explain: self.overlays.iter().rev().find_map(|overlay| match overlay {
+                Overlay::Explain(about, _) => Some(about.clone()),
                 _ => None,
             }),
             at_ms: self.past.map(|past| past.at_ms),
@@ -242,21 +242,21 @@ impl Model {
             }),
             ..ViewRequest::default()
         };
-        (self.parts().request)(self, &mut want);
-        want
+        (self.parts().request)(self, &mut request);
+        request
     }
 
     /// How many records the open tail may deliver now.
-    pub fn tail_room(&self) -> usize {
+    pub fn tail_capacity(&self) -> usize {
         let has_dialog = self.overlays.iter().any(|overlay| matches!(overlay, Overlay::Tail(_)));
         if let Some(query) = self.query.as_ref().filter(|_| !has_dialog) {
-            return query.room();
+            return query.samples_needed();
         }
-        self.messages.as_ref().filter(|_| !has_dialog).map_or(500, Messages::room)
+        self.messages.as_ref().filter(|_| !has_dialog).map_or(500, RecordsScreen::capacity)
     }
 
     /// The records, if they are on the screen.
-    pub fn shown_messages(&self) -> Option<&Messages> {
+    pub fn shown_messages(&self) -> Option<&RecordsScreen> {
         self.messages.as_ref().filter(|_| self.screen == Screen::Topics && self.query.is_none())
     }
 
@@ -267,45 +267,48 @@ impl Model {
     }
 
     /// Whether the page for an empty cluster is shown.
-    pub fn is_empty(&self) -> bool {
+    pub fn is_cluster_empty(&self) -> bool {
         self.screen == Screen::Cluster
-            && self.view.situation.no_topics
+            && self.view.health.no_topics
             && self.view.rows.total == 0
             && self.cluster.list.filter.is_empty()
     }
 
     /// The subject of `w`: a partition with a problem that the user selected, else that of the headline. If a broker is
     /// down, the headline also explains the under-replicated partitions.
-    pub fn why_about(&self) -> WhyAbout {
+    pub fn explain_subject(&self) -> ExplainSubject {
         use crate::common::picture::view::PartitionSeverity::{Healthy, MissingCopy};
-        let is_down = self.view.situation.last_death.as_ref().is_some_and(|death| death.back_at_ms.is_none());
-        let is_inside = self.screen == Screen::Partition;
-        let has_chosen = self.cluster.is_chosen && (is_inside || self.screen == Screen::Cluster);
+        let is_down = self.view.health.last_outage.as_ref().is_some_and(|death| death.back_at_ms.is_none());
+        let is_partition_screen = self.screen == Screen::Partition;
+        let has_chosen = self.cluster.is_chosen && (is_partition_screen || self.screen == Screen::Cluster);
         let chosen = self.selected_row().filter(|_| has_chosen);
         match chosen {
-            Some(row) if row.severity != Healthy && !(row.severity == MissingCopy && is_down && !is_inside) => {
-                WhyAbout::Partition(row.name.clone())
+            Some(row)
+                if row.severity != Healthy && !(row.severity == MissingCopy && is_down && !is_partition_screen) =>
+            {
+                ExplainSubject::Partition(row.name.clone())
             }
-            _ => match headline::of(&self.view).about {
-                WhyAbout::Headline => self.why_selected().unwrap_or(WhyAbout::Headline),
+            _ => match headline::cluster_headline(&self.view).about {
+                ExplainSubject::Headline => self.selected_subject().unwrap_or(ExplainSubject::Headline),
                 about => about,
             },
         }
     }
 
     /// The selected partition or group, if more is known about its clients.
-    fn why_selected(&self) -> Option<WhyAbout> {
+    fn selected_subject(&self) -> Option<ExplainSubject> {
         match self.screen {
             Screen::Partition => {
-                let xray = self.view.xray.as_ref().filter(|xray| !xray.near_readers.is_empty())?;
-                Some(WhyAbout::Partition(xray.name.clone()))
+                let partition =
+                    self.view.partition_detail.as_ref().filter(|partition| !partition.follower_readers.is_empty())?;
+                Some(ExplainSubject::Partition(partition.name.clone()))
             }
             Screen::Groups => {
                 let detail = self.view.groups.as_ref()?.detail.as_ref()?;
                 let has_near = detail.partitions.iter().any(|one| one.follower.is_some());
                 let mut members = detail.members.iter();
-                let is_told = has_near || members.any(|one| one.throttle_ms > 0 || !one.measured.is_empty());
-                is_told.then(|| WhyAbout::Group(detail.name.clone()))
+                let has_details = has_near || members.any(|one| one.throttle_ms > 0 || !one.measured.is_empty());
+                has_details.then(|| ExplainSubject::Group(detail.name.clone()))
             }
             _ => None,
         }
@@ -317,9 +320,9 @@ impl Model {
         let view = Arc::clone(&self.view);
         let layout = cluster::layout(self, &view, frame);
         let (total, attention) = (view.rows.total, view.rows.attention_total);
-        let (height, is_headed) = (layout.table.height, cluster::headed(&layout));
+        let (height, is_headed) = (layout.table.height, cluster::has_first_heading(&layout));
         let selected = TableLine::Row(self.cluster.list.index.min(total.saturating_sub(1)));
-        self.cluster.list.keep_in_sight(total, height.into(), |first| {
+        self.cluster.list.scroll_to_selection(total, height.into(), |first| {
             table_lines(first, total, attention, height, is_headed).contains(&selected)
         });
     }

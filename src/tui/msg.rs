@@ -2,8 +2,8 @@
 
 use crate::common::language::{CommandDoc, Completion, ProduceDraft, Reply};
 use crate::common::picture::view::{
-    ClusterView, CommandReply, Consequence, NewPassword, Preview, ReadRequest, SqlState, TailBatch, TailFrom,
-    TopicSummary, Turn,
+    ClusterView, CommandReply, LessonAction, NewPassword, PredictedEffect, ReadRequest, RequestPreview, SqlState,
+    TailBatch, TailStart, TopicSummary,
 };
 use crate::tui::screens::Screen;
 use crossterm::event::{KeyEvent, MouseEvent};
@@ -27,9 +27,9 @@ pub enum Msg {
     View(Arc<ClusterView>),
     /// The reply to a command.
     Reply(CommandReply),
-    /// The answer to [`Cmd::AskConsequence`].
-    Consequence(Forecast),
-    /// The answer to [`Cmd::Complete`].
+    /// The response to [`Cmd::RequestForecast`].
+    Forecast(CommandForecast),
+    /// The response to [`Cmd::Complete`].
     Completion {
         /// The line of the request.
         line: String,
@@ -37,41 +37,41 @@ pub enum Msg {
         completion: Completion,
     },
     /// The console shows another cluster, which has these commands.
-    Moved(Arc<[CommandDoc]>),
-    /// The answer to [`Cmd::AskTopics`].
+    ClusterSwitched(Arc<[CommandDoc]>),
+    /// The response to [`Cmd::RequestTopics`].
     Topics(Vec<TopicSummary>),
     /// Records of the open tail.
     Tail(TailBatch),
-    /// The state of [`Cmd::AskSql`].
+    /// The state of [`Cmd::RunSql`].
     Sql(SqlState),
-    /// The answer to [`Cmd::Tap`], after its line.
-    Tapped(String, Reply),
-    /// The answer to [`Cmd::ListQueries`].
-    Queries(Vec<String>),
-    /// The answer to [`Cmd::OpenQuery`].
-    Query(String),
+    /// The line of a [`Cmd::Query`] and its response.
+    QueryReply(String, Reply),
+    /// The response to [`Cmd::ListQueries`].
+    SavedQueries(Vec<String>),
+    /// The response to [`Cmd::OpenQuery`].
+    SavedQuery(String),
     /// The result of something that the loop did for the console.
     Notice {
         /// Whether it succeeded.
-        good: bool,
+        is_ok: bool,
         /// One line.
         text: String,
     },
 }
 
-/// The most topics in the answer to [`Cmd::AskTopics`].
-pub const TOPICS_TOLD: usize = 200;
+/// The most topics in the response to [`Cmd::RequestTopics`].
+pub const TOPICS_MAX: usize = 200;
 
 /// The effect of a line, and how to undo it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Forecast {
+pub struct CommandForecast {
     /// The line of the request.
     pub line: String,
-    pub consequence: Option<Consequence>,
+    pub consequence: Option<PredictedEffect>,
     /// The line that undoes it.
     pub undo: Option<String>,
     /// The request that an attached cluster would get.
-    pub preview: Option<Preview>,
+    pub preview: Option<RequestPreview>,
 }
 
 /// Every request of the console to the loop. It is data, so that a test can check the effect of a key.
@@ -87,19 +87,19 @@ pub enum Cmd {
     /// Send records by hand.
     Produce(ProduceDraft),
     /// Request the effect of this line.
-    AskConsequence(String),
+    RequestForecast(String),
     /// Request the possible values for the end of this line.
     Complete(String),
     /// Topics whose name contains this.
-    AskTopics(String),
+    RequestTopics(String),
     /// Read a topic in a dialog.
-    OpenTail(String, TailFrom),
+    OpenTail(String, TailStart),
     /// Read records for the messages screen.
     Read(ReadRequest),
     /// Run an SQL query continuously; `None`: stop it.
-    AskSql(Option<String>),
+    RunSql(Option<String>),
     /// Send a query for a screen: a line of the command language that changes nothing.
-    Tap(String),
+    Query(String),
     /// Set a user's password.
     SetPassword(NewPassword),
     /// Save an SQL query.
@@ -117,7 +117,7 @@ pub enum Cmd {
     /// Stop reading, and keep the records.
     StopReading,
     /// An action of the reader of a lesson.
-    Turn(Turn),
+    Lesson(LessonAction),
     /// Put a text on the clipboard (OSC 52).
     Copy(String),
     /// Write the screen to a file, as SVG or as text, by the name of the file.
@@ -125,9 +125,9 @@ pub enum Cmd {
     /// Record the screen to a file; `None`: end the recording.
     Record(Option<PathBuf>),
     /// Write the recording of the cluster to a file.
-    Keep(PathBuf),
-    /// Write the latest commands to a file as a demo.
-    SaveDemo {
+    SaveRecording(PathBuf),
+    /// Write the latest commands to a file as a lesson.
+    SaveLesson {
         /// The demo's name: its file is `NAME.md`.
         name: String,
         /// Whether an existing file is overwritten.
@@ -140,37 +140,37 @@ pub enum Cmd {
     /// Request a new view of the cluster at once.
     Refresh,
     /// Give the terminal back to the shell until `fg`.
-    ToShell,
+    Suspend,
     Quit,
 }
 
 /// The result of a key in a dialog.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Outcome {
+pub struct DialogOutcome {
     /// The dialog closes.
     pub close: bool,
     /// Its requests.
     pub cmds: Vec<Cmd>,
 }
 
-impl Outcome {
+impl DialogOutcome {
     /// The dialog stays and requests nothing.
-    pub fn stay() -> Outcome {
-        Outcome::default()
+    pub fn stay() -> DialogOutcome {
+        DialogOutcome::default()
     }
 
     /// The dialog closes.
-    pub fn close() -> Outcome {
-        Outcome { close: true, cmds: Vec::new() }
+    pub fn close() -> DialogOutcome {
+        DialogOutcome { close: true, cmds: Vec::new() }
     }
 
     /// The dialog stays and requests something.
-    pub fn ask(cmd: Cmd) -> Outcome {
-        Outcome { close: false, cmds: vec![cmd] }
+    pub fn stay_with(cmd: Cmd) -> DialogOutcome {
+        DialogOutcome { close: false, cmds: vec![cmd] }
     }
 
     /// The dialog closes and requests something.
-    pub fn done(cmd: Cmd) -> Outcome {
-        Outcome { close: true, cmds: vec![cmd] }
+    pub fn close_with(cmd: Cmd) -> DialogOutcome {
+        DialogOutcome { close: true, cmds: vec![cmd] }
     }
 }

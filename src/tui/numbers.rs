@@ -5,17 +5,17 @@
 //!
 //! Not here: widths and alignment.
 
-use crate::common::picture::observation::between;
+use crate::common::picture::observation::format_time_range;
 use crate::common::picture::view::{ClusterView, TimelineEvent};
 
 /// An unknown value.
 pub const UNKNOWN: &str = "–";
 
-/// A value that was requested.
-pub const AWAITED: &str = "…";
+/// The placeholder for a value that was requested and has not arrived.
+pub const LOADING: &str = "…";
 
 /// An offset in full: `12,840`.
-pub fn offset(value: i64) -> String {
+pub fn format_offset(value: i64) -> String {
     let digits = value.unsigned_abs().to_string();
     let mut out = String::with_capacity(digits.len() + digits.len() / 3 + 3);
     if value < 0 {
@@ -31,32 +31,32 @@ pub fn offset(value: i64) -> String {
 }
 
 /// A count that is no offset: in full below 10,000, then `31.2k`, `4.1M`.
-pub fn count(value: u64) -> String {
-    if value < 10_000 { offset(value as i64) } else { scaled(value, ["k", "M", "G", "T"]) }
+pub fn format_count(value: u64) -> String {
+    if value < 10_000 { format_offset(value as i64) } else { format_scaled(value, ["k", "M", "G", "T"]) }
 }
 
 /// A lag in a narrow column: `412`, `3.1k`.
-pub fn lag(value: u64) -> String {
-    if value < 1_000 { value.to_string() } else { scaled(value, ["k", "M", "G", "T"]) }
+pub fn format_lag(value: u64) -> String {
+    if value < 1_000 { value.to_string() } else { format_scaled(value, ["k", "M", "G", "T"]) }
 }
 
 /// Bytes: `610 MB`.
-pub fn bytes(value: u64) -> String {
-    if value < 1_000 { format!("{value} B") } else { scaled(value, [" kB", " MB", " GB", " TB"]) }
+pub fn format_bytes(value: u64) -> String {
+    if value < 1_000 { format!("{value} B") } else { format_scaled(value, [" kB", " MB", " GB", " TB"]) }
 }
 
 /// Bytes without a word, for narrow places: `0.9M`.
-pub fn bytes_narrow(value: u64) -> String {
+pub fn format_bytes_narrow(value: u64) -> String {
     match value {
         0 => "0".to_string(),
-        1..100_000 => scaled(value.max(100), ["k", "M", "G", "T"]),
+        1..100_000 => format_scaled(value.max(100), ["k", "M", "G", "T"]),
         100_000..1_000_000 => format!("0.{}M", value / 100_000),
-        _ => scaled(value, ["k", "M", "G", "T"]),
+        _ => format_scaled(value, ["k", "M", "G", "T"]),
     }
 }
 
 /// Two or three digits and a unit; `value` may be below 1000, which is then `0.x` of the first unit.
-fn scaled(value: u64, units: [&str; 4]) -> String {
+fn format_scaled(value: u64, units: [&str; 4]) -> String {
     let mut scale = 1_000;
     let mut unit = 0;
     while unit < 3 && value / scale >= 1_000 {
@@ -72,7 +72,7 @@ fn scaled(value: u64, units: [&str; 4]) -> String {
 }
 
 /// A time span: `0 ms`, `312 ms`, `2.1 s`, `4 m 12 s`, `3 h 5 m`.
-pub fn span_ms(ms: u64) -> String {
+pub fn format_span(ms: u64) -> String {
     match ms {
         0..1_000 => format!("{ms} ms"),
         1_000..60_000 => format!("{}.{} s", ms / 1_000, ms % 1_000 / 100),
@@ -82,19 +82,19 @@ pub fn span_ms(ms: u64) -> String {
 }
 
 /// A span with days: `7 d`, `1 h 30 m`, `250 ms`.
-pub fn long_span(ms: u64) -> String {
+pub fn format_long_span(ms: u64) -> String {
     const DAY_MS: u64 = 86_400_000;
     if ms >= DAY_MS && ms.is_multiple_of(DAY_MS) {
         format!("{} d", ms / DAY_MS)
     } else if ms >= 3_600_000 && ms.is_multiple_of(3_600_000) {
         format!("{} h", ms / 3_600_000)
     } else {
-        span_ms(ms)
+        format_span(ms)
     }
 }
 
 /// A round span, for windows and ticks: `10 s`, `60 s`, `2.5 s`, `5 min`.
-pub fn round_span(ms: u64) -> String {
+pub fn format_round_span(ms: u64) -> String {
     match ms {
         120_000.. if ms.is_multiple_of(60_000) => format!("{} min", ms / 60_000),
         _ if ms.is_multiple_of(1_000) => format!("{} s", ms / 1_000),
@@ -103,7 +103,7 @@ pub fn round_span(ms: u64) -> String {
 }
 
 /// A time of day: `12:04:31.520`, with `decimals` digits (0 to 3) after the second.
-pub fn clock(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> String {
+pub fn format_clock(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> String {
     let local = (wall_ms + i64::from(utc_offset_s) * 1_000).rem_euclid(86_400_000);
     let (seconds, ms) = (local / 1_000, local % 1_000);
     let mut text = format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
@@ -116,11 +116,11 @@ pub fn clock(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> String {
 
 /// `1 partition`, `3 partitions`.
 pub fn plural(count: u64, one: &str) -> String {
-    if count == 1 { format!("1 {one}") } else { format!("{} {one}s", self::count(count)) }
+    if count == 1 { format!("1 {one}") } else { format!("{} {one}s", self::format_count(count)) }
 }
 
 /// A cluster time for the user: a time of day, or in a simulated cluster the time since its start.
-pub fn moment(view: &ClusterView, at_ms: u64, decimals: usize) -> String {
+pub fn format_time(view: &ClusterView, at_ms: u64, decimals: usize) -> String {
     if view.host.world.is_some() {
         let thousandths = format!("{:03}", at_ms % 1_000);
         return match decimals {
@@ -129,18 +129,18 @@ pub fn moment(view: &ClusterView, at_ms: u64, decimals: usize) -> String {
         };
     }
     // The past may show a later time.
-    let signed = |moment: u64| i64::try_from(moment).unwrap_or(i64::MAX);
-    clock(view.wall_ms + (signed(at_ms) - signed(view.at_ms)), view.utc_offset_s, decimals)
+    let signed = |time_ms: u64| i64::try_from(time_ms).unwrap_or(i64::MAX);
+    format_clock(view.wall_ms + (signed(at_ms) - signed(view.at_ms)), view.utc_offset_s, decimals)
 }
 
 /// The time of an event, or the two observations from outside between which it happened.
-pub fn happened(view: &ClusterView, event: &TimelineEvent) -> String {
-    let Some(since_ms) = event.since_ms else { return moment(view, event.at_ms, 1) };
+pub fn format_event_time(view: &ClusterView, event: &TimelineEvent) -> String {
+    let Some(since_ms) = event.since_ms else { return format_time(view, event.at_ms, 1) };
     let second = |at_ms: u64| {
         let ago = i64::try_from(view.at_ms).unwrap_or(i64::MAX) - i64::try_from(at_ms).unwrap_or(i64::MAX);
         (view.wall_ms - ago).div_euclid(1_000) + i64::from(view.utc_offset_s)
     };
-    between(second(since_ms), second(event.at_ms))
+    format_time_range(second(since_ms), second(event.at_ms))
 }
 
 #[cfg(test)]
@@ -148,22 +148,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_as_people_write_them() {
-        assert_eq!((offset(0), offset(12_840), offset(-1)), ("0".into(), "12,840".into(), "−1".into()));
-        assert_eq!((count(9_999), count(31_240), count(4_100_000)), ("9,999".into(), "31.2k".into(), "4.1M".into()));
-        assert_eq!((lag(999), lag(3_100), lag(12_345)), ("999".into(), "3.1k".into(), "12.3k".into()));
-        assert_eq!((bytes(0), bytes(4_200_000), bytes(610_000_000)), ("0 B".into(), "4.2 MB".into(), "610 MB".into()));
-        assert_eq!(bytes_narrow(900_000), "0.9M");
+    fn numbers_have_separators_and_units() {
         assert_eq!(
-            (span_ms(312), span_ms(2_100), span_ms(252_000)),
+            (format_offset(0), format_offset(12_840), format_offset(-1)),
+            ("0".into(), "12,840".into(), "−1".into())
+        );
+        assert_eq!(
+            (format_count(9_999), format_count(31_240), format_count(4_100_000)),
+            ("9,999".into(), "31.2k".into(), "4.1M".into())
+        );
+        assert_eq!(
+            (format_lag(999), format_lag(3_100), format_lag(12_345)),
+            ("999".into(), "3.1k".into(), "12.3k".into())
+        );
+        assert_eq!(
+            (format_bytes(0), format_bytes(4_200_000), format_bytes(610_000_000)),
+            ("0 B".into(), "4.2 MB".into(), "610 MB".into())
+        );
+        assert_eq!(format_bytes_narrow(900_000), "0.9M");
+        assert_eq!(
+            (format_span(312), format_span(2_100), format_span(252_000)),
             ("312 ms".into(), "2.1 s".into(), "4 m 12 s".into())
         );
     }
 
     #[test]
     fn the_clock_wraps_at_midnight() {
-        assert_eq!(clock(43_471_520, 0, 3), "12:04:31.520");
-        assert_eq!(clock(-1, 0, 1), "23:59:59.9");
-        assert_eq!(clock(0, 3_600, 0), "01:00:00");
+        assert_eq!(format_clock(43_471_520, 0, 3), "12:04:31.520");
+        assert_eq!(format_clock(-1, 0, 1), "23:59:59.9");
+        assert_eq!(format_clock(0, 3_600, 0), "01:00:00");
     }
 }

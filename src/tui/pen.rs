@@ -5,8 +5,8 @@
 //! Not here: layout.
 
 use super::glyphs::ENTER;
-use super::numbers::count;
-use super::theme::{Ground, Role, Theme};
+use super::numbers::format_count;
+use super::theme::{Background, ColorRole, Theme};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -14,7 +14,7 @@ use std::borrow::Cow;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// Text and its style.
-pub type Piece<'t> = (Cow<'t, str>, Style);
+pub type StyledText<'t> = (Cow<'t, str>, Style);
 
 /// Writes to a buffer with a theme.
 pub struct Pen<'a> {
@@ -22,7 +22,7 @@ pub struct Pen<'a> {
     pub theme: &'a Theme,
 }
 
-pub fn piece<'t>(text: impl Into<Cow<'t, str>>, style: Style) -> Piece<'t> {
+pub fn styled<'t>(text: impl Into<Cow<'t, str>>, style: Style) -> StyledText<'t> {
     (text.into(), style)
 }
 
@@ -32,22 +32,22 @@ pub fn width(text: &str) -> u16 {
 }
 
 /// The width of pieces side by side.
-pub fn pieces_width(pieces: &[Piece<'_>]) -> u16 {
+pub fn styled_width(pieces: &[StyledText<'_>]) -> u16 {
     pieces.iter().fold(0, |sum: u16, (text, _)| sum.saturating_add(width(text)))
 }
 
 /// `text` in at most `cells` cells, cut in the middle with `…`.
-pub fn cut_middle(text: &str, cells: u16) -> Cow<'_, str> {
-    cut_to(text, cells, cells.saturating_sub(1) / 3)
+pub fn truncate_middle(text: &str, cells: u16) -> Cow<'_, str> {
+    truncate_to(text, cells, cells.saturating_sub(1) / 3)
 }
 
 /// A partition's name, cut like a text, but with more of its end: topics often have the same prefix.
-pub fn cut_name(name: &str, cells: u16) -> Cow<'_, str> {
-    cut_to(name, cells, cells.saturating_sub(1) * 2 / 3)
+pub fn truncate_name(name: &str, cells: u16) -> Cow<'_, str> {
+    truncate_to(name, cells, cells.saturating_sub(1) * 2 / 3)
 }
 
 /// Keeps the last `tail_cells` cells, and as much of the beginning as fits.
-fn cut_to(text: &str, cells: u16, tail_cells: u16) -> Cow<'_, str> {
+fn truncate_to(text: &str, cells: u16, tail_cells: u16) -> Cow<'_, str> {
     if width(text) <= cells {
         return Cow::Borrowed(text);
     }
@@ -70,7 +70,7 @@ fn bytes_within(characters: impl Iterator<Item = char>, cells: u16) -> usize {
 }
 
 /// The beginning of a sentence: as many words as fit.
-pub fn beginning(text: &str, cells: u16) -> Cow<'_, str> {
+pub fn truncate_words(text: &str, cells: u16) -> Cow<'_, str> {
     if width(text) <= cells {
         return text.into();
     }
@@ -79,7 +79,7 @@ pub fn beginning(text: &str, cells: u16) -> Cow<'_, str> {
 }
 
 /// Breaks `text` into parts of at most `cells` cells, with all blanks: after the last blank that fits, or within a longer word.
-pub fn broken(text: &str, cells: u16) -> Vec<&str> {
+pub fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
     let (mut parts, mut begin, mut used) = (Vec::new(), 0, 0);
     // After the last blank of the part, and the cells up to there.
     let mut blank = None;
@@ -101,13 +101,13 @@ pub fn broken(text: &str, cells: u16) -> Vec<&str> {
 
 /// `text` broken into lines of at most `cells` cells at spaces; a word that is too long is broken too.
 pub fn wrap(text: &str, cells: u16) -> Vec<String> {
-    let room = usize::from(cells.max(1));
+    let available = usize::from(cells.max(1));
     let mut lines = Vec::new();
     for paragraph in text.split('\n') {
         // The cells are counted while the line grows, because texts may be long.
         let (mut line, mut used) = (String::new(), 0);
         for word in paragraph.split_whitespace() {
-            if !line.is_empty() && used + 1 + word.width() > room {
+            if !line.is_empty() && used + 1 + word.width() > available {
                 lines.push(std::mem::take(&mut line));
                 used = 0;
             }
@@ -115,8 +115,8 @@ pub fn wrap(text: &str, cells: u16) -> Vec<String> {
                 line.push(' ');
                 used += 1;
             }
-            for (place, part) in broken(word, cells).into_iter().enumerate() {
-                if place > 0 {
+            for (index, part) in split_to_width(word, cells).into_iter().enumerate() {
+                if index > 0 {
                     lines.push(std::mem::take(&mut line));
                     used = 0;
                 }
@@ -131,16 +131,16 @@ pub fn wrap(text: &str, cells: u16) -> Vec<String> {
 
 impl Pen<'_> {
     /// The text for this terminal: ASCII has no character for the key ↵.
-    fn written<'t>(&self, text: &'t str) -> Cow<'t, str> {
+    fn for_terminal<'t>(&self, text: &'t str) -> Cow<'t, str> {
         if self.theme.ascii && text.contains(ENTER) { text.replace(ENTER, "Enter").into() } else { text.into() }
     }
 
     /// The width of a text on this terminal, in cells.
     pub fn width(&self, text: &str) -> u16 {
-        width(&self.written(text))
+        width(&self.for_terminal(text))
     }
 
-    fn cells(&self, pieces: &[Piece<'_>]) -> u16 {
+    fn styled_width(&self, pieces: &[StyledText<'_>]) -> u16 {
         pieces.iter().fold(0, |sum: u16, (text, _)| sum.saturating_add(self.width(text)))
     }
 
@@ -150,11 +150,11 @@ impl Pen<'_> {
         if y < area.top() || y >= area.bottom() || x < area.left() || x >= area.right() || cells == 0 {
             return x;
         }
-        self.buffer.set_stringn(x, y, self.written(text), cells as usize, style).0
+        self.buffer.set_stringn(x, y, self.for_terminal(text), cells as usize, style).0
     }
 
     /// Writes pieces side by side, cut to `cells` cells in all. Returns the column after them.
-    pub fn pieces(&mut self, x: u16, y: u16, cells: u16, pieces: &[Piece<'_>]) -> u16 {
+    pub fn styled_text(&mut self, x: u16, y: u16, cells: u16, pieces: &[StyledText<'_>]) -> u16 {
         let end = x.saturating_add(cells);
         let mut at = x;
         for (text, style) in pieces {
@@ -164,35 +164,35 @@ impl Pen<'_> {
     }
 
     /// Writes `text` so that it ends before column `end`, not starting before `start`. Returns where it began.
-    pub fn right(&mut self, start: u16, end: u16, y: u16, text: &str, style: Style) -> u16 {
+    pub fn text_right(&mut self, start: u16, end: u16, y: u16, text: &str, style: Style) -> u16 {
         let at = end.saturating_sub(width(text)).max(start);
         self.text(at, y, end.saturating_sub(at), text, style);
         at
     }
 
     /// Writes pieces so that they end before column `end`; nothing if they do not fit after `start`.
-    pub fn pieces_right(&mut self, start: u16, end: u16, y: u16, pieces: &[Piece<'_>]) -> u16 {
-        let cells = self.cells(pieces);
+    pub fn styled_text_right(&mut self, start: u16, end: u16, y: u16, pieces: &[StyledText<'_>]) -> u16 {
+        let cells = self.styled_width(pieces);
         let at = end.saturating_sub(cells);
         if at < start || cells > end {
             return end;
         }
-        self.pieces(at, y, cells, pieces);
+        self.styled_text(at, y, cells, pieces);
         at
     }
 
     /// `… 14 more`: the last row of a list that continues below. Nothing if it does not.
-    pub fn more(&mut self, x: u16, y: u16, cells: u16, below: usize) {
+    pub fn more_line(&mut self, x: u16, y: u16, cells: u16, below: usize) {
         if below > 0 {
-            let text = format!("… {} more", count(below as u64));
-            self.text(x, y, cells, &text, self.theme.fg(Role::Dim));
+            let text = format!("… {} more", format_count(below as u64));
+            self.text(x, y, cells, &text, self.theme.fg(ColorRole::Dim));
         }
     }
 
     /// Writes pieces in the middle of an area's width.
-    pub fn centred(&mut self, area: Rect, y: u16, pieces: &[Piece<'_>]) {
-        let cells = pieces_width(pieces).min(area.width);
-        self.pieces(area.x + (area.width - cells) / 2, y, cells, pieces);
+    pub fn centred(&mut self, area: Rect, y: u16, pieces: &[StyledText<'_>]) {
+        let cells = styled_width(pieces).min(area.width);
+        self.styled_text(area.x + (area.width - cells) / 2, y, cells, pieces);
     }
 
     /// Repeats a glyph over `cells` cells.
@@ -205,14 +205,14 @@ impl Pen<'_> {
     }
 
     /// Sets the background of an area, and keeps its text.
-    pub fn ground(&mut self, area: Rect, ground: Ground) {
-        let style = self.theme.ground(ground);
+    pub fn set_background(&mut self, area: Rect, ground: Background) {
+        let style = self.theme.bg(ground);
         self.buffer.set_style(area.intersection(self.buffer.area), style);
     }
 
     /// Empties an area and sets its background. Under a dialog no old attribute stays visible.
-    pub fn clear(&mut self, area: Rect, ground: Ground) {
-        let style = self.theme.ground(ground).patch(self.theme.fg(Role::Text));
+    pub fn clear(&mut self, area: Rect, ground: Background) {
+        let style = self.theme.bg(ground).patch(self.theme.fg(ColorRole::Text));
         for row in area.intersection(self.buffer.area).rows() {
             for position in row.positions() {
                 let cell = &mut self.buffer[position];
@@ -222,9 +222,16 @@ impl Pen<'_> {
         }
     }
 
-    /// A frame of rounded corners around `area` with a title at the left and facts at the right. The facts are left
-    /// out when both do not fit. Returns the inside.
-    pub fn frame(&mut self, area: Rect, border: Style, dashed: bool, title: &[Piece<'_>], facts: &[Piece<'_>]) -> Rect {
+    /// Draws a border with rounded corners around `area`, with a title at the left and details at the right. The
+    /// details are left out when both do not fit. Returns the inside.
+    pub fn draw_border(
+        &mut self,
+        area: Rect,
+        border: Style,
+        dashed: bool,
+        title: &[StyledText<'_>],
+        details: &[StyledText<'_>],
+    ) -> Rect {
         let inside = Rect {
             x: area.x.saturating_add(1),
             y: area.y.saturating_add(1),
@@ -247,32 +254,32 @@ impl Pen<'_> {
         {
             self.text(x, y, 1, corner, border);
         }
-        let room = area.width.saturating_sub(4);
-        let title_cells = pieces_width(title);
+        let available = area.width.saturating_sub(4);
+        let title_cells = styled_width(title);
         if title_cells > 0 {
             let x = self.text(area.x + 1, area.y, 1, " ", border);
-            let x = self.pieces(x, area.y, room, title);
+            let x = self.styled_text(x, area.y, available, title);
             self.text(x, area.y, right.saturating_sub(x), " ", border);
         }
-        let facts_cells = self.cells(facts);
-        if facts_cells > 0 && title_cells + facts_cells + 4 <= room {
-            let x = right - 2 - facts_cells;
+        let details_cells = self.styled_width(details);
+        if details_cells > 0 && title_cells + details_cells + 4 <= available {
+            let x = right - 2 - details_cells;
             self.text(x, area.y, 1, " ", border);
-            self.pieces(x + 1, area.y, facts_cells, facts);
-            self.text(x + 1 + facts_cells, area.y, 1, " ", border);
+            self.styled_text(x + 1, area.y, details_cells, details);
+            self.text(x + 1 + details_cells, area.y, 1, " ", border);
         }
         inside
     }
 
-    /// `Title ──────── facts` over the width of `area`'s first row.
-    pub fn rule(&mut self, x: u16, end: u16, y: u16, title: &[Piece<'_>], facts: &[Piece<'_>]) {
-        let style = self.theme.fg(Role::Line);
-        let mut from = self.pieces(x, y, end.saturating_sub(x), title);
+    /// Draws `Title ──────── details` from column `x` to `end`.
+    pub fn draw_rule(&mut self, x: u16, end: u16, y: u16, title: &[StyledText<'_>], details: &[StyledText<'_>]) {
+        let style = self.theme.fg(ColorRole::Line);
+        let mut from = self.styled_text(x, y, end.saturating_sub(x), title);
         if from > x {
             from += 1;
         }
-        let facts_at = self.pieces_right(from, end, y, facts);
-        let until = if facts_at < end { facts_at.saturating_sub(1) } else { end };
+        let details_at = self.styled_text_right(from, end, y, details);
+        let until = if details_at < end { details_at.saturating_sub(1) } else { end };
         self.repeat(from, y, until.saturating_sub(from), "─", style);
     }
 }
@@ -283,12 +290,12 @@ mod tests {
 
     #[test]
     fn names_keep_their_end() {
-        assert_eq!(cut_middle("inventory-1", 10), "invent…y-1");
-        assert_eq!(cut_middle("orders-0", 8), "orders-0");
-        assert_eq!(cut_middle("orders-0", 2), "or");
-        assert!(width(&cut_middle("données-客户-17", 9)) <= 9);
-        assert_eq!(cut_name("shop-streams-texts-0", 10), "sho…exts-0");
-        assert_eq!(width(&cut_name("客户客户客户客户", 9)), 9);
+        assert_eq!(truncate_middle("inventory-1", 10), "invent…y-1");
+        assert_eq!(truncate_middle("orders-0", 8), "orders-0");
+        assert_eq!(truncate_middle("orders-0", 2), "or");
+        assert!(width(&truncate_middle("données-客户-17", 9)) <= 9);
+        assert_eq!(truncate_name("shop-streams-texts-0", 10), "sho…exts-0");
+        assert_eq!(width(&truncate_name("客户客户客户客户", 9)), 9);
     }
 
     #[test]
@@ -302,12 +309,12 @@ mod tests {
     }
 
     #[test]
-    fn broken_text_keeps_every_character() {
-        assert_eq!(broken("ab  cd", 3), ["ab ", " cd"]);
-        assert_eq!(broken("客户-17", 3), ["客", "户-", "17"]);
-        assert_eq!(broken("客户", 1), ["客", "户"]);
-        assert_eq!(broken("0 to 1234", 8), ["0 to ", "1234"], "numbers stay whole");
-        assert_eq!(broken("", 3), [""]);
+    fn split_text_keeps_every_character() {
+        assert_eq!(split_to_width("ab  cd", 3), ["ab ", " cd"]);
+        assert_eq!(split_to_width("客户-17", 3), ["客", "户-", "17"]);
+        assert_eq!(split_to_width("客户", 1), ["客", "户"]);
+        assert_eq!(split_to_width("0 to 1234", 8), ["0 to ", "1234"], "numbers stay whole");
+        assert_eq!(split_to_width("", 3), [""]);
     }
 
     #[test]
@@ -319,7 +326,7 @@ mod tests {
         pen.text(3, 1, 10, "abc", Style::new());
         pen.text(4, 0, 10, "abc", Style::new());
         pen.text(0, 2, 10, "abc", Style::new());
-        pen.frame(Rect::new(2, 1, 40, 40), Style::new(), false, &[piece("t", Style::new())], &[]);
+        pen.draw_border(Rect::new(2, 1, 40, 40), Style::new(), false, &[styled("t", Style::new())], &[]);
         assert_eq!(pen.buffer[(2, 1)].symbol(), "╭");
     }
 }

@@ -1,4 +1,4 @@
-//! Records the console: copies the output to the terminal, and turns it into events of a [`Recorder`].
+//! Records the console: copies the output to the terminal, and turns it into events of a [`CastRecorder`].
 //!
 //! Invariants: a recording starts with a complete frame, and each event is a complete frame, so no character is cut. At
 //! most one frame is kept in memory, and nothing without a recording. The markers are commands and the scenes of a
@@ -6,7 +6,7 @@
 //!
 //! Not here: the file format (`cast`), and when a frame is drawn (`run`).
 
-use super::cast::{self, Recorder};
+use super::asciicast::{self, CastRecorder};
 use crate::common::picture::view::ClusterView;
 use std::cell::RefCell;
 use std::fs::File;
@@ -15,30 +15,30 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 /// The output since the last frame, while it is recorded.
-type Copied = Rc<RefCell<Option<Vec<u8>>>>;
+type CaptureBuffer = Rc<RefCell<Option<Vec<u8>>>>;
 
 /// The output to the terminal, with a copy for the recording.
-pub struct Tapped {
+pub struct TeeStdout {
     out: BufWriter<Stdout>,
-    copied: Copied,
+    captured: CaptureBuffer,
 }
 
 /// The reader of the copy.
 #[derive(Clone, Default)]
-pub struct Tap(Copied);
+pub struct OutputCapture(CaptureBuffer);
 
-impl Tapped {
-    /// The output to the terminal, which is copied while `tap` is open.
-    pub fn new(tap: &Tap) -> Tapped {
-        Tapped { out: BufWriter::with_capacity(1 << 16, io::stdout()), copied: Rc::clone(&tap.0) }
+impl TeeStdout {
+    /// The output to the terminal, which is copied while `capture` is open.
+    pub fn new(capture: &OutputCapture) -> TeeStdout {
+        TeeStdout { out: BufWriter::with_capacity(1 << 16, io::stdout()), captured: Rc::clone(&capture.0) }
     }
 }
 
-impl Write for Tapped {
+impl Write for TeeStdout {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = self.out.write(bytes)?;
-        if let Some(copied) = &mut *self.copied.borrow_mut() {
-            copied.extend_from_slice(&bytes[..count]);
+        if let Some(captured) = &mut *self.captured.borrow_mut() {
+            captured.extend_from_slice(&bytes[..count]);
         }
         Ok(count)
     }
@@ -48,7 +48,7 @@ impl Write for Tapped {
     }
 }
 
-impl Tap {
+impl OutputCapture {
     fn open(&self) {
         *self.0.borrow_mut() = Some(Vec::new());
     }
@@ -63,26 +63,26 @@ impl Tap {
 }
 
 /// A recording of the console that is being made. Times are milliseconds since the console started.
-pub struct Recording {
+pub struct ScreenRecording {
     path: PathBuf,
-    recorder: Recorder<File>,
-    tap: Tap,
+    recorder: CastRecorder<File>,
+    capture: OutputCapture,
     /// The last scene of the lesson that has a marker.
     scene: Option<usize>,
 }
 
-impl Recording {
+impl ScreenRecording {
     /// Begins a recording. The next frame has to be a complete one.
     ///
     /// # Errors
     /// If the file cannot be made or written; the reason names it.
-    pub fn begin(path: &Path, size: (u16, u16), tap: &Tap, now_ms: u64) -> io::Result<Recording> {
+    pub fn start(path: &Path, size: (u16, u16), capture: &OutputCapture, now_ms: u64) -> io::Result<ScreenRecording> {
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-        let mut recorder = cast::create(path, size, now_ms).map_err(named)?;
+        let mut recorder = asciicast::create(path, size, now_ms).map_err(named)?;
         // The console's cursor is hidden before the recording begins.
         recorder.output(now_ms, "\x1b[?25l").map_err(named)?;
-        tap.open();
-        Ok(Recording { path: path.to_owned(), recorder, tap: tap.clone(), scene: None })
+        capture.open();
+        Ok(ScreenRecording { path: path.to_owned(), recorder, capture: capture.clone(), scene: None })
     }
 
     /// Where it is written.
@@ -94,14 +94,14 @@ impl Recording {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn frame(&mut self, now_ms: u64, view: &ClusterView) -> io::Result<()> {
+    pub fn record_frame(&mut self, now_ms: u64, view: &ClusterView) -> io::Result<()> {
         let scene = view.lesson.as_ref().map(|lesson| lesson.scene);
         if let (Some(lesson), true) = (&view.lesson, scene != self.scene) {
-            let title = lesson.demo.scenes.get(lesson.scene).map_or(&lesson.demo.title, |scene| &scene.title);
+            let title = lesson.lesson.scenes.get(lesson.scene).map_or(&lesson.lesson.title, |scene| &scene.title);
             self.recorder.marker(now_ms, title)?;
         }
         self.scene = scene;
-        let bytes = self.tap.take();
+        let bytes = self.capture.take();
         self.recorder.output(now_ms, &String::from_utf8_lossy(&bytes))
     }
 
@@ -109,7 +109,7 @@ impl Recording {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn command(&mut self, now_ms: u64, line: &str) -> io::Result<()> {
+    pub fn record_command(&mut self, now_ms: u64, line: &str) -> io::Result<()> {
         self.recorder.marker(now_ms, line)
     }
 
@@ -117,7 +117,7 @@ impl Recording {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn resize(&mut self, now_ms: u64, columns: u16, rows: u16) -> io::Result<()> {
+    pub fn record_resize(&mut self, now_ms: u64, columns: u16, rows: u16) -> io::Result<()> {
         self.recorder.resize(now_ms, columns, rows)
     }
 
@@ -125,10 +125,10 @@ impl Recording {
     ///
     /// # Errors
     /// If writing fails.
-    pub fn end(mut self, now_ms: u64) -> io::Result<()> {
-        self.tap.close();
+    pub fn finish(mut self, now_ms: u64) -> io::Result<()> {
+        self.capture.close();
         // The player's cursor is visible again, in the last row.
         self.recorder.last_output(now_ms, "\x1b[0m\x1b[999;1H\x1b[?25h")?;
-        self.recorder.end(now_ms, 0).map(drop)
+        self.recorder.finish(now_ms, 0).map(drop)
     }
 }

@@ -6,21 +6,23 @@
 //!
 //! Not here: the handling of a message (`update`), and drawing (`draw`).
 
-use super::draw::{draw, finish};
+use super::draw::{draw, post_process};
 use super::model::Model;
-use super::msg::{Cmd, Forecast, Msg, TOPICS_TOLD};
+use super::msg::{Cmd, CommandForecast, Msg, TOPICS_MAX};
 use super::pen::Pen;
-use super::recording::{Recording, Tap, Tapped};
-use super::saving::{self, Replay};
-use super::screens::learn::marks::{self, Marks};
-use super::screens::start::{self, PortChoice, PortTaken};
-use super::terminal::{self, Answers, Clipboard, Signal};
+use super::recording::{OutputCapture, ScreenRecording, TeeStdout};
+use super::saving::{self, ReplayFn};
+use super::screens::error_pages::{self, PortChoice, PortInUse};
+use super::screens::learn::scores::{self, LessonScores};
+use super::terminal::{self, Clipboard, Signal, TerminalProbe};
 use super::theme::{self, Theme, ThemeName};
 use super::update::update;
 use super::{commands, screenshot};
-use crate::common::files::queries;
-use crate::common::picture::observation::file::keep;
-use crate::common::picture::view::{Change, ClockMode, ClusterPort, SqlState, TailId, Turn, ViewRequest};
+use crate::common::files::saved_queries;
+use crate::common::picture::observation::file::write_new_file;
+use crate::common::picture::view::{
+    ClockMode, ConsoleBackend, LessonAction, SqlState, TailId, ViewChange, ViewRequest,
+};
 use crossterm::event::{self, Event, KeyCode, KeyEventKind, KeyModifiers, MouseEventKind};
 use ratatui::backend::CrosstermBackend;
 use ratatui::buffer::Buffer;
@@ -52,13 +54,13 @@ pub struct ConsoleOptions {
     /// The file with the finished lessons. `None`: they are not saved.
     pub lessons_file: Option<PathBuf>,
     /// How `save` plays a demo.
-    pub replay: Replay,
+    pub replay: ReplayFn,
     /// Record from the first frame on.
     pub record: Option<PathBuf>,
     /// Begin with the open lesson, or with the list of lessons.
-    pub learns: bool,
+    pub starts_in_lesson: bool,
     /// Begin in presenter mode.
-    pub presents: bool,
+    pub is_presenting: bool,
 }
 
 impl Default for ConsoleOptions {
@@ -74,8 +76,8 @@ impl Default for ConsoleOptions {
             lessons_file: None,
             replay: |_, _| Err("no simulator is here".to_owned()),
             record: None,
-            learns: false,
-            presents: false,
+            starts_in_lesson: false,
+            is_presenting: false,
         }
     }
 }
@@ -95,13 +97,13 @@ pub enum ExitReason {
 ///
 /// # Errors
 /// If the terminal cannot be used. One that is closed later is [`ExitReason::TerminalGone`].
-pub fn run(mut port: impl ClusterPort, options: ConsoleOptions) -> io::Result<ExitReason> {
-    let signals = terminal::signals()?;
+pub fn run(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Result<ExitReason> {
+    let signals = terminal::signal_receiver()?;
     terminal::enter(options.mouse)?;
-    let (theme, answers) = look(&options);
+    let (theme, probe) = detect_theme(&options);
     let history_file = options.history_file.clone();
-    let result = Console::new(theme, answers, options, &port).and_then(|mut console| {
-        let exit = console.run(&mut port, &signals);
+    let result = Console::new(theme, probe, options, &backend).and_then(|mut console| {
+        let exit = console.run(&mut backend, &signals);
         console.end_recording();
         if let Some(file) = history_file {
             // The program does not fail if it cannot save the history.
@@ -109,9 +111,9 @@ pub fn run(mut port: impl ClusterPort, options: ConsoleOptions) -> io::Result<Ex
         }
         exit
     });
-    terminal::leave();
+    terminal::restore();
     match result {
-        Err(error) if is_gone(&error) => Ok(ExitReason::TerminalGone),
+        Err(error) if is_terminal_closed(&error) => Ok(ExitReason::TerminalGone),
         result => result,
     }
 }
@@ -120,28 +122,28 @@ pub fn run(mut port: impl ClusterPort, options: ConsoleOptions) -> io::Result<Ex
 ///
 /// # Errors
 /// When the terminal cannot be used.
-pub fn ask_port(page: &PortTaken, options: &ConsoleOptions) -> io::Result<PortChoice> {
-    let signals = terminal::signals()?;
+pub fn prompt_for_port(page: &PortInUse, options: &ConsoleOptions) -> io::Result<PortChoice> {
+    let signals = terminal::signal_receiver()?;
     terminal::enter(false)?;
-    let (theme, _) = look(options);
-    let result = ask_port_until(page, &theme, &signals);
-    terminal::leave();
+    let (theme, _) = detect_theme(options);
+    let result = port_prompt_loop(page, &theme, &signals);
+    terminal::restore();
     result
 }
 
-fn ask_port_until(page: &PortTaken, theme: &Theme, signals: &Receiver<Signal>) -> io::Result<PortChoice> {
-    let mut screen = Display::new()?;
+fn port_prompt_loop(page: &PortInUse, theme: &Theme, signals: &Receiver<Signal>) -> io::Result<PortChoice> {
+    let mut screen = TerminalScreen::new()?;
     loop {
-        screen.show(|area, buffer| {
+        screen.draw(|area, buffer| {
             let mut pen = Pen { buffer, theme };
-            pen.clear(area, theme::Ground::Canvas);
-            start::port_taken(&mut pen, area, page);
-            finish(theme, buffer);
+            pen.clear(area, theme::Background::Canvas);
+            error_pages::draw_port_in_use(&mut pen, area, page);
+            post_process(theme, buffer);
         })?;
         if matches!(signals.try_recv(), Ok(Signal::Terminate | Signal::HangUp)) {
             return Ok(PortChoice::Quit);
         }
-        if !terminal::wait(Duration::from_millis(200))? {
+        if !terminal::wait_for_input(Duration::from_millis(200))? {
             continue;
         }
         if let Event::Key(key) = event::read()? {
@@ -157,44 +159,44 @@ fn ask_port_until(page: &PortTaken, theme: &Theme, signals: &Receiver<Signal>) -
     }
 }
 
-/// Chooses the theme by the options, the environment, and the answers of the terminal.
-fn look(options: &ConsoleOptions) -> (Theme, Answers) {
+/// Chooses the theme by the options, the environment, and the terminal's responses to queries.
+fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalProbe) {
     let variable = |name: &str| std::env::var(name).unwrap_or_default();
     let term = variable("TERM");
-    let poor = matches!(&term[..], "linux" | "dumb" | "");
-    let answers = if poor { Answers::default() } else { terminal::ask() };
+    let is_basic = matches!(&term[..], "linux" | "dumb" | "");
+    let probe = if is_basic { TerminalProbe::default() } else { terminal::probe() };
     let locale = [variable("LC_ALL"), variable("LC_CTYPE"), variable("LANG")].into_iter().find(|name| !name.is_empty());
     let utf8 = locale.is_none_or(|name| name.to_lowercase().replace('-', "").contains("utf8"));
-    let light = answers.light.unwrap_or(false);
-    let theme = theme::choose(options.theme, &variable("NO_COLOR"), &variable("COLORTERM"), &term, light);
-    let ascii = options.ascii.unwrap_or(poor || !utf8 || answers.wide_glyphs);
+    let light = probe.light.unwrap_or(false);
+    let theme = theme::select_theme(options.theme, &variable("NO_COLOR"), &variable("COLORTERM"), &term, light);
+    let ascii = options.ascii.unwrap_or(is_basic || !utf8 || probe.wide_glyphs);
     let theme =
         Theme { ascii, keep_background: options.keep_background, reduced_motion: options.reduced_motion, ..theme };
-    (theme, answers)
+    (theme, probe)
 }
 
 /// Whether an error means that there is no terminal any more.
-fn is_gone(error: &io::Error) -> bool {
+fn is_terminal_closed(error: &io::Error) -> bool {
     use io::ErrorKind::{BrokenPipe, UnexpectedEof};
     // A terminal whose other end is closed returns EIO.
     matches!(error.kind(), BrokenPipe | UnexpectedEof) || error.raw_os_error() == Some(5)
 }
 
 /// A terminal to show frames on.
-struct Display {
-    terminal: Terminal<CrosstermBackend<Tapped>>,
-    tap: Tap,
+struct TerminalScreen {
+    terminal: Terminal<CrosstermBackend<TeeStdout>>,
+    capture: OutputCapture,
 }
 
-impl Display {
-    fn new() -> io::Result<Display> {
-        let tap = Tap::default();
-        let backend = CrosstermBackend::new(Tapped::new(&tap));
+impl TerminalScreen {
+    fn new() -> io::Result<TerminalScreen> {
+        let capture = OutputCapture::default();
+        let backend = CrosstermBackend::new(TeeStdout::new(&capture));
         let terminal = Terminal::with_options(backend, TerminalOptions::default())?;
-        Ok(Display { terminal, tap })
+        Ok(TerminalScreen { terminal, capture })
     }
 
-    fn show(&mut self, paint: impl FnOnce(Rect, &mut Buffer)) -> io::Result<()> {
+    fn draw(&mut self, paint: impl FnOnce(Rect, &mut Buffer)) -> io::Result<()> {
         terminal::begin_frame()?;
         self.terminal.draw(|frame| {
             let area = frame.area();
@@ -207,85 +209,91 @@ impl Display {
 /// The console while it runs.
 struct Console {
     model: Model,
-    screen: Display,
-    begun: Instant,
+    screen: TerminalScreen,
+    started_at: Instant,
     /// The least time between two frames.
     frame_time: Duration,
     drawn_at: Option<Instant>,
     /// The kind of change that the next frame has to show.
-    waiting: Change,
+    pending_change: ViewChange,
     /// There was input since the last frame, so the next one comes sooner.
     has_input: bool,
-    facts_at: Option<Instant>,
-    wanted: Option<ViewRequest>,
+    event_at: Option<Instant>,
+    last_request: Option<ViewRequest>,
     tail: Option<TailId>,
     /// The last state of the SQL query that the console got.
     sql: SqlState,
-    late_answer: LateAnswer,
-    recording: Option<Recording>,
-    replay: Replay,
+    late_filter: LateResponseFilter,
+    recording: Option<ScreenRecording>,
+    replay: ReplayFn,
     /// The file for finished lessons, and what it contains.
-    lessons: (Option<PathBuf>, Marks),
+    lessons: (Option<PathBuf>, LessonScores),
 }
 
 const PROGRESS_FRAME: Duration = Duration::from_millis(100);
 const CLOCK_FRAME: Duration = Duration::from_millis(250);
 /// How long a change flashes.
-const FLASHES: Duration = Duration::from_millis(600);
+const FLASH_TIME: Duration = Duration::from_millis(600);
 /// How often the console checks the cluster for changes.
-const LOOKS: Duration = Duration::from_millis(33);
+const POLL_INTERVAL: Duration = Duration::from_millis(33);
 
 impl Console {
-    fn new(theme: Theme, answers: Answers, options: ConsoleOptions, port: &impl ClusterPort) -> io::Result<Console> {
-        let screen = Display::new()?;
+    fn new(
+        theme: Theme,
+        probe: TerminalProbe,
+        options: ConsoleOptions,
+        backend: &impl ConsoleBackend,
+    ) -> io::Result<Console> {
+        let screen = TerminalScreen::new()?;
         let size = screen.terminal.size()?;
-        let commands = Arc::from(commands::palette(port.commands()));
+        let commands = Arc::from(commands::palette_commands(backend.commands()));
         let mut model = Model::new(theme, commands, Rect::new(0, 0, size.width, size.height));
         model.mouse = options.mouse;
         model.legend = options.legend;
-        model.presents = options.presents;
-        if options.learns {
+        model.is_presenting = options.is_presenting;
+        if options.starts_in_lesson {
             model.screen = super::model::Screen::Learn;
         }
-        model.learn.read = options.lessons_file.as_deref().map(marks::load).unwrap_or_default();
+        model.learn.scores = options.lessons_file.as_deref().map(scores::load).unwrap_or_default();
         model.history = options.history_file.as_deref().map(read_history).unwrap_or_default();
         // A terminal that takes 80 ms to answer is far away: fewer frames, so that keys are not delayed.
-        let far = answers.echo_ms.is_some_and(|echo| echo > 80);
+        let far = probe.echo_ms.is_some_and(|echo| echo > 80);
         let record = options.record.as_deref();
-        let recording =
-            record.map(|path| Recording::begin(path, (size.width, size.height), &screen.tap, 0)).transpose()?;
-        let lessons = (options.lessons_file, model.learn.read.clone());
+        let recording = record
+            .map(|path| ScreenRecording::start(path, (size.width, size.height), &screen.capture, 0))
+            .transpose()?;
+        let lessons = (options.lessons_file, model.learn.scores.clone());
         Ok(Console {
             model,
             screen,
-            begun: Instant::now(),
+            started_at: Instant::now(),
             frame_time: Duration::from_millis(if far { 100 } else { 33 }),
             drawn_at: None,
-            waiting: Change::Facts,
+            pending_change: ViewChange::State,
             has_input: false,
-            facts_at: None,
-            wanted: None,
+            event_at: None,
+            last_request: None,
             tail: None,
             sql: SqlState::default(),
-            late_answer: LateAnswer::default(),
+            late_filter: LateResponseFilter::default(),
             recording,
             replay: options.replay,
             lessons,
         })
     }
 
-    fn run(&mut self, port: &mut impl ClusterPort, signals: &Receiver<Signal>) -> io::Result<ExitReason> {
+    fn run(&mut self, backend: &mut impl ConsoleBackend, signals: &Receiver<Signal>) -> io::Result<ExitReason> {
         // A query of the terminal has drawn a glyph somewhere, and blank cells of the first frame would not erase it.
         self.screen.terminal.clear()?;
         loop {
-            if terminal::wait(self.patience())? {
+            if terminal::wait_for_input(self.input_timeout())? {
                 // All waiting events are handled before the next frame.
                 loop {
                     let event = event::read()?;
-                    if let Some(exit) = self.on_event(port, event)? {
+                    if let Some(exit) = self.on_event(backend, event)? {
                         return Ok(exit);
                     }
-                    if !terminal::wait(Duration::ZERO)? {
+                    if !terminal::wait_for_input(Duration::ZERO)? {
                         break;
                     }
                 }
@@ -294,46 +302,46 @@ impl Console {
                 match signal {
                     Signal::Terminate => return Ok(ExitReason::Terminated),
                     Signal::HangUp => return Ok(ExitReason::TerminalGone),
-                    Signal::Continue => self.come_back()?,
+                    Signal::Continue => self.reenter_terminal()?,
                 }
             }
-            if let Some(exit) = self.on_cluster(port)? {
+            if let Some(exit) = self.poll_cluster(backend)? {
                 return Ok(exit);
             }
-            if self.is_due() {
-                self.show(port)?;
+            if self.is_frame_due() {
+                self.render(backend)?;
             }
         }
     }
 
     /// How long to wait for input.
-    fn patience(&self) -> Duration {
-        if self.waiting == Change::Nothing { LOOKS } else { LOOKS.min(self.time_left()) }
+    fn input_timeout(&self) -> Duration {
+        if self.pending_change == ViewChange::Nothing { POLL_INTERVAL } else { POLL_INTERVAL.min(self.time_left()) }
     }
 
     /// The time until the next frame may be drawn.
     fn time_left(&self) -> Duration {
         let Some(drawn_at) = self.drawn_at else { return Duration::ZERO };
-        let least = match self.waiting {
+        let least = match self.pending_change {
             _ if self.has_input => self.frame_time / 4,
-            Change::Facts => self.frame_time,
+            ViewChange::State => self.frame_time,
             _ => PROGRESS_FRAME,
         };
         least.saturating_sub(drawn_at.elapsed())
     }
 
-    fn is_due(&self) -> bool {
-        self.waiting != Change::Nothing && self.time_left().is_zero()
+    fn is_frame_due(&self) -> bool {
+        self.pending_change != ViewChange::Nothing && self.time_left().is_zero()
     }
 
-    fn on_event(&mut self, port: &mut impl ClusterPort, event: Event) -> io::Result<Option<ExitReason>> {
+    fn on_event(&mut self, backend: &mut impl ConsoleBackend, event: Event) -> io::Result<Option<ExitReason>> {
         if matches!(&event, Event::Mouse(mouse) if mouse.kind == MouseEventKind::Moved) {
             return Ok(None);
         }
-        self.waiting = Change::Facts;
+        self.pending_change = ViewChange::State;
         let msg = match event {
             Event::Key(key) if key.kind == KeyEventKind::Release => return Ok(None),
-            Event::Key(key) if self.late_answer.takes(&key, self.begun.elapsed()) => return Ok(None),
+            Event::Key(key) if self.late_filter.consumes(&key, self.started_at.elapsed()) => return Ok(None),
             Event::Key(key) => Msg::Key(key),
             Event::Mouse(mouse) => Msg::Mouse(mouse),
             Event::Paste(text) => Msg::Paste(text),
@@ -341,94 +349,96 @@ impl Console {
             Event::Resize(..) | Event::FocusGained | Event::FocusLost => return Ok(None),
         };
         self.has_input = true;
-        self.tick(port)?;
-        self.take(port, msg)
+        self.tick(backend)?;
+        self.dispatch(backend, msg)
     }
 
-    fn tick(&mut self, port: &mut impl ClusterPort) -> io::Result<Option<ExitReason>> {
+    fn tick(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<Option<ExitReason>> {
         let now_ms = self.now_ms();
-        self.take(port, Msg::Tick(now_ms))
+        self.dispatch(backend, Msg::Tick(now_ms))
     }
 
     fn now_ms(&self) -> u64 {
-        u64::try_from(self.begun.elapsed().as_millis()).unwrap_or(u64::MAX)
+        u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
     /// Passes a message to the console, and runs its commands until there are no more.
-    fn take(&mut self, port: &mut impl ClusterPort, msg: Msg) -> io::Result<Option<ExitReason>> {
+    fn dispatch(&mut self, backend: &mut impl ConsoleBackend, msg: Msg) -> io::Result<Option<ExitReason>> {
         let mut queue = vec![msg];
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
                 if cmd == Cmd::Quit {
                     return Ok(Some(ExitReason::Quit));
                 }
-                queue.extend(self.execute(port, cmd)?);
+                queue.extend(self.execute(backend, cmd)?);
             }
         }
         Ok(None)
     }
 
     /// Runs a command of the console. An immediate result goes back to the console.
-    fn execute(&mut self, port: &mut impl ClusterPort, cmd: Cmd) -> io::Result<Option<Msg>> {
-        if let (Cmd::Turn(Turn::Open(_) | Turn::Leave), Some(tail)) = (&cmd, self.tail) {
+    fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> io::Result<Option<Msg>> {
+        if let (Cmd::Lesson(LessonAction::Open(_) | LessonAction::Leave), Some(tail)) = (&cmd, self.tail) {
             // It reads the cluster that the user leaves.
-            port.close_tail(tail);
+            backend.close_tail(tail);
             self.tail = None;
         }
         if let Cmd::Submit(line) = &cmd {
-            self.recorded(|recording, now_ms| recording.command(now_ms, line));
+            self.with_recording(|recording, now_ms| recording.record_command(now_ms, line));
         }
-        let cmd = match ask(port, cmd) {
-            Answer::Said(msg) => return Ok(msg),
-            Answer::NotMine(Cmd::CopyFile(path)) => match std::fs::read_to_string(&path) {
+        let cmd = match execute_on_backend(backend, cmd) {
+            BackendResult::Handled(msg) => return Ok(msg),
+            BackendResult::Unhandled(Cmd::CopyFile(path)) => match std::fs::read_to_string(&path) {
                 Ok(text) => Cmd::Copy(text),
                 Err(error) => {
                     let text = format!("{}: {error}", path.display());
-                    return Ok(Some(Msg::Notice { good: false, text }));
+                    return Ok(Some(Msg::Notice { is_ok: false, text }));
                 }
             },
-            Answer::NotMine(cmd) => cmd,
+            BackendResult::Unhandled(cmd) => cmd,
         };
         match cmd {
             Cmd::OpenTail(topic, from) => {
-                if let Some(old) = self.tail.replace(port.open_tail(&topic, from)) {
-                    port.close_tail(old);
+                if let Some(old) = self.tail.replace(backend.open_tail(&topic, from)) {
+                    backend.close_tail(old);
                 }
             }
-            Cmd::Read(want) => {
-                if let Some(old) = self.tail.replace(port.open_reader(&want)) {
-                    port.close_tail(old);
+            Cmd::Read(request) => {
+                if let Some(old) = self.tail.replace(backend.open_reader(&request)) {
+                    backend.close_tail(old);
                 }
             }
             Cmd::CloseTail | Cmd::StopReading => {
                 if let Some(tail) = self.tail.take() {
-                    port.close_tail(tail);
+                    backend.close_tail(tail);
                 }
             }
             // An empty text would only clear the clipboard.
             Cmd::Copy(text) if text.is_empty() => {
-                return Ok(Some(Msg::Notice { good: false, text: "There is nothing to copy".to_owned() }));
+                return Ok(Some(Msg::Notice { is_ok: false, text: "There is nothing to copy".to_owned() }));
             }
             Cmd::Copy(text) => {
                 let line = first_line(&text);
-                let (good, text) = match terminal::copy(&text)? {
+                let (is_ok, text) = match terminal::copy_to_clipboard(&text)? {
                     Clipboard::Terminal => (true, format!("Copied {line}")),
                     Clipboard::Tmux => (true, format!("Copied {line} to tmux: its prefix and ] pastes it")),
                     Clipboard::None => (false, format!("This terminal has no clipboard. To copy by hand: {line}")),
                 };
-                return Ok(Some(Msg::Notice { good, text }));
+                return Ok(Some(Msg::Notice { is_ok, text }));
             }
             Cmd::Screenshot(path) => return Ok(Some(self.screenshot(&path))),
             Cmd::Record(path) => return self.record(path).map(Some),
-            Cmd::Keep(path) => return Ok(Some(notice(port.recording().and_then(|file| keep(&path, &file))))),
-            Cmd::SaveDemo { name, overwrite } => {
-                return Ok(Some(notice(saving::save(port, self.replay, Path::new(""), &name, overwrite))));
+            Cmd::SaveRecording(path) => {
+                return Ok(Some(notice(backend.recording().and_then(|file| write_new_file(&path, &file)))));
             }
-            Cmd::Mouse(on) => terminal::catch_mouse(on)?,
+            Cmd::SaveLesson { name, overwrite } => {
+                return Ok(Some(notice(saving::save_lesson(backend, self.replay, Path::new(""), &name, overwrite))));
+            }
+            Cmd::Mouse(on) => terminal::set_mouse_capture(on)?,
             Cmd::Redraw => self.screen.terminal.clear()?,
-            Cmd::ToShell => {
-                terminal::stop_process();
-                self.come_back()?;
+            Cmd::Suspend => {
+                terminal::suspend_process();
+                self.reenter_terminal()?;
             }
             _ => {}
         }
@@ -439,9 +449,9 @@ impl Console {
         let mut buffer = Buffer::empty(self.model.area);
         draw(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
         let name = path.to_string_lossy();
-        match std::fs::write(path, screenshot::by_name(&buffer, &name)) {
-            Ok(()) => Msg::Notice { good: true, text: format!("Wrote {name}") },
-            Err(error) => Msg::Notice { good: false, text: format!("Cannot write {name}: {error}") },
+        match std::fs::write(path, screenshot::render_by_extension(&buffer, &name)) {
+            Ok(()) => Msg::Notice { is_ok: true, text: format!("Wrote {name}") },
+            Err(error) => Msg::Notice { is_ok: false, text: format!("Cannot write {name}: {error}") },
         }
     }
 
@@ -450,29 +460,29 @@ impl Console {
         let ended = self.end_recording();
         let area = self.model.area;
         Ok(match (path, ended) {
-            (None, Some(path)) => Msg::Notice { good: true, text: format!("Recorded {}", path.display()) },
-            (None, None) => Msg::Notice { good: false, text: "Nothing is recorded".to_owned() },
+            (None, Some(path)) => Msg::Notice { is_ok: true, text: format!("Recorded {}", path.display()) },
+            (None, None) => Msg::Notice { is_ok: false, text: "Nothing is recorded".to_owned() },
             (Some(path), _) => {
-                match Recording::begin(&path, (area.width, area.height), &self.screen.tap, self.now_ms()) {
+                match ScreenRecording::start(&path, (area.width, area.height), &self.screen.capture, self.now_ms()) {
                     Ok(recording) => {
                         self.recording = Some(recording);
                         self.screen.terminal.clear()?;
-                        Msg::Notice { good: true, text: format!("Records to {}; record off ends it", path.display()) }
+                        Msg::Notice { is_ok: true, text: format!("Records to {}; record off ends it", path.display()) }
                     }
-                    Err(error) => Msg::Notice { good: false, text: format!("Cannot record to {error}") },
+                    Err(error) => Msg::Notice { is_ok: false, text: format!("Cannot record to {error}") },
                 }
             }
         })
     }
 
     /// If the recording cannot be written, it ends with a message, and the console continues.
-    fn recorded(&mut self, write: impl FnOnce(&mut Recording, u64) -> io::Result<()>) {
+    fn with_recording(&mut self, write: impl FnOnce(&mut ScreenRecording, u64) -> io::Result<()>) {
         let now_ms = self.now_ms();
         let Some(recording) = &mut self.recording else { return };
         if let Err(error) = write(recording, now_ms) {
             let text = format!("The recording {} ended: {error}", recording.path().display());
             self.end_recording();
-            let _ = update(&mut self.model, Msg::Notice { good: false, text });
+            let _ = update(&mut self.model, Msg::Notice { is_ok: false, text });
         }
     }
 
@@ -481,161 +491,163 @@ impl Console {
         let recording = self.recording.take()?;
         let path = recording.path().to_owned();
         // A recording without its last event is valid.
-        let _ = recording.end(self.now_ms());
+        let _ = recording.finish(self.now_ms());
         Some(path)
     }
 
     /// Takes over the terminal again, in any state.
-    fn come_back(&mut self) -> io::Result<()> {
+    fn reenter_terminal(&mut self) -> io::Result<()> {
         terminal::enter(self.model.mouse)?;
         self.screen.terminal.clear()?;
-        self.waiting = Change::Facts;
+        self.pending_change = ViewChange::State;
         Ok(())
     }
 
     /// Handles replies, records and changes of the cluster.
-    fn on_cluster(&mut self, port: &mut impl ClusterPort) -> io::Result<Option<ExitReason>> {
-        for reply in port.replies() {
-            self.waiting = Change::Facts;
-            if let Some(exit) = self.take(port, Msg::Reply(reply))? {
+    fn poll_cluster(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<Option<ExitReason>> {
+        for reply in backend.replies() {
+            self.pending_change = ViewChange::State;
+            if let Some(exit) = self.dispatch(backend, Msg::Reply(reply))? {
                 return Ok(Some(exit));
             }
         }
-        if let (Some(tail), room @ 1..) = (self.tail, self.model.tail_room()) {
-            let batch = port.poll_tail(tail, room);
+        if let (Some(tail), capacity @ 1..) = (self.tail, self.model.tail_capacity()) {
+            let batch = backend.poll_tail(tail, capacity);
             if !batch.records.is_empty() || batch.skipped > 0 {
-                self.waiting = self.waiting.max(Change::Progress);
+                self.pending_change = self.pending_change.max(ViewChange::Progress);
             }
-            self.take(port, Msg::Tail(batch))?;
+            self.dispatch(backend, Msg::Tail(batch))?;
         }
-        if let Some(state) = port.sql().filter(|state| !self.sql.is_as(state)) {
-            self.waiting = self.waiting.max(Change::Progress);
+        if let Some(state) = backend.sql().filter(|state| !self.sql.shows_same_as(state)) {
+            self.pending_change = self.pending_change.max(ViewChange::Progress);
             self.sql = state.clone();
-            self.take(port, Msg::Sql(state))?;
+            self.dispatch(backend, Msg::Sql(state))?;
         }
-        if let Some((line, reply)) = port.tapped() {
-            self.waiting = self.waiting.max(Change::Progress);
-            self.take(port, Msg::Tapped(line, reply))?;
+        if let Some((line, reply)) = backend.poll_query() {
+            self.pending_change = self.pending_change.max(ViewChange::Progress);
+            self.dispatch(backend, Msg::QueryReply(line, reply))?;
         }
-        let change = port.changed();
-        if change == Change::Facts {
-            self.facts_at = Some(Instant::now());
+        let change = backend.changed();
+        if change == ViewChange::State {
+            self.event_at = Some(Instant::now());
         }
-        self.waiting = self.waiting.max(change).max(self.moves_on());
-        if self.wanted.as_ref() != Some(&self.model.view_request()) {
-            self.waiting = Change::Facts;
+        self.pending_change = self.pending_change.max(change).max(self.animation_change());
+        if self.last_request.as_ref() != Some(&self.model.view_request()) {
+            self.pending_change = ViewChange::State;
         }
         let shown = (self.model.toasts.len(), self.model.echo);
-        let exit = self.tick(port)?;
+        let exit = self.tick(backend)?;
         if (self.model.toasts.len(), self.model.echo) != shown {
-            self.waiting = Change::Facts;
+            self.pending_change = ViewChange::State;
         }
         Ok(exit)
     }
 
     /// Saves the finished lessons whenever they change.
-    fn keep_lessons(&mut self) {
-        let (Some(file), kept) = &mut self.lessons else { return };
-        if *kept != self.model.learn.read {
-            kept.clone_from(&self.model.learn.read);
+    fn save_lessons(&mut self) {
+        let (Some(file), saved) = &mut self.lessons else { return };
+        if *saved != self.model.learn.scores {
+            saved.clone_from(&self.model.learn.scores);
             // The console does not fail if it cannot save them.
-            let _ = marks::save(file, kept);
+            let _ = scores::save(file, saved);
         }
     }
 
     /// Changes that do not come from the cluster: flashes and the clock. There are none while time is paused.
-    fn moves_on(&self) -> Change {
+    fn animation_change(&self) -> ViewChange {
         let live = matches!(self.model.view.clock, ClockMode::Live { .. });
-        let flashes = self.facts_at.is_some_and(|at| at.elapsed() < FLASHES) && !self.model.theme.reduced_motion;
+        let flashes = self.event_at.is_some_and(|at| at.elapsed() < FLASH_TIME) && !self.model.theme.reduced_motion;
         let clock = self.drawn_at.is_none_or(|at| at.elapsed() >= CLOCK_FRAME);
-        if live && (flashes || clock) { Change::Progress } else { Change::Nothing }
+        if live && (flashes || clock) { ViewChange::Progress } else { ViewChange::Nothing }
     }
 
     /// Gets a view and draws it.
-    fn show(&mut self, port: &mut impl ClusterPort) -> io::Result<()> {
+    fn render(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<()> {
         let Size { width, height } = self.screen.terminal.size()?;
         if (width, height) != (self.model.area.width, self.model.area.height) {
-            self.recorded(|recording, now_ms| recording.resize(now_ms, width, height));
-            self.take(port, Msg::Resize(width, height))?;
+            self.with_recording(|recording, now_ms| recording.record_resize(now_ms, width, height));
+            self.dispatch(backend, Msg::Resize(width, height))?;
         }
         // A view can move the window, which needs another view: two are always enough.
         for _ in 0..2 {
-            let want = self.model.view_request();
-            let view = port.view(&want);
-            self.wanted = Some(want);
-            self.take(port, Msg::View(view))?;
-            if self.wanted.as_ref() == Some(&self.model.view_request()) {
+            let request = self.model.view_request();
+            let view = backend.view(&request);
+            self.last_request = Some(request);
+            self.dispatch(backend, Msg::View(view))?;
+            if self.last_request.as_ref() == Some(&self.model.view_request()) {
                 break;
             }
         }
         let model = &self.model;
-        self.screen.show(|area, buffer| draw(model, &model.view, &model.theme, area, buffer))?;
+        self.screen.draw(|area, buffer| draw(model, &model.view, &model.theme, area, buffer))?;
         let view = Arc::clone(&self.model.view);
-        self.recorded(|recording, now_ms| recording.frame(now_ms, &view));
-        self.keep_lessons();
-        (self.waiting, self.has_input) = (Change::Nothing, false);
+        self.with_recording(|recording, now_ms| recording.record_frame(now_ms, &view));
+        self.save_lessons();
+        (self.pending_change, self.has_input) = (ViewChange::Nothing, false);
         self.drawn_at = Some(Instant::now());
         Ok(())
     }
 }
 
 /// The result of a command that may be for the cluster.
-pub enum Answer {
+pub enum BackendResult {
     /// It was for the cluster. This is the immediate result.
-    Said(Option<Msg>),
+    Handled(Option<Msg>),
     /// It is for the terminal.
-    NotMine(Cmd),
+    Unhandled(Cmd),
 }
 
 /// Runs a command on the cluster.
-pub fn ask(port: &mut impl ClusterPort, cmd: Cmd) -> Answer {
-    Answer::Said(match cmd {
+pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> BackendResult {
+    BackendResult::Handled(match cmd {
         Cmd::Submit(line) => {
-            port.submit(&line);
+            backend.submit(&line);
             None
         }
         Cmd::Produce(draft) => {
-            port.produce(&draft);
+            backend.produce(&draft);
             None
         }
-        Cmd::AskConsequence(line) => {
-            let consequence = port.consequence(&line);
-            let undo = port.undo_of(&line);
-            let preview = port.preview(&line);
-            Some(Msg::Consequence(Forecast { line, consequence, undo, preview }))
+        Cmd::RequestForecast(line) => {
+            let consequence = backend.predict_effect(&line);
+            let undo = backend.undo_of(&line);
+            let preview = backend.preview(&line);
+            Some(Msg::Forecast(CommandForecast { line, consequence, undo, preview }))
         }
         Cmd::Complete(line) => {
-            let completion = port.complete(&line);
+            let completion = backend.complete(&line);
             Some(Msg::Completion { line, completion })
         }
-        Cmd::Turn(turn) => {
-            let moves = matches!(turn, Turn::Open(_) | Turn::Leave);
-            port.turn(turn);
-            moves.then(|| Msg::Moved(commands::palette(port.commands()).into()))
+        Cmd::Lesson(action) => {
+            let switches_cluster = matches!(action, LessonAction::Open(_) | LessonAction::Leave);
+            backend.lesson_action(action);
+            switches_cluster.then(|| Msg::ClusterSwitched(commands::palette_commands(backend.commands()).into()))
         }
         Cmd::Refresh => {
-            port.refresh();
+            backend.refresh();
             None
         }
-        Cmd::AskSql(query) => {
-            port.ask_sql(query.as_deref());
+        Cmd::RunSql(query) => {
+            backend.set_sql_query(query.as_deref());
             None
         }
-        Cmd::Tap(line) => {
-            port.tap(&line);
+        Cmd::Query(line) => {
+            backend.send_query(&line);
             None
         }
-        Cmd::SetPassword(new) => match port.set_password(&new) {
+        Cmd::SetPassword(new) => match backend.set_password(&new) {
             Some(_) => None,
             None => Some(notice(Err("this cluster keeps no passwords".to_owned()))),
         },
         Cmd::SaveQuery { name, sql } => {
-            Some(notice(queries::write(&name, &sql).map(|path| format!("Saved {}", path.display()))))
+            Some(notice(saved_queries::write(&name, &sql).map(|path| format!("Saved {}", path.display()))))
         }
-        Cmd::ListQueries => Some(queries::names().map_or_else(|reason| notice(Err(reason)), Msg::Queries)),
-        Cmd::OpenQuery(name) => Some(queries::read(&name).map_or_else(|reason| notice(Err(reason)), Msg::Query)),
-        Cmd::AskTopics(containing) => Some(Msg::Topics(port.topics(&containing, TOPICS_TOLD))),
-        other => return Answer::NotMine(other),
+        Cmd::ListQueries => Some(saved_queries::names().map_or_else(|reason| notice(Err(reason)), Msg::SavedQueries)),
+        Cmd::OpenQuery(name) => {
+            Some(saved_queries::read(&name).map_or_else(|reason| notice(Err(reason)), Msg::SavedQuery))
+        }
+        Cmd::RequestTopics(containing) => Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX))),
+        other => return BackendResult::Unhandled(other),
     })
 }
 
@@ -645,9 +657,9 @@ fn read_history(file: &Path) -> Vec<String> {
 }
 
 /// A message with the result, or with the reason of a failure.
-fn notice(said: Result<String, String>) -> Msg {
-    let good = said.is_ok();
-    Msg::Notice { good, text: said.unwrap_or_else(|reason| reason) }
+fn notice(result: Result<String, String>) -> Msg {
+    let is_ok = result.is_ok();
+    Msg::Notice { is_ok, text: result.unwrap_or_else(|reason| reason) }
 }
 
 fn first_line(text: &str) -> String {
@@ -655,38 +667,44 @@ fn first_line(text: &str) -> String {
     if line.chars().count() > 60 { line.chars().take(59).chain(['…']).collect() } else { line.to_string() }
 }
 
-/// Drops a late answer of the terminal: `Alt-]` up to its end, in the first seconds.
+/// Drops a late response of the terminal to a query: `Alt-]` up to its end, in the first seconds.
 #[derive(Debug, Default)]
-struct LateAnswer {
-    inside: bool,
+struct LateResponseFilter {
+    is_in_response: bool,
 }
 
-impl LateAnswer {
-    fn takes(&mut self, key: &event::KeyEvent, age: Duration) -> bool {
+impl LateResponseFilter {
+    fn consumes(&mut self, key: &event::KeyEvent, age: Duration) -> bool {
         if age > Duration::from_secs(3) {
             return false;
         }
         let alt = key.modifiers.contains(KeyModifiers::ALT);
-        if !self.inside {
-            self.inside = alt && key.code == KeyCode::Char(']');
-            return self.inside;
+        if !self.is_in_response {
+            self.is_in_response = alt && key.code == KeyCode::Char(']');
+            return self.is_in_response;
         }
         let bell = key.code == KeyCode::Char('g') && key.modifiers.contains(KeyModifiers::CONTROL);
         let end = alt && key.code == KeyCode::Char('\\');
-        self.inside = !(bell || end);
+        self.is_in_response = !(bell || end);
         true
     }
 }
 
 /// The screen of a model as the content of a file, for the README. It needs no terminal.
-pub fn picture(port: &mut impl ClusterPort, theme: Theme, columns: u16, rows: u16, file_name: &str) -> String {
-    let commands = Arc::from(commands::palette(port.commands()));
+pub fn render_screenshot(
+    backend: &mut impl ConsoleBackend,
+    theme: Theme,
+    columns: u16,
+    rows: u16,
+    file_name: &str,
+) -> String {
+    let commands = Arc::from(commands::palette_commands(backend.commands()));
     let mut model = Model::new(theme, commands, Rect::new(0, 0, columns, rows));
     for _ in 0..2 {
-        let view = port.view(&model.view_request());
+        let view = backend.view(&model.view_request());
         let _ = update(&mut model, Msg::View(view));
     }
     let mut buffer = Buffer::empty(model.area);
     draw(&model, &model.view, &model.theme, model.area, &mut buffer);
-    screenshot::by_name(&buffer, file_name)
+    screenshot::render_by_extension(&buffer, file_name)
 }

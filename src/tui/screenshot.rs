@@ -11,19 +11,19 @@ use ratatui::style::{Color, Modifier};
 use std::fmt::Write;
 
 /// Width and height of a cell in the picture.
-const CELL: (u32, u32) = (9, 19);
+const CELL_SIZE: (u32, u32) = (9, 19);
 
 /// The buffer in the format that the name of the file has.
-pub fn by_name(buffer: &Buffer, file_name: &str) -> String {
+pub fn render_by_extension(buffer: &Buffer, file_name: &str) -> String {
     match file_name.rsplit_once('.').map(|(_, ending)| ending) {
-        Some("svg") => svg(buffer),
-        Some("ans") => ansi(buffer),
-        _ => text(buffer),
+        Some("svg") => to_svg(buffer),
+        Some("ans") => to_ansi(buffer),
+        _ => to_text(buffer),
     }
 }
 
 /// The symbols alone, without blanks at the end of rows.
-pub fn text(buffer: &Buffer) -> String {
+pub fn to_text(buffer: &Buffer) -> String {
     let mut out = String::new();
     for row in buffer.area.rows() {
         let line: String = row.positions().map(|position| buffer[position].symbol()).collect();
@@ -34,14 +34,14 @@ pub fn text(buffer: &Buffer) -> String {
 }
 
 /// Text with the escape sequences of its colours and attributes.
-pub fn ansi(buffer: &Buffer) -> String {
+pub fn to_ansi(buffer: &Buffer) -> String {
     let mut out = String::new();
     for row in buffer.area.rows() {
         let mut last = None;
         for position in row.positions() {
             let cell = &buffer[position];
-            let look = (cell.fg, cell.bg, cell.modifier);
-            if last != Some(look) {
+            let style = (cell.fg, cell.bg, cell.modifier);
+            if last != Some(style) {
                 out.push_str("\x1b[0");
                 for (modifier, code) in ATTRIBUTES {
                     if cell.modifier.contains(modifier) {
@@ -55,13 +55,13 @@ pub fn ansi(buffer: &Buffer) -> String {
                             let _ = write!(out, ";{base};5;{index}");
                         }
                         other => {
-                            let (red, green, blue) = rgb(other, base == 48);
+                            let (red, green, blue) = to_rgb(other, base == 48);
                             let _ = write!(out, ";{base};2;{red};{green};{blue}");
                         }
                     }
                 }
                 out.push('m');
-                last = Some(look);
+                last = Some(style);
             }
             out.push_str(cell.symbol());
         }
@@ -74,10 +74,10 @@ const ATTRIBUTES: [(Modifier, u8); 4] =
     [(Modifier::BOLD, 1), (Modifier::DIM, 2), (Modifier::UNDERLINED, 4), (Modifier::REVERSED, 7)];
 
 /// A colour as numbers. The terminal's own colours are those of a dark terminal.
-fn rgb(color: Color, ground: bool) -> (u8, u8, u8) {
+fn to_rgb(color: Color, background: bool) -> (u8, u8, u8) {
     match color {
         Color::Rgb(red, green, blue) => (red, green, blue),
-        Color::Reset if ground => (16, 16, 16),
+        Color::Reset if background => (16, 16, 16),
         Color::Reset => (208, 208, 208),
         Color::Black => (0, 0, 0),
         Color::Red => (190, 70, 50),
@@ -95,11 +95,11 @@ fn rgb(color: Color, ground: bool) -> (u8, u8, u8) {
         Color::LightMagenta => (245, 140, 245),
         Color::LightCyan => (90, 220, 240),
         Color::White => (255, 255, 255),
-        Color::Indexed(index) => indexed(index),
+        Color::Indexed(index) => indexed_to_rgb(index),
     }
 }
 
-fn indexed(index: u8) -> (u8, u8, u8) {
+fn indexed_to_rgb(index: u8) -> (u8, u8, u8) {
     const LEVELS: [u8; 6] = [0, 95, 135, 175, 215, 255];
     match index {
         232.. => {
@@ -114,71 +114,74 @@ fn indexed(index: u8) -> (u8, u8, u8) {
     }
 }
 
-fn hex(color: Color, ground: bool) -> String {
-    let (red, green, blue) = rgb(color, ground);
+fn to_hex(color: Color, background: bool) -> String {
+    let (red, green, blue) = to_rgb(color, background);
     format!("#{red:02x}{green:02x}{blue:02x}")
 }
 
 /// Foreground and background of a cell with `REVERSED` resolved.
-fn look(cell: &Cell) -> (String, String) {
-    let (fg, bg) = (hex(cell.fg, false), hex(cell.bg, true));
+fn cell_colors(cell: &Cell) -> (String, String) {
+    let (fg, bg) = (to_hex(cell.fg, false), to_hex(cell.bg, true));
     if cell.modifier.contains(Modifier::REVERSED) { (bg, fg) } else { (fg, bg) }
 }
 
 /// The buffer as a picture.
-pub fn svg(buffer: &Buffer) -> String {
+pub fn to_svg(buffer: &Buffer) -> String {
     let (columns, rows) = (u32::from(buffer.area.width), u32::from(buffer.area.height));
-    let (wide, high) = (columns * CELL.0 + 16, rows * CELL.1 + 16);
-    let canvas = buffer.content.first().map_or("#000000".into(), |cell| hex(cell.bg, true));
+    let (wide, high) = (columns * CELL_SIZE.0 + 16, rows * CELL_SIZE.1 + 16);
+    let canvas = buffer.content.first().map_or("#000000".into(), |cell| to_hex(cell.bg, true));
     let mut out = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {wide} {high}\" width=\"{wide}\" height=\"{high}\" \
          font-family=\"ui-monospace,SFMono-Regular,Menlo,Consolas,'DejaVu Sans Mono',monospace\" font-size=\"15\">\n\
          <rect width=\"{wide}\" height=\"{high}\" rx=\"8\" fill=\"{canvas}\"/>\n"
     );
-    for (row, y) in buffer.area.rows().zip((8_u32..).step_by(CELL.1 as usize)) {
+    for (row, y) in buffer.area.rows().zip((8_u32..).step_by(CELL_SIZE.1 as usize)) {
         let cells: Vec<&Cell> = row.positions().map(|position| &buffer[position]).collect();
-        grounds(&mut out, &cells, y, &canvas);
-        inks(&mut out, &cells, y);
+        write_backgrounds(&mut out, &cells, y, &canvas);
+        write_foregrounds(&mut out, &cells, y);
     }
     out.push_str("</svg>\n");
     out
 }
 
-fn grounds(out: &mut String, cells: &[&Cell], y: u32, canvas: &str) {
+fn write_backgrounds(out: &mut String, cells: &[&Cell], y: u32, canvas: &str) {
     let mut at = 0;
     while at < cells.len() {
-        let ground = look(cells[at]).1;
-        let run = cells[at..].iter().take_while(|cell| look(cell).1 == ground).count();
-        if ground != canvas {
-            let (x, wide) = (8 + at as u32 * CELL.0, run as u32 * CELL.0);
-            let _ =
-                writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{}\" fill=\"{ground}\"/>", CELL.1);
+        let background = cell_colors(cells[at]).1;
+        let run = cells[at..].iter().take_while(|cell| cell_colors(cell).1 == background).count();
+        if background != canvas {
+            let (x, wide) = (8 + at as u32 * CELL_SIZE.0, run as u32 * CELL_SIZE.0);
+            let _ = writeln!(
+                out,
+                "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{}\" fill=\"{background}\"/>",
+                CELL_SIZE.1
+            );
         }
         at += run;
     }
 }
 
-fn inks(out: &mut String, cells: &[&Cell], y: u32) {
+fn write_foregrounds(out: &mut String, cells: &[&Cell], y: u32) {
     let mut at = 0;
     while at < cells.len() {
         let cell = cells[at];
-        let style = |cell: &Cell| (look(cell).0, cell.modifier & !(Modifier::REVERSED | Modifier::DIM));
-        let kind = shape(cell.symbol());
+        let style = |cell: &Cell| (cell_colors(cell).0, cell.modifier & !(Modifier::REVERSED | Modifier::DIM));
+        let kind = shape_of_symbol(cell.symbol());
         let run = cells[at..]
             .iter()
             .take_while(|next| match kind {
-                Some(_) => next.symbol() == cell.symbol() && style(next) == style(cell) && joins(cell.symbol()),
-                None => shape(next.symbol()).is_none() && style(next) == style(cell),
+                Some(_) => next.symbol() == cell.symbol() && style(next) == style(cell) && is_mergeable(cell.symbol()),
+                None => shape_of_symbol(next.symbol()).is_none() && style(next) == style(cell),
             })
             .count()
             .max(1);
-        let x = 8 + at as u32 * CELL.0;
-        let (ink, modifier) = style(cell);
+        let x = 8 + at as u32 * CELL_SIZE.0;
+        let (color, modifier) = style(cell);
         match kind {
-            Some(shape) => draw_shape(out, shape, x, y, run as u32, &ink),
+            Some(shape) => draw_shape(out, shape, x, y, run as u32, &color),
             None => {
                 let text: String = cells[at..at + run].iter().map(|cell| cell.symbol()).collect();
-                letters(out, &text, x, y, &ink, modifier);
+                write_text(out, &text, x, y, &color, modifier);
             }
         }
         at += run;
@@ -186,32 +189,32 @@ fn inks(out: &mut String, cells: &[&Cell], y: u32) {
 }
 
 /// Whether neighbouring cells with this symbol are one shape.
-fn joins(symbol: &str) -> bool {
+fn is_mergeable(symbol: &str) -> bool {
     matches!(symbol, "─" | "▁" | "▂" | "▃" | "▄" | "▅" | "▆" | "▇" | " ")
 }
 
-fn letters(out: &mut String, text: &str, x: u32, y: u32, ink: &str, modifier: Modifier) {
+fn write_text(out: &mut String, text: &str, x: u32, y: u32, color: &str, modifier: Modifier) {
     let trimmed = text.trim_end();
     let lead = trimmed.len() - trimmed.trim_start().len();
     let shown = trimmed.trim_start();
     if shown.is_empty() {
         return;
     }
-    let x = x + lead as u32 * CELL.0;
-    let wide = u32::from(width(shown)) * CELL.0;
+    let x = x + lead as u32 * CELL_SIZE.0;
+    let wide = u32::from(width(shown)) * CELL_SIZE.0;
     let weight = if modifier.contains(Modifier::BOLD) { " font-weight=\"700\"" } else { "" };
     let line = if modifier.contains(Modifier::UNDERLINED) { " text-decoration=\"underline\"" } else { "" };
-    let escaped = escaped(shown);
+    let escaped = escape_xml(shown);
     let _ = writeln!(
         out,
         "<text x=\"{x}\" y=\"{}\" textLength=\"{wide}\" lengthAdjust=\"spacingAndGlyphs\" xml:space=\"preserve\" \
-         fill=\"{ink}\"{weight}{line}>{escaped}</text>",
+         fill=\"{color}\"{weight}{line}>{escaped}</text>",
         y + 14
     );
 }
 
 /// Escapes a text for XML. Characters that XML forbids, even escaped, become the replacement character.
-fn escaped(text: &str) -> String {
+fn escape_xml(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
         match character {
@@ -245,7 +248,7 @@ enum Shape {
     Blank,
 }
 
-fn shape(symbol: &str) -> Option<Shape> {
+fn shape_of_symbol(symbol: &str) -> Option<Shape> {
     Some(match symbol {
         " " => Shape::Blank,
         "▁" => Shape::Block(1),
@@ -270,10 +273,10 @@ fn shape(symbol: &str) -> Option<Shape> {
     })
 }
 
-fn draw_shape(out: &mut String, shape: Shape, x: u32, y: u32, run: u32, ink: &str) {
-    let (wide, high) = (run * CELL.0, CELL.1);
+fn draw_shape(out: &mut String, shape: Shape, x: u32, y: u32, run: u32, color: &str) {
+    let (wide, high) = (run * CELL_SIZE.0, CELL_SIZE.1);
     let mut rect = |x: u32, y: u32, wide: u32, high: u32| {
-        let _ = writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{ink}\"/>");
+        let _ = writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{color}\"/>");
     };
     match shape {
         Shape::Blank => {}
@@ -286,23 +289,27 @@ fn draw_shape(out: &mut String, shape: Shape, x: u32, y: u32, run: u32, ink: &st
             rect(x + 6, y + high / 2, 3, 1);
         }
         Shape::Dashes(false) => {
-            rect(x + CELL.0 / 2, y + 2, 1, 6);
-            rect(x + CELL.0 / 2, y + 11, 1, 6);
+            rect(x + CELL_SIZE.0 / 2, y + 2, 1, 6);
+            rect(x + CELL_SIZE.0 / 2, y + 11, 1, 6);
         }
         Shape::Thick => rect(x + 3, y, 3, high),
         Shape::Edge => rect(x, y, 3, high),
         Shape::Slash => {
-            let _ =
-                writeln!(out, "<path d=\"M{x} {} L{} {y}\" stroke=\"{ink}\" stroke-width=\"1\"/>", y + high, x + wide);
+            let _ = writeln!(
+                out,
+                "<path d=\"M{x} {} L{} {y}\" stroke=\"{color}\" stroke-width=\"1\"/>",
+                y + high,
+                x + wide
+            );
         }
         Shape::Lines(left, right, top, bottom) => {
-            let (middle_x, middle_y) = (x + CELL.0 / 2, y + high / 2);
+            let (middle_x, middle_y) = (x + CELL_SIZE.0 / 2, y + high / 2);
             if left && right {
                 rect(x, middle_y, wide, 1);
             } else if left {
-                rect(x, middle_y, CELL.0 / 2 + 1, 1);
+                rect(x, middle_y, CELL_SIZE.0 / 2 + 1, 1);
             } else if right {
-                rect(middle_x, middle_y, CELL.0 - CELL.0 / 2, 1);
+                rect(middle_x, middle_y, CELL_SIZE.0 - CELL_SIZE.0 / 2, 1);
             }
             if top && bottom {
                 rect(middle_x, y, 1, high);
@@ -322,10 +329,10 @@ mod tests {
     use ratatui::style::Style;
 
     #[test]
-    fn a_picture_escapes_its_text_and_draws_its_blocks() {
+    fn an_svg_escapes_its_text_and_draws_its_blocks() {
         let mut buffer = Buffer::empty(Rect::new(0, 0, 12, 1));
         buffer.set_string(0, 0, "a<b&c ▆▆▆▂│", Style::new().fg(Color::Rgb(1, 2, 3)));
-        let svg = svg(&buffer);
+        let svg = to_svg(&buffer);
         assert!(svg.contains("a&lt;b&amp;c"), "{svg}");
         // Three cells of one block are one rectangle.
         assert!(svg.contains("width=\"27\""), "{svg}");
@@ -333,24 +340,24 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_holds_no_character_that_xml_forbids() {
+    fn an_svg_holds_no_character_that_xml_forbids() {
         let mut buffer = Buffer::empty(Rect::new(0, 0, 12, 1));
         buffer.set_string(0, 0, "a\u{FFFE}b\u{FFFF}c\u{1F600}", Style::new());
         // No text contains these, but code that writes to a cell can.
         buffer[(8, 0)].set_symbol("\u{0}");
         buffer[(9, 0)].set_symbol("\u{1b}");
-        let svg = svg(&buffer);
+        let svg = to_svg(&buffer);
         let is_forbidden =
             |character: char| matches!(character, '\u{FFFE}' | '\u{FFFF}') || character < ' ' && character != '\n';
         assert!(!svg.contains(is_forbidden) && svg.contains('\u{1F600}') && svg.contains('\u{FFFD}'), "{svg:?}");
     }
 
     #[test]
-    fn the_name_chooses_the_kind() {
+    fn the_file_extension_selects_the_format() {
         let mut buffer = Buffer::empty(Rect::new(0, 0, 3, 1));
         buffer.set_string(0, 0, "ab", Style::new());
-        assert_eq!(by_name(&buffer, "x.txt"), "ab\n");
-        assert!(by_name(&buffer, "x.ans").starts_with("\x1b[0m"));
-        assert!(by_name(&buffer, "x.svg").starts_with("<svg"));
+        assert_eq!(render_by_extension(&buffer, "x.txt"), "ab\n");
+        assert!(render_by_extension(&buffer, "x.ans").starts_with("\x1b[0m"));
+        assert!(render_by_extension(&buffer, "x.svg").starts_with("<svg"));
     }
 }

@@ -2,19 +2,19 @@
 //!
 //! Not here: the search for commands, which also accepts missing letters (`overlays::palette`).
 
-use crate::common::picture::story::Demo;
+use crate::common::picture::lesson_model::Lesson;
 
 /// Whether each typed word is in one of the texts. An empty search matches everything.
-pub fn fits(typed: &str, texts: &[&str]) -> bool {
+pub fn matches_search(query: &str, texts: &[&str]) -> bool {
     let texts: Vec<String> = texts.iter().map(|text| text.to_lowercase()).collect();
-    typed.to_lowercase().split_whitespace().all(|word| texts.iter().any(|text| text.contains(word)))
+    query.to_lowercase().split_whitespace().all(|word| texts.iter().any(|text| text.contains(word)))
 }
 
 /// Whether a lesson matches the search: by its name, title, subject, or the titles of its steps.
-pub fn is_about(demo: &Demo, typed: &str) -> bool {
-    let scenes = demo.scenes.iter().map(|scene| scene.title.as_str());
-    let texts: Vec<&str> = [demo.name.as_str(), &demo.title, &demo.teaches].into_iter().chain(scenes).collect();
-    fits(typed, &texts)
+pub fn lesson_matches(lesson: &Lesson, query: &str) -> bool {
+    let scenes = lesson.scenes.iter().map(|scene| scene.title.as_str());
+    let texts: Vec<&str> = [lesson.name.as_str(), &lesson.title, &lesson.teaches].into_iter().chain(scenes).collect();
+    matches_search(query, &texts)
 }
 
 #[cfg(test)]
@@ -24,8 +24,9 @@ mod tests {
 
     #[test]
     fn a_lesson_is_found_by_what_it_is_about() {
-        let found =
-            |typed: &str| lessons().iter().filter(|demo| is_about(demo, typed)).map(|demo| &demo.name[..]).collect();
+        let found = |query: &str| {
+            lessons().iter().filter(|lesson| lesson_matches(lesson, query)).map(|lesson| &lesson.name[..]).collect()
+        };
         let all: Vec<&str> = found("");
         assert_eq!(all.len(), lessons().len());
         assert!(found("FAILOVER").contains(&"leader-failover"));

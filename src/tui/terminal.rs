@@ -1,6 +1,6 @@
 //! Takes over the terminal, queries its features, and restores it.
 //!
-//! Invariants: [`leave`] restores the terminal completely: no raw mode, no alternate screen, a visible cursor, mouse
+//! Invariants: [`restore`] restores the terminal completely: no raw mode, no alternate screen, a visible cursor, mouse
 //! and paste modes off. It runs on return, after a panic of the console's thread, and on SIGTERM and SIGHUP. Queries
 //! have a timeout.
 //!
@@ -26,7 +26,7 @@ use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 
 /// The timeout for the terminal's answers.
-const PROBE_TIME: Duration = Duration::from_millis(100);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
 static ACTIVE: AtomicBool = AtomicBool::new(false);
 static CONSOLE_THREAD: Mutex<Option<ThreadId>> = Mutex::new(None);
@@ -37,7 +37,7 @@ pub fn enter(mouse: bool) -> io::Result<()> {
     // Crossterm drops all attributes with an empty NO_COLOR-inspired sequence; colours are ours to leave out (see
     // `theme`).
     crossterm::style::force_color_output(true);
-    hook_panics();
+    install_panic_hook();
     *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner) = Some(std::thread::current().id());
     ACTIVE.store(true, Ordering::SeqCst);
     enable_raw_mode()?;
@@ -50,7 +50,7 @@ pub fn enter(mouse: bool) -> io::Result<()> {
 }
 
 /// Restores the terminal, at any time and repeatedly. Errors are ignored: no caller could handle them.
-pub fn leave() {
+pub fn restore() {
     if !ACTIVE.swap(false, Ordering::SeqCst) {
         return;
     }
@@ -65,7 +65,7 @@ pub fn leave() {
 }
 
 /// Handles the mouse, or leaves it to the terminal.
-pub fn catch_mouse(on: bool) -> io::Result<()> {
+pub fn set_mouse_capture(on: bool) -> io::Result<()> {
     let mut out = io::stdout();
     if on { execute!(out, EnableMouseCapture) } else { execute!(out, DisableMouseCapture) }
 }
@@ -91,32 +91,32 @@ pub enum Clipboard {
 }
 
 /// The clipboard by the environment; each argument is the value of the variable with its name.
-fn clipboard(tmux: &str, sty: &str, term: &str) -> Clipboard {
+fn detect_clipboard(tmux: &str, sty: &str, term: &str) -> Clipboard {
     if !tmux.is_empty() {
         return Clipboard::Tmux;
     }
     // Screen and the consoles of operating systems do not support the sequence.
-    let is_deaf = !sty.is_empty() || matches!(term, "linux" | "dumb" | "") || term.starts_with("screen");
-    if is_deaf { Clipboard::None } else { Clipboard::Terminal }
+    let is_unsupported = !sty.is_empty() || matches!(term, "linux" | "dumb" | "") || term.starts_with("screen");
+    if is_unsupported { Clipboard::None } else { Clipboard::Terminal }
 }
 
 /// Copies a text, also over SSH and without a library. Returns the clipboard.
 ///
 /// # Errors
 /// If writing to the terminal fails.
-pub fn copy(text: &str) -> io::Result<Clipboard> {
+pub fn copy_to_clipboard(text: &str) -> io::Result<Clipboard> {
     let variable = |name| std::env::var(name).unwrap_or_default();
-    let there = match clipboard(&variable("TMUX"), &variable("STY"), &variable("TERM")) {
+    let clipboard = match detect_clipboard(&variable("TMUX"), &variable("STY"), &variable("TERM")) {
         // By default tmux ignores the sequence from a program (`set-clipboard external`).
         Clipboard::Tmux if !load_into_tmux(text) => Clipboard::None,
-        there => there,
+        clipboard => clipboard,
     };
-    if there == Clipboard::Terminal {
+    if clipboard == Clipboard::Terminal {
         let mut out = io::stdout();
         write!(out, "\x1b]52;c;{}\x07", base64(text.as_bytes()))?;
         out.flush()?;
     }
-    Ok(there)
+    Ok(clipboard)
 }
 
 /// Passes a text to tmux: to its newest buffer, and with `-w` (since 3.2) to its terminal's clipboard. Returns whether that worked.
@@ -149,30 +149,30 @@ fn base64(bytes: &[u8]) -> String {
 
 /// Restores the terminal before the message of an unexpected panic of the console's thread is printed. Messages of
 /// other threads would disturb the screen, so they are kept until then (a broker that panics is shown as crashed).
-fn hook_panics() {
+fn install_panic_hook() {
     static HOOKED: Once = Once::new();
     HOOKED.call_once(|| {
         let earlier = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
             let ours = *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner);
             if ACTIVE.load(Ordering::SeqCst) && (is_expected() || ours != Some(std::thread::current().id())) {
-                let (mut others, said) =
+                let (mut others, message) =
                     (OTHER_PANICS.lock().unwrap_or_else(PoisonError::into_inner), info.to_string());
                 // A simulated cluster may fail the same assertion for every view.
-                if !others.contains(&said) {
-                    others.push(said);
+                if !others.contains(&message) {
+                    others.push(message);
                 }
                 return;
             }
-            leave();
+            restore();
             earlier(info);
         }));
     });
 }
 
-/// The answers of the terminal to queries.
+/// What the terminal reported about itself: its background, the width of symbols, and its latency.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Answers {
+pub struct TerminalProbe {
     /// Its background is light. `None`: no answer.
     pub light: Option<bool>,
     /// It draws symbols two cells wide.
@@ -183,16 +183,16 @@ pub struct Answers {
 
 /// Queries the background (OSC 11) and the width of a symbol (prints it, and queries the cursor). Every terminal
 /// answers the second query, which ends the wait. The symbol is in the first row, and is erased.
-pub fn ask() -> Answers {
+pub fn probe() -> TerminalProbe {
     let mut out = io::stdout();
-    let begun = Instant::now();
+    let started = Instant::now();
     if write!(out, "\x1b]11;?\x07\x1b[H◆\x1b[6n").and_then(|()| out.flush()).is_err() {
-        return Answers::default();
+        return TerminalProbe::default();
     }
     let stdin = io::stdin();
-    let mut said = Vec::new();
-    let mut answers = Answers::default();
-    while let Some(left) = PROBE_TIME.checked_sub(begun.elapsed()) {
+    let mut response = Vec::new();
+    let mut result = TerminalProbe::default();
+    while let Some(left) = PROBE_TIMEOUT.checked_sub(started.elapsed()) {
         let limit = Timespec { tv_sec: 0, tv_nsec: left.subsec_nanos().into() };
         let mut fds = [PollFd::new(&stdin, PollFlags::IN)];
         if !matches!(poll(&mut fds, Some(&limit)), Ok(1)) {
@@ -200,19 +200,19 @@ pub fn ask() -> Answers {
         }
         let mut bytes = [0; 256];
         match rustix::io::read(&stdin, &mut bytes) {
-            Ok(count) if count > 0 => said.extend_from_slice(&bytes[..count]),
+            Ok(count) if count > 0 => response.extend_from_slice(&bytes[..count]),
             _ => break,
         }
-        if let Some(column) = cursor_column(&said) {
-            answers.wide_glyphs = column >= 3;
-            answers.echo_ms = Some(u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX));
+        if let Some(column) = cursor_column(&response) {
+            result.wide_glyphs = column >= 3;
+            result.echo_ms = Some(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
             break;
         }
     }
-    answers.light = background_is_light(&said);
+    result.light = background_is_light(&response);
     // The first frame would not erase the symbol, because it does not know about it.
     let _ = write!(out, "\x1b[H\x1b[2K").and_then(|()| out.flush());
-    answers
+    result
 }
 
 /// Waits for input. True if there is an event to read.
@@ -221,7 +221,7 @@ pub fn ask() -> Answers {
 ///
 /// # Errors
 /// `BrokenPipe` if the terminal is gone, and other errors of `poll`.
-pub fn wait(limit: Duration) -> io::Result<bool> {
+pub fn wait_for_input(limit: Duration) -> io::Result<bool> {
     let stdin = io::stdin();
     let limit = Timespec { tv_sec: limit.as_secs().cast_signed(), tv_nsec: limit.subsec_nanos().into() };
     let mut fds = [PollFd::new(&stdin, PollFlags::IN)];
@@ -244,8 +244,8 @@ pub fn wait(limit: Duration) -> io::Result<bool> {
 }
 
 /// The column of `ESC [ row ; column R`.
-fn cursor_column(said: &[u8]) -> Option<u16> {
-    let text = String::from_utf8_lossy(said);
+fn cursor_column(response: &[u8]) -> Option<u16> {
+    let text = String::from_utf8_lossy(response);
     text.split("\x1b[").skip(1).find_map(|part| {
         let (numbers, _) = part.split_once('R')?;
         let (_, column) = numbers.split_once(';')?;
@@ -254,8 +254,8 @@ fn cursor_column(said: &[u8]) -> Option<u16> {
 }
 
 /// The brightness of `ESC ] 11 ; rgb : RRRR / GGGG / BBBB`.
-fn background_is_light(said: &[u8]) -> Option<bool> {
-    let text = String::from_utf8_lossy(said);
+fn background_is_light(response: &[u8]) -> Option<bool> {
+    let text = String::from_utf8_lossy(response);
     let (_, rest) = text.split_once("]11;rgb:")?;
     let mut channels = rest.split(['/', '\x07', '\x1b']).take(3).map(|channel| {
         let digits = channel.get(..2).unwrap_or(channel);
@@ -277,7 +277,7 @@ pub enum Signal {
 }
 
 /// Signals on a channel.
-pub fn signals() -> io::Result<Receiver<Signal>> {
+pub fn signal_receiver() -> io::Result<Receiver<Signal>> {
     use tokio::signal::unix::{SignalKind, signal};
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let (send, receive) = channel();
@@ -287,7 +287,7 @@ pub fn signals() -> io::Result<Receiver<Signal>> {
     let mut hang_up = signal(SignalKind::hangup())?;
     // 18 is SIGCONT on Linux, 19 on macOS and the BSDs.
     let number = if cfg!(target_os = "linux") { 18 } else { 19 };
-    let mut go_on = signal(SignalKind::from_raw(number))?;
+    let mut resume = signal(SignalKind::from_raw(number))?;
     drop(context);
     std::thread::Builder::new().name("console signals".into()).spawn(move || {
         runtime.block_on(async move {
@@ -296,7 +296,7 @@ pub fn signals() -> io::Result<Receiver<Signal>> {
                     _ = terminate.recv() => Signal::Terminate,
                     _ = interrupt.recv() => Signal::Terminate,
                     _ = hang_up.recv() => Signal::HangUp,
-                    _ = go_on.recv() => Signal::Continue,
+                    _ = resume.recv() => Signal::Continue,
                 };
                 if send.send(signal).is_err() {
                     return;
@@ -308,8 +308,8 @@ pub fn signals() -> io::Result<Receiver<Signal>> {
 }
 
 /// Stops this process and the others in its pipeline, as `Ctrl-Z` does. Returns after `fg`.
-pub fn stop_process() {
-    leave();
+pub fn suspend_process() {
+    restore();
     println!("The cluster is paused with the console. fg resumes both.");
     let _ = rustix::process::kill_current_process_group(rustix::process::Signal::TSTP);
 }
@@ -319,7 +319,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_are_found_among_other_bytes() {
+    fn responses_are_found_among_other_bytes() {
         assert_eq!(cursor_column(b"x\x1b]11;rgb:ffff/ffff/ffff\x07\x1b[3;2R"), Some(2));
         assert_eq!(cursor_column(b"\x1b[A"), None);
         assert_eq!(background_is_light(b"\x1b]11;rgb:ffff/ffff/e0e0\x1b\\"), Some(true));
@@ -329,10 +329,10 @@ mod tests {
 
     #[test]
     fn only_where_there_is_a_clipboard_something_is_copied() {
-        assert_eq!(clipboard("", "", "xterm-256color"), Clipboard::Terminal);
-        assert_eq!(clipboard("/tmp/tmux-0/default,1,0", "", "tmux-256color"), Clipboard::Tmux);
+        assert_eq!(detect_clipboard("", "", "xterm-256color"), Clipboard::Terminal);
+        assert_eq!(detect_clipboard("/tmp/tmux-0/default,1,0", "", "tmux-256color"), Clipboard::Tmux);
         for (sty, term) in [("", "linux"), ("", ""), ("1.pts", "xterm"), ("", "screen.xterm")] {
-            assert_eq!(clipboard("", sty, term), Clipboard::None, "{sty} {term}");
+            assert_eq!(detect_clipboard("", sty, term), Clipboard::None, "{sty} {term}");
         }
     }
 

@@ -11,7 +11,7 @@ use ratatui::style::{Color, Modifier, Style};
 
 /// The meaning of a colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Role {
+pub enum ColorRole {
     /// Values.
     Text,
     /// Labels.
@@ -42,15 +42,15 @@ pub enum Role {
     DeadLow,
 }
 
-impl Role {
+impl ColorRole {
     /// The same role at half strength: for healthy rows, and for the log above the high watermark.
-    pub fn low(self) -> Role {
+    pub fn dimmed(self) -> ColorRole {
         match self {
-            Role::Lead => Role::LeadLow,
-            Role::Sync => Role::SyncLow,
-            Role::Lag => Role::LagLow,
-            Role::Dead => Role::DeadLow,
-            Role::Text => Role::Dim,
+            ColorRole::Lead => ColorRole::LeadLow,
+            ColorRole::Sync => ColorRole::SyncLow,
+            ColorRole::Lag => ColorRole::LagLow,
+            ColorRole::Dead => ColorRole::DeadLow,
+            ColorRole::Text => ColorRole::Dim,
             other => other,
         }
     }
@@ -58,13 +58,13 @@ impl Role {
 
 /// A surface to draw on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Ground {
+pub enum Background {
     /// The background of everything.
     Canvas,
     /// Bars and dialogs.
-    Raise,
+    Raised,
     /// The selection.
-    Sel,
+    Selection,
 }
 
 /// The theme that the user chose.
@@ -101,13 +101,13 @@ impl ThemeName {
 
 /// How many colours the terminal has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Depth {
+pub enum ColorDepth {
     /// 24 bits.
-    True,
+    TrueColor,
     /// The cube of 256.
-    Cube,
+    Ansi256,
     /// The user's own 16.
-    Sixteen,
+    Ansi16,
 }
 
 /// The colours and attributes in use. Cheap to copy.
@@ -115,7 +115,7 @@ pub enum Depth {
 pub struct Theme {
     pub name: ThemeName,
     /// The colours of the finished buffer.
-    pub depth: Depth,
+    pub depth: ColorDepth,
     /// Use only ASCII characters.
     pub ascii: bool,
     /// Leave the terminal's own background alone.
@@ -127,58 +127,58 @@ pub struct Theme {
 /// One row of the palette: canvas, raise, sel, then the roles in their order, then ink on chips and the colour of all
 /// text behind a dialog.
 struct Palette {
-    grounds: [u32; 3],
+    backgrounds: [u32; 3],
     roles: [u32; 14],
-    ink: u32,
-    behind: u32,
+    chip_text: u32,
+    greyed_out: u32,
     epochs: [u32; 6],
 }
 
 const DARK: Palette = Palette {
-    grounds: [0x0E131B, 0x182030, 0x22304A],
+    backgrounds: [0x0E131B, 0x182030, 0x22304A],
     roles: [
         0xD7DEE8, 0x8E9BB0, 0x73829B, 0x303A4B, 0x5CB8F2, 0xEFACD6, 0x1FB08D, 0xF2D24B, 0xFF7A4D, 0xF0A53A, 0xA06E8E,
         0x1F7F6A, 0x8C7A30, 0x9C4E36,
     ],
-    ink: 0x0A0F16,
-    behind: 0x465165,
+    chip_text: 0x0A0F16,
+    greyed_out: 0x465165,
     epochs: [0x4389B5, 0xBE872C, 0x2C957A, 0xAE6F95, 0xB3A83C, 0x7480C4],
 };
 
 const LIGHT: Palette = Palette {
-    grounds: [0xFBFCFD, 0xEEF1F5, 0xD9E8F8],
+    backgrounds: [0xFBFCFD, 0xEEF1F5, 0xD9E8F8],
     roles: [
         0x1B2430, 0x51607A, 0x66748A, 0xC4CDD9, 0x0069B5, 0x8E1F6A, 0x007F60, 0x8F6B00, 0x9C1C00, 0xA65E00, 0xD59CC2,
         0x8CCBB8, 0xD9C26A, 0xE8A488,
     ],
-    ink: 0xFFFFFF,
-    behind: 0xB4BECB,
+    chip_text: 0xFFFFFF,
+    greyed_out: 0xB4BECB,
     epochs: [0x9FD2F5, 0xF6C877, 0x8EDCC2, 0xEBB7D6, 0xF5E98A, 0xB9C4F0],
 };
 
 const HIGH_CONTRAST: Palette = Palette {
-    grounds: [0x000000, 0x101010, 0x00427A],
+    backgrounds: [0x000000, 0x101010, 0x00427A],
     roles: [
         0xFFFFFF, 0xD0D0D0, 0xA0A0A0, 0x7A7A7A, 0x56B4E9, 0xFF9ED8, 0x00E6AA, 0xFFEB3B, 0xFF8A50, 0xFFB52E, 0xC880AC,
         0x00B088, 0xC8B82E, 0xD0744A,
     ],
-    ink: 0x000000,
-    behind: 0x6E6E6E,
+    chip_text: 0x000000,
+    greyed_out: 0x6E6E6E,
     epochs: [0x56B4E9, 0xE69F00, 0x00C794, 0xFF9ED8, 0xF0E442, 0x9AA8FF],
 };
 
 /// The equivalents of a palette among the 16 colours, in the same order.
-struct Sixteen {
+struct Ansi16Palette {
     palette: &'static Palette,
-    grounds: [Color; 3],
+    backgrounds: [Color; 3],
     roles: [Color; 14],
-    ink: Color,
+    chip_text: Color,
 }
 
 /// On the terminal's own background, which is dark by default.
-const DARK_SIXTEEN: Sixteen = Sixteen {
+const DARK_ANSI16: Ansi16Palette = Ansi16Palette {
     palette: &DARK,
-    grounds: [Color::Reset, Color::Reset, Color::Blue],
+    backgrounds: [Color::Reset, Color::Reset, Color::Blue],
     roles: [
         Color::White,
         Color::Gray,
@@ -195,13 +195,13 @@ const DARK_SIXTEEN: Sixteen = Sixteen {
         Color::Yellow,
         Color::Red,
     ],
-    ink: Color::Black,
+    chip_text: Color::Black,
 };
 
 /// On a white background that the console paints itself: the terminal may be dark.
-const LIGHT_SIXTEEN: Sixteen = Sixteen {
+const LIGHT_ANSI16: Ansi16Palette = Ansi16Palette {
     palette: &LIGHT,
-    grounds: [Color::White, Color::White, Color::LightCyan],
+    backgrounds: [Color::White, Color::White, Color::LightCyan],
     roles: [
         Color::Black,
         Color::DarkGray,
@@ -218,13 +218,13 @@ const LIGHT_SIXTEEN: Sixteen = Sixteen {
         Color::LightYellow,
         Color::LightRed,
     ],
-    ink: Color::White,
+    chip_text: Color::White,
 };
 
 /// On black, without grey text that could be brighter.
-const HIGH_CONTRAST_SIXTEEN: Sixteen = Sixteen {
+const HIGH_CONTRAST_ANSI16: Ansi16Palette = Ansi16Palette {
     palette: &HIGH_CONTRAST,
-    grounds: [Color::Black, Color::Black, Color::Blue],
+    backgrounds: [Color::Black, Color::Black, Color::Blue],
     roles: [
         Color::White,
         Color::White,
@@ -241,10 +241,10 @@ const HIGH_CONTRAST_SIXTEEN: Sixteen = Sixteen {
         Color::Yellow,
         Color::Red,
     ],
-    ink: Color::Black,
+    chip_text: Color::Black,
 };
 
-const SIXTEEN_EPOCHS: [Color; 6] =
+const ANSI16_EPOCHS: [Color; 6] =
     [Color::LightBlue, Color::Yellow, Color::Green, Color::Magenta, Color::LightYellow, Color::Cyan];
 
 fn rgb(value: u32) -> Color {
@@ -254,11 +254,11 @@ fn rgb(value: u32) -> Color {
 impl Theme {
     /// The theme `name` at full depth.
     pub const fn new(name: ThemeName) -> Theme {
-        Theme { name, depth: Depth::True, ascii: false, keep_background: false, reduced_motion: false }
+        Theme { name, depth: ColorDepth::TrueColor, ascii: false, keep_background: false, reduced_motion: false }
     }
 
     /// The same theme with as many colours as the terminal has.
-    pub fn with_depth(self, depth: Depth) -> Theme {
+    pub fn with_depth(self, depth: ColorDepth) -> Theme {
         Theme { depth, ..self }
     }
 
@@ -272,31 +272,35 @@ impl Theme {
     }
 
     /// Text or a shape in a role. Sets the foreground only (and attributes in the mono theme).
-    pub fn fg(&self, role: Role) -> Style {
+    pub fn fg(&self, role: ColorRole) -> Style {
         match self.palette() {
             Some(palette) => Style::new().fg(rgb(palette.roles[role as usize])),
             None => match role {
-                Role::Focus | Role::Lead | Role::Dead => Style::new().add_modifier(Modifier::BOLD),
-                Role::Lag => Style::new().add_modifier(Modifier::UNDERLINED),
-                Role::Text | Role::Sync | Role::Client | Role::Dim => Style::new(),
-                Role::Faint | Role::Line | Role::LeadLow | Role::SyncLow | Role::LagLow | Role::DeadLow => {
-                    Style::new().add_modifier(Modifier::DIM)
-                }
+                ColorRole::Focus | ColorRole::Lead | ColorRole::Dead => Style::new().add_modifier(Modifier::BOLD),
+                ColorRole::Lag => Style::new().add_modifier(Modifier::UNDERLINED),
+                ColorRole::Text | ColorRole::Sync | ColorRole::Client | ColorRole::Dim => Style::new(),
+                ColorRole::Faint
+                | ColorRole::Line
+                | ColorRole::LeadLow
+                | ColorRole::SyncLow
+                | ColorRole::LagLow
+                | ColorRole::DeadLow => Style::new().add_modifier(Modifier::DIM),
             },
         }
     }
 
     /// Bold text in a role.
-    pub fn bold(&self, role: Role) -> Style {
+    pub fn bold(&self, role: ColorRole) -> Style {
         self.fg(role).add_modifier(Modifier::BOLD)
     }
 
     /// A filled chip: the role's colour as ground, ink on it.
-    pub fn chip(&self, role: Role) -> Style {
+    pub fn chip(&self, role: ColorRole) -> Style {
         match self.palette() {
-            Some(palette) => {
-                Style::new().fg(rgb(palette.ink)).bg(rgb(palette.roles[role as usize])).add_modifier(Modifier::BOLD)
-            }
+            Some(palette) => Style::new()
+                .fg(rgb(palette.chip_text))
+                .bg(rgb(palette.roles[role as usize]))
+                .add_modifier(Modifier::BOLD),
             None => Style::new().add_modifier(Modifier::REVERSED | Modifier::BOLD),
         }
     }
@@ -305,27 +309,27 @@ impl Theme {
     pub fn epoch(&self, epoch: i32) -> Style {
         let index = epoch.rem_euclid(6) as usize;
         match self.palette() {
-            Some(palette) => Style::new().fg(rgb(DARK.ink)).bg(rgb(palette.epochs[index])),
+            Some(palette) => Style::new().fg(rgb(DARK.chip_text)).bg(rgb(palette.epochs[index])),
             None if epoch.rem_euclid(2) == 1 => Style::new().add_modifier(Modifier::REVERSED),
             None => Style::new(),
         }
     }
 
     /// A surface. Sets the background only (the selection is reversed in the mono theme).
-    pub fn ground(&self, ground: Ground) -> Style {
+    pub fn bg(&self, ground: Background) -> Style {
         match (self.palette(), ground) {
-            (Some(_), Ground::Canvas) if self.keep_background => Style::new().bg(Color::Reset),
-            (Some(palette), ground) => Style::new().bg(rgb(palette.grounds[ground as usize])),
-            (None, Ground::Sel) => Style::new().add_modifier(Modifier::REVERSED),
+            (Some(_), Background::Canvas) if self.keep_background => Style::new().bg(Color::Reset),
+            (Some(palette), ground) => Style::new().bg(rgb(palette.backgrounds[ground as usize])),
+            (None, Background::Selection) => Style::new().add_modifier(Modifier::REVERSED),
             (None, _) => Style::new(),
         }
     }
 
     /// Greys out everything behind a dialog.
     pub fn grey_out(&self, buffer: &mut Buffer, area: ratatui::layout::Rect) {
-        let ground = self.ground(Ground::Canvas);
+        let ground = self.bg(Background::Canvas);
         let style = match self.palette() {
-            Some(palette) => ground.fg(rgb(palette.behind)),
+            Some(palette) => ground.fg(rgb(palette.greyed_out)),
             None => Style::new().add_modifier(Modifier::DIM),
         };
         for row in area.intersection(buffer.area).rows() {
@@ -338,13 +342,13 @@ impl Theme {
     }
 
     /// Reduces the colours of the finished buffer to those of the terminal. Comes last, with the ASCII table.
-    pub fn reduce(&self, buffer: &mut Buffer) {
+    pub fn reduce_colors(&self, buffer: &mut Buffer) {
         let reduce: fn(Color) -> Color = match (self.depth, self.name) {
-            (Depth::True, _) | (_, ThemeName::Mono) => return,
-            (Depth::Cube, _) => to_cube,
-            (Depth::Sixteen, ThemeName::Light) => |color| to_sixteen(&LIGHT_SIXTEEN, color),
-            (Depth::Sixteen, ThemeName::HighContrast) => |color| to_sixteen(&HIGH_CONTRAST_SIXTEEN, color),
-            (Depth::Sixteen, ThemeName::Dark) => |color| to_sixteen(&DARK_SIXTEEN, color),
+            (ColorDepth::TrueColor, _) | (_, ThemeName::Mono) => return,
+            (ColorDepth::Ansi256, _) => to_ansi256,
+            (ColorDepth::Ansi16, ThemeName::Light) => |color| to_ansi16(&LIGHT_ANSI16, color),
+            (ColorDepth::Ansi16, ThemeName::HighContrast) => |color| to_ansi16(&HIGH_CONTRAST_ANSI16, color),
+            (ColorDepth::Ansi16, ThemeName::Dark) => |color| to_ansi16(&DARK_ANSI16, color),
         };
         for cell in &mut buffer.content {
             cell.fg = reduce(cell.fg);
@@ -354,19 +358,19 @@ impl Theme {
 }
 
 /// The equivalent of a palette's colour among the 16 colours.
-fn to_sixteen(twins: &Sixteen, color: Color) -> Color {
+fn to_ansi16(ansi: &Ansi16Palette, color: Color) -> Color {
     let Color::Rgb(red, green, blue) = color else { return color };
     let value = u32::from(red) << 16 | u32::from(green) << 8 | u32::from(blue);
-    let find = |places: &[u32]| places.iter().position(|&place| place == value);
-    if let Some(place) = find(&twins.palette.grounds) {
-        twins.grounds[place]
-    } else if let Some(place) = find(&twins.palette.roles) {
-        twins.roles[place]
-    } else if let Some(place) = find(&twins.palette.epochs) {
-        SIXTEEN_EPOCHS[place]
-    } else if value == twins.palette.ink {
-        twins.ink
-    } else if value == DARK.ink {
+    let find = |places: &[u32]| places.iter().position(|&index| index == value);
+    if let Some(index) = find(&ansi.palette.backgrounds) {
+        ansi.backgrounds[index]
+    } else if let Some(index) = find(&ansi.palette.roles) {
+        ansi.roles[index]
+    } else if let Some(index) = find(&ansi.palette.epochs) {
+        ANSI16_EPOCHS[index]
+    } else if value == ansi.palette.chip_text {
+        ansi.chip_text
+    } else if value == DARK.chip_text {
         // The text on an epoch's colour.
         Color::Black
     } else {
@@ -375,7 +379,7 @@ fn to_sixteen(twins: &Sixteen, color: Color) -> Color {
 }
 
 /// The nearest colour of the 6 × 6 × 6 cube or the 24 greys (xterm's 16–255).
-fn to_cube(color: Color) -> Color {
+fn to_ansi256(color: Color) -> Color {
     const LEVELS: [i32; 6] = [0, 95, 135, 175, 215, 255];
     let Color::Rgb(red, green, blue) = color else { return color };
     let want = [i32::from(red), i32::from(green), i32::from(blue)];
@@ -395,15 +399,21 @@ fn to_cube(color: Color) -> Color {
 /// name.
 ///
 /// The order is `--theme`, `NO_COLOR` (any value but the empty one), `COLORTERM`, 256 colours, 16 colours.
-pub fn choose(asked: Option<ThemeName>, no_color: &str, colorterm: &str, term: &str, light_terminal: bool) -> Theme {
+pub fn select_theme(
+    requested: Option<ThemeName>,
+    no_color: &str,
+    colorterm: &str,
+    term: &str,
+    light_terminal: bool,
+) -> Theme {
     let depth = if matches!(colorterm, "truecolor" | "24bit") {
-        Depth::True
+        ColorDepth::TrueColor
     } else if term.contains("256color") || term.contains("kitty") || term.contains("direct") {
-        Depth::Cube
+        ColorDepth::Ansi256
     } else {
-        Depth::Sixteen
+        ColorDepth::Ansi16
     };
-    let name = match asked {
+    let name = match requested {
         Some(name) => name,
         None if !no_color.is_empty() || term == "dumb" => ThemeName::Mono,
         None if light_terminal => ThemeName::Light,
@@ -429,30 +439,38 @@ mod tests {
         (a.max(b) + 0.05) / (a.min(b) + 0.05)
     }
 
-    const ROLES: [Role; 14] = [
-        Role::Text,
-        Role::Dim,
-        Role::Faint,
-        Role::Line,
-        Role::Focus,
-        Role::Lead,
-        Role::Sync,
-        Role::Lag,
-        Role::Dead,
-        Role::Client,
-        Role::LeadLow,
-        Role::SyncLow,
-        Role::LagLow,
-        Role::DeadLow,
+    const ROLES: [ColorRole; 14] = [
+        ColorRole::Text,
+        ColorRole::Dim,
+        ColorRole::Faint,
+        ColorRole::Line,
+        ColorRole::Focus,
+        ColorRole::Lead,
+        ColorRole::Sync,
+        ColorRole::Lag,
+        ColorRole::Dead,
+        ColorRole::Client,
+        ColorRole::LeadLow,
+        ColorRole::SyncLow,
+        ColorRole::LagLow,
+        ColorRole::DeadLow,
     ];
 
     /// Text must be readable on every canvas: 4.5 : 1, in high contrast 8 : 1 (headings 7.5).
     #[test]
     fn text_roles_are_readable() {
         for (palette, least) in [(&DARK, 4.5), (&LIGHT, 4.5), (&HIGH_CONTRAST, 7.5)] {
-            for role in [Role::Text, Role::Dim, Role::Faint, Role::Focus, Role::Lead, Role::Sync, Role::Lag, Role::Dead]
-            {
-                let ratio = contrast(palette.roles[role as usize], palette.grounds[0]);
+            for role in [
+                ColorRole::Text,
+                ColorRole::Dim,
+                ColorRole::Faint,
+                ColorRole::Focus,
+                ColorRole::Lead,
+                ColorRole::Sync,
+                ColorRole::Lag,
+                ColorRole::Dead,
+            ] {
+                let ratio = contrast(palette.roles[role as usize], palette.backgrounds[0]);
                 assert!(ratio >= least, "{role:?} has {ratio:.2}");
             }
         }
@@ -461,49 +479,49 @@ mod tests {
     /// Every colour of the dark theme has an equivalent of its own kind; only greyed text becomes `DarkGray`.
     #[test]
     fn sixteen_colours_keep_the_roles() {
-        let theme = Theme::new(ThemeName::Dark).with_depth(Depth::Sixteen);
-        assert_eq!(to_sixteen(&DARK_SIXTEEN, theme.fg(Role::Dead).fg.unwrap()), Color::LightRed);
-        assert_eq!(to_sixteen(&DARK_SIXTEEN, theme.fg(Role::DeadLow).fg.unwrap()), Color::Red);
-        assert_eq!(to_sixteen(&DARK_SIXTEEN, theme.ground(Ground::Sel).bg.unwrap()), Color::Blue);
-        assert_eq!(to_sixteen(&DARK_SIXTEEN, theme.chip(Role::Sync).fg.unwrap()), Color::Black);
-        assert_eq!(to_sixteen(&DARK_SIXTEEN, Color::Reset), Color::Reset);
+        let theme = Theme::new(ThemeName::Dark).with_depth(ColorDepth::Ansi16);
+        assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::Dead).fg.unwrap()), Color::LightRed);
+        assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::DeadLow).fg.unwrap()), Color::Red);
+        assert_eq!(to_ansi16(&DARK_ANSI16, theme.bg(Background::Selection).bg.unwrap()), Color::Blue);
+        assert_eq!(to_ansi16(&DARK_ANSI16, theme.chip(ColorRole::Sync).fg.unwrap()), Color::Black);
+        assert_eq!(to_ansi16(&DARK_ANSI16, Color::Reset), Color::Reset);
     }
 
     #[test]
     fn the_cube_has_greys() {
-        assert_eq!(to_cube(Color::Rgb(0, 0, 0)), Color::Indexed(16));
-        assert_eq!(to_cube(Color::Rgb(255, 255, 255)), Color::Indexed(231));
-        assert_eq!(to_cube(Color::Rgb(128, 128, 128)), Color::Indexed(244));
+        assert_eq!(to_ansi256(Color::Rgb(0, 0, 0)), Color::Indexed(16));
+        assert_eq!(to_ansi256(Color::Rgb(255, 255, 255)), Color::Indexed(231));
+        assert_eq!(to_ansi256(Color::Rgb(128, 128, 128)), Color::Indexed(244));
     }
 
     /// In 16 colours, too, a theme matches its name, and its text differs from its background.
     #[test]
     fn each_theme_has_sixteen_colours_of_its_own() {
-        let look = |name| {
-            let theme = Theme::new(name).with_depth(Depth::Sixteen);
+        let colors_of = |name| {
+            let theme = Theme::new(name).with_depth(ColorDepth::Ansi16);
             let mut buffer = Buffer::empty(ratatui::layout::Rect::new(0, 0, 14, 1));
-            let style = |role| theme.ground(Ground::Canvas).patch(theme.fg(role));
+            let style = |role| theme.bg(Background::Canvas).patch(theme.fg(role));
             for (x, role) in (0..).zip(ROLES) {
                 buffer.set_string(x, 0, "x", style(role));
             }
-            theme.reduce(&mut buffer);
+            theme.reduce_colors(&mut buffer);
             buffer.content.iter().map(|cell| (cell.fg, cell.bg)).collect::<Vec<_>>()
         };
-        let looks = [ThemeName::Dark, ThemeName::Light, ThemeName::HighContrast].map(look);
-        assert!(looks[0] != looks[1] && looks[1] != looks[2] && looks[0] != looks[2]);
-        for (fg, bg) in looks.into_iter().flatten() {
+        let colors = [ThemeName::Dark, ThemeName::Light, ThemeName::HighContrast].map(colors_of);
+        assert!(colors[0] != colors[1] && colors[1] != colors[2] && colors[0] != colors[2]);
+        for (fg, bg) in colors.into_iter().flatten() {
             assert!(fg != bg && !matches!(fg, Color::Rgb(..)), "{fg:?} on {bg:?}");
         }
     }
 
     #[test]
     fn the_order_of_fallback() {
-        let pick = |asked, no_color, colorterm, term| choose(asked, no_color, colorterm, term, false);
+        let pick = |requested, no_color, colorterm, term| select_theme(requested, no_color, colorterm, term, false);
         assert_eq!(pick(None, "1", "truecolor", "xterm").name, ThemeName::Mono);
         assert_eq!(pick(Some(ThemeName::Dark), "1", "truecolor", "xterm").name, ThemeName::Dark);
-        assert_eq!(pick(None, "", "truecolor", "xterm").depth, Depth::True);
-        assert_eq!(pick(None, "", "", "xterm-256color").depth, Depth::Cube);
-        assert_eq!(pick(None, "", "", "linux").depth, Depth::Sixteen);
-        assert_eq!(choose(None, "", "24bit", "xterm", true).name, ThemeName::Light);
+        assert_eq!(pick(None, "", "truecolor", "xterm").depth, ColorDepth::TrueColor);
+        assert_eq!(pick(None, "", "", "xterm-256color").depth, ColorDepth::Ansi256);
+        assert_eq!(pick(None, "", "", "linux").depth, ColorDepth::Ansi16);
+        assert_eq!(select_theme(None, "", "24bit", "xterm", true).name, ThemeName::Light);
     }
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 /// A kill interrupts a write only at a multiple of this, in bytes.
-const PAGE: usize = 4096;
+const PAGE_SIZE: usize = 4096;
 
 /// Whether the tests check all crash points, with kills during recovery too: `scripts/long crash-points` sets it.
 pub fn is_exhaustive() -> bool {
@@ -19,29 +19,29 @@ pub fn is_exhaustive() -> bool {
 
 /// A file: its length, and its pages by number. Pages of zeros are left out.
 #[derive(Clone, Default, PartialEq)]
-struct Content {
+struct FileImage {
     length: usize,
     pages: BTreeMap<usize, Arc<[u8]>>,
 }
 
-impl Content {
+impl FileImage {
     /// Shares unchanged pages with the content `before`.
-    fn of(bytes: &[u8], before: Option<&Content>) -> Content {
+    fn new(bytes: &[u8], before: Option<&FileImage>) -> FileImage {
         let page = |(number, page): (usize, &[u8])| {
             let known = before.and_then(|before| before.pages.get(&number)).filter(|known| ***known == *page);
             (number, known.map_or_else(|| Arc::from(page), Arc::clone))
         };
-        let pages = bytes.chunks(PAGE).enumerate().filter(|(_, page)| **page != [0; PAGE][..page.len()]);
-        Content { length: bytes.len(), pages: pages.map(page).collect() }
+        let pages = bytes.chunks(PAGE_SIZE).enumerate().filter(|(_, page)| **page != [0; PAGE_SIZE][..page.len()]);
+        FileImage { length: bytes.len(), pages: pages.map(page).collect() }
     }
 
     /// The contents between this one and the next, which one write has changed page by page.
-    fn on_the_way_to(&self, next: &Content) -> Vec<Content> {
+    fn torn_states(&self, next: &FileImage) -> Vec<FileImage> {
         let changed = next.pages.iter().filter(|(number, page)| self.pages.get(number) != Some(page));
         let mut torn = self.clone();
-        let mut contents: Vec<Content> = changed
+        let mut contents: Vec<FileImage> = changed
             .map(|(number, page)| {
-                torn.length = torn.length.max(number * PAGE + page.len());
+                torn.length = torn.length.max(number * PAGE_SIZE + page.len());
                 torn.pages.insert(*number, Arc::clone(page));
                 torn.clone()
             })
@@ -55,7 +55,7 @@ impl Content {
 #[derive(Clone, Default)]
 pub struct CrashPoint {
     /// By relative path; `None` is a folder.
-    entries: BTreeMap<PathBuf, Option<Content>>,
+    entries: BTreeMap<PathBuf, Option<FileImage>>,
     /// The last value of the counter that the state has to satisfy.
     pub acknowledged: usize,
     /// Its place and the files that have changed last, for messages.
@@ -73,7 +73,7 @@ impl CrashPoint {
                     entries.insert(path, None);
                 } else if kind.is_file() {
                     let known = before.entries.get(&path).and_then(Option::as_ref);
-                    let content = Content::of(&fs::read(entry.path()).expect("a file"), known);
+                    let content = FileImage::new(&fs::read(entry.path()).expect("a file"), known);
                     entries.insert(path, Some(content));
                 }
             }
@@ -93,7 +93,7 @@ impl CrashPoint {
         let mut points = Vec::new();
         for ((path, before), after) in self.entries.iter().zip(next.entries.values()) {
             let Some((before, after)) = before.as_ref().zip(after.as_ref()) else { continue };
-            for content in before.on_the_way_to(after) {
+            for content in before.torn_states(after) {
                 let mut point = CrashPoint { name: format!("a part of {}", next.name), ..self.clone() };
                 point.entries.insert(path.clone(), Some(content));
                 points.push(point);
@@ -113,20 +113,20 @@ impl CrashPoint {
             let file = File::create(folder.path().join(path)).expect("a file");
             file.set_len(content.length as u64).expect("written");
             for (number, page) in &content.pages {
-                file.write_all_at(page, (number * PAGE) as u64).expect("written");
+                file.write_all_at(page, (number * PAGE_SIZE) as u64).expect("written");
             }
         }
         folder
     }
 
     /// The relative path of a file whose name ends so.
-    pub fn file(&self, ending: &str) -> Option<&Path> {
+    pub fn find_file(&self, ending: &str) -> Option<&Path> {
         self.entries.keys().find(|path| path.to_string_lossy().ends_with(ending)).map(PathBuf::as_path)
     }
 }
 
 /// Runs `work`, and returns the states of a folder from before it to after it. `work` counts what is acknowledged.
-pub fn record(folder: &Path, work: impl FnOnce(&AtomicUsize)) -> Vec<CrashPoint> {
+pub fn record_crash_points(folder: &Path, work: impl FnOnce(&AtomicUsize)) -> Vec<CrashPoint> {
     let points = Arc::new(Mutex::new(vec![CrashPoint::read(folder, &CrashPoint::default())]));
     let acknowledged = Arc::new(AtomicUsize::new(0));
     let observer = {
@@ -156,7 +156,7 @@ pub fn record(folder: &Path, work: impl FnOnce(&AtomicUsize)) -> Vec<CrashPoint>
 }
 
 /// All points if the test is exhaustive, else about `count` of them at equal distances.
-pub fn sample(points: Vec<CrashPoint>, count: usize) -> Vec<CrashPoint> {
+pub fn sample_crash_points(points: Vec<CrashPoint>, count: usize) -> Vec<CrashPoint> {
     let step = if is_exhaustive() { 1 } else { points.len().div_ceil(count) };
     points.into_iter().step_by(step).collect()
 }

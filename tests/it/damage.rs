@@ -1,12 +1,12 @@
 //! What a disk does to files, and what is left of them: every record that was acknowledged can be read, or is named as lost.
 
-use crate::crash_points::{is_exhaustive, record, sample};
-use crate::formats::{Contents, config, contents};
-use crate::support::{PATIENCE, Server, number, on_all_cores};
+use crate::crash_points::{is_exhaustive, record_crash_points, sample_crash_points};
+use crate::formats::{ClusterContents, client_config, read_contents};
+use crate::support::{ServerProcess, TIMEOUT, env_number, on_all_cores};
 use bytes::Bytes;
-use kafkarium::cluster::store::{BrokerStore, Crash, StoreOptions, ignore_notes};
+use kafkarium::cluster::store::{BrokerStore, CrashKind, StoreOptions, ignore_events};
+use kafkarium::engine::data_loss::{LogLoss, StoreLosses};
 use kafkarium::engine::io::{LogRead, LogStore, StorageOp};
-use kafkarium::engine::lost::{Loss, Losses};
 use kafkarium::engine::prng::Prng;
 use kafkarium::protocol::batch::Batch;
 use kafkarium::protocol::ids::{LogId, PartitionId, TopicId};
@@ -20,27 +20,27 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// What disks damage at once, in bytes.
-const SECTORS: [usize; 3] = [512, 4096, 65_536];
+const SECTOR_SIZES: [usize; 3] = [512, 4096, 65_536];
 
 /// A folder's files.
 #[derive(Clone)]
-pub struct Files(LargeMap<PathBuf, Vec<u8>>);
+pub struct FolderImage(LargeMap<PathBuf, Vec<u8>>);
 
-impl Files {
+impl FolderImage {
     /// Reads a folder with all below it.
-    pub fn read(folder: &Path) -> Files {
-        let mut files = Files(LargeMap::new());
-        files.add(folder, Path::new(""));
+    pub fn read(folder: &Path) -> FolderImage {
+        let mut files = FolderImage(LargeMap::new());
+        files.read_subfolder(folder, Path::new(""));
         files
     }
 
-    fn add(&mut self, folder: &Path, below: &Path) {
+    fn read_subfolder(&mut self, folder: &Path, below: &Path) {
         for entry in std::fs::read_dir(folder.join(below)).expect("a folder") {
             let entry = entry.expect("readable");
             let path = below.join(entry.file_name());
             let kind = entry.file_type().expect("known");
             if kind.is_dir() {
-                self.add(folder, &path);
+                self.read_subfolder(folder, &path);
             } else if kind.is_file() {
                 self.0.insert(path, std::fs::read(entry.path()).expect("readable"));
             }
@@ -65,26 +65,26 @@ impl Files {
         let (path, bytes) = &mut files[n];
         // Behind what was ever written nothing can be lost.
         let used = bytes.iter().rposition(|byte| *byte != 0).expect("something") + 1;
-        let mut place = |end: usize| usize::try_from(rng.below(end as u64)).expect("small");
-        let at = place(used);
-        let sector = SECTORS[place(SECTORS.len())];
+        let mut random_below = |end: usize| usize::try_from(rng.below(end as u64)).expect("small");
+        let at = random_below(used);
+        let sector = SECTOR_SIZES[random_below(SECTOR_SIZES.len())];
         let block = at / sector * sector..((at / sector + 1) * sector).min(bytes.len());
-        let mut told = format!("{}, byte {at} of {used}: ", path.display());
-        match place(5) {
+        let mut description = format!("{}, byte {at} of {used}: ", path.display());
+        match random_below(5) {
             0 => {
-                bytes[at] ^= 1 << place(8);
-                told.push_str("a bit flipped");
+                bytes[at] ^= 1 << random_below(8);
+                description.push_str("a bit flipped");
             }
             1 => {
                 bytes.truncate(at);
-                told.push_str("cut");
+                description.push_str("cut");
             }
             2 => {
                 bytes[block.clone()].fill(0);
-                _ = write!(told, "{block:?} zeroed");
+                _ = write!(description, "{block:?} zeroed");
             }
             kind => {
-                let other = place(used) / sector * sector;
+                let other = random_below(used) / sector * sector;
                 let size = block.len().min(bytes.len() - other);
                 let (from, to) = (other..other + size, block.start..block.start + size);
                 let before = bytes[to.clone()].to_vec();
@@ -92,28 +92,28 @@ impl Files {
                 if kind == 3 && from.start != to.start {
                     bytes[from.clone()].copy_from_slice(&before);
                 }
-                _ = write!(told, "{from:?} {} {to:?}", if kind == 3 { "swapped with" } else { "repeated at" });
+                _ = write!(description, "{from:?} {} {to:?}", if kind == 3 { "swapped with" } else { "repeated at" });
             }
         }
-        told
+        description
     }
 }
 
 /// What was written to a store, and is safe.
 #[derive(Default, Clone)]
-struct Written {
+struct ExpectedData {
     logs: LargeMap<LogId, (PartitionId, Vec<Batch>)>,
     values: LargeMap<String, Bytes>,
 }
 
-fn batch(offset: i64, rng: &mut Prng) -> Batch {
+fn random_batch(offset: i64, rng: &mut Prng) -> Batch {
     let length = usize::try_from(rng.range(1, 2_000)).expect("small");
     let value: Vec<u8> = (0..length).map(|_| rng.below(256) as u8).collect();
     BatchBuilder::new().base_offset(offset).value(5, &value).build().expect("a batch")
 }
 
 /// A store with logs in its database and its journal, as one that was closed or killed leaves it.
-fn written(rng: &mut Prng, is_closed: bool) -> (Files, Written) {
+fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedData) {
     let folder = tempfile::tempdir().expect("a folder");
     // The first half is flushed, the second waits in the journal.
     let options = StoreOptions {
@@ -122,8 +122,8 @@ fn written(rng: &mut Prng, is_closed: bool) -> (Files, Written) {
         flush_interval: Duration::from_secs(600),
         ..StoreOptions::default()
     };
-    let mut store = BrokerStore::open(folder.path(), options, ignore_notes()).expect("opened");
-    let mut all = Written::default();
+    let mut store = BrokerStore::open(folder.path(), options, ignore_events()).expect("opened");
+    let mut all = ExpectedData::default();
     let mut seq = 0;
     for log in (0..5).map(LogId) {
         let topic = if log == LogId::METADATA {
@@ -138,7 +138,7 @@ fn written(rng: &mut Prng, is_closed: bool) -> (Files, Written) {
     for n in 0..600 {
         let log = LogId(rng.below(5));
         let batches = &mut all.logs.get_mut(&log).expect("made").1;
-        let next = batch(batches.last().map_or(0, |last| last.header.next_offset()), rng);
+        let next = random_batch(batches.last().map_or(0, |last| last.header.next_offset()), rng);
         batches.push(next.clone());
         store.write(StorageOp::Append { log, batch: next });
         if n % 7 == 0 {
@@ -163,13 +163,13 @@ fn written(rng: &mut Prng, is_closed: bool) -> (Files, Written) {
                 all.logs.iter().map(|(log, (_, batches))| (*log, batches.last().map(|last| last.header.next_offset())));
             ends.into_iter().all(|(log, end)| store.synced_up_to(log) == end).then_some(())
         });
-        store.crash(Crash::Kill).expect("left");
+        store.crash(CrashKind::Kill).expect("left");
     }
-    (Files::read(folder.path()), all)
+    (FolderImage::read(folder.path()), all)
 }
 
 /// What of a log can be read, and which offsets cannot.
-fn readable(store: &BrokerStore, log: LogId, end: i64) -> (Vec<Batch>, Vec<Range<i64>>) {
+fn read_with_holes(store: &BrokerStore, log: LogId, end: i64) -> (Vec<Batch>, Vec<Range<i64>>) {
     let (mut batches, mut holes) = (Vec::<Batch>::new(), Vec::new());
     let mut from = 0;
     while from < end {
@@ -190,21 +190,21 @@ fn readable(store: &BrokerStore, log: LogId, end: i64) -> (Vec<Batch>, Vec<Range
     (batches, holes)
 }
 
-fn check(store: &BrokerStore, written: &Written, what: &str) -> u64 {
-    let losses = Losses::noted(store);
+fn assert_losses_reported(store: &BrokerStore, expected: &ExpectedData, what: &str) -> u64 {
+    let losses = StoreLosses::read(store);
     let logs = store.logs();
     let mut missing = 0;
-    for (log, (partition, batches)) in &written.logs {
+    for (log, (partition, batches)) in &expected.logs {
         let found = logs.iter().find(|info| info.log == *log);
         let Some(info) = found else {
             assert!(losses.everything.is_some(), "{what}: {log:?} is gone without a word");
             missing += 1;
             continue;
         };
-        let (read, holes) = readable(store, *log, info.end_offset);
+        let (read, holes) = read_with_holes(store, *log, info.end_offset);
         let read: LargeMap<i64, Batch> = read.into_iter().map(|batch| (batch.header.base_offset, batch)).collect();
-        let is_told = |offset: i64| {
-            let is_in = |loss: &Loss| offset >= loss.from && loss.until.is_none_or(|until| offset < until);
+        let is_reported = |offset: i64| {
+            let is_in = |loss: &LogLoss| offset >= loss.from && loss.until.is_none_or(|until| offset < until);
             holes.iter().any(|hole| hole.contains(&offset)) || losses.partitions.get(partition).is_some_and(is_in)
         };
         for batch in batches {
@@ -213,7 +213,7 @@ fn check(store: &BrokerStore, written: &Written, what: &str) -> u64 {
                 None => {
                     let offset = batch.header.base_offset;
                     assert!(
-                        is_told(offset),
+                        is_reported(offset),
                         "{what}: offset {offset} of {log:?} is gone without a word; {losses:?}, {holes:?}"
                     );
                     missing += 1;
@@ -223,7 +223,7 @@ fn check(store: &BrokerStore, written: &Written, what: &str) -> u64 {
         let known = |offset: &i64| batches.iter().any(|batch| batch.header.base_offset == *offset);
         assert!(read.keys().all(known), "{what}: {log:?} has what nobody wrote");
     }
-    for (key, value) in &written.values {
+    for (key, value) in &expected.values {
         let is_there = store.meta(key).as_ref() == Some(value);
         assert!(is_there || losses.values.is_some(), "{what}: {key} is {:?} and not {value:?}", store.meta(key));
     }
@@ -232,25 +232,25 @@ fn check(store: &BrokerStore, written: &Written, what: &str) -> u64 {
 
 /// One store, one damage at a time: `DAMAGES` many, from `DAMAGE_SEED` on.
 #[test]
-fn what_a_disk_loses_of_a_store_is_named() {
-    let (first, count) = (number("DAMAGE_SEED", 1), number("DAMAGES", 90));
+fn every_loss_from_disk_damage_is_reported() {
+    let (first, count) = (env_number("DAMAGE_SEED", 1), env_number("DAMAGES", 90));
     let mut templates = Vec::new();
     for (seed, is_closed) in [(1, true), (2, false), (3, false)] {
-        templates.push((is_closed, written(&mut Prng::new(seed), is_closed)));
+        templates.push((is_closed, populated_store(&mut Prng::new(seed), is_closed)));
     }
     let mut cost = 0;
     // 5028 damages two writes of one log, the second of which is its last.
     for seed in (first..first + count).chain([5028]) {
         let mut rng = Prng::new(seed);
-        let (is_closed, (files, written)) = &templates[usize::try_from(seed).expect("small") % templates.len()];
+        let (is_closed, (files, expected)) = &templates[usize::try_from(seed).expect("small") % templates.len()];
         let mut files = files.clone();
         let damage = files.damage(&mut rng, |_| true);
         let what = format!("seed {seed}, {}: {damage}", if *is_closed { "closed" } else { "killed" });
         let folder = tempfile::tempdir().expect("a folder");
         files.write(folder.path());
-        let open = || BrokerStore::open(folder.path(), StoreOptions::default(), ignore_notes());
+        let open = || BrokerStore::open(folder.path(), StoreOptions::default(), ignore_events());
         let store = open().unwrap_or_else(|error| panic!("{what}: {error}"));
-        let missing = check(&store, written, &what);
+        let missing = assert_losses_reported(&store, expected, &what);
         // What was found once is known from then on, however that life ends.
         if rng.chance(1, 2) {
             drop(store.close())
@@ -258,7 +258,7 @@ fn what_a_disk_loses_of_a_store_is_named() {
             drop(store)
         }
         let store = open().unwrap_or_else(|error| panic!("{what}, opened again: {error}"));
-        assert_eq!(check(&store, written, &format!("{what}, opened again")), missing, "{what}");
+        assert_eq!(assert_losses_reported(&store, expected, &format!("{what}, opened again")), missing, "{what}");
         cost += missing;
     }
     println!("{count} damages cost {cost} batches");
@@ -267,10 +267,10 @@ fn what_a_disk_loses_of_a_store_is_named() {
 /// A kill during the start that finds damage must not remove the signs of it before the loss is noted.
 #[test]
 fn a_kill_during_a_repair_hides_no_loss() {
-    let templates = [true, false].map(|is_closed| written(&mut Prng::new(1), is_closed));
+    let templates = [true, false].map(|is_closed| populated_store(&mut Prng::new(1), is_closed));
     let mut cases = Vec::new();
     for seed in 0..if is_exhaustive() { 60 } else { 2 } {
-        let (files, written) = &templates[usize::from(seed % 2 == 1)];
+        let (files, expected) = &templates[usize::from(seed % 2 == 1)];
         let mut files = files.clone();
         let damage = if seed < 2 {
             files.0.insert("store.redb".into(), b"no database".to_vec());
@@ -280,11 +280,11 @@ fn a_kill_during_a_repair_hides_no_loss() {
         };
         let folder = tempfile::tempdir().expect("a folder");
         files.write(folder.path());
-        let open = |folder: &Path| BrokerStore::open(folder, StoreOptions::default(), ignore_notes()).expect("opens");
-        let points = sample(record(folder.path(), |_| drop(open(folder.path()).close())), 40);
+        let open = |folder: &Path| BrokerStore::open(folder, StoreOptions::default(), ignore_events()).expect("opens");
+        let points = sample_crash_points(record_crash_points(folder.path(), |_| drop(open(folder.path()).close())), 40);
         on_all_cores(&points, |point| {
             let folder = point.restore();
-            check(&open(folder.path()), written, &format!("seed {seed}, {damage}, {}", point.name));
+            assert_losses_reported(&open(folder.path()), expected, &format!("seed {seed}, {damage}, {}", point.name));
         });
         cases.push(points.len());
     }
@@ -292,79 +292,80 @@ fn a_kill_during_a_repair_hides_no_loss() {
 }
 
 /// A cluster's folder, and the records that its clients know to be there.
-struct Folder {
+struct ClusterImage {
     brokers: u16,
-    files: Files,
-    contents: Contents,
+    files: FolderImage,
+    contents: ClusterContents,
 }
 
-impl Folder {
+impl ClusterImage {
     /// One of so many brokers, stopped in order or killed.
-    fn of(brokers: u16, is_stopped: bool) -> Folder {
-        let mut server = Server::start_on(brokers, &["--timing=lab"], |_| ());
+    fn create(brokers: u16, is_stopped: bool) -> ClusterImage {
+        let mut server = ServerProcess::start_on(brokers, &["--timing=lab"], |_| ());
         let create = format!("topic create orders --partitions 3 --replicas {brokers} --config retention.ms=-1");
         // Where the first answer came too late, it was asked again, and the topic was there.
         if let Err(reason) = server.try_ctl(&create) {
             assert!(reason.contains("TOPIC_ALREADY_EXISTS"), "{reason}");
         }
-        let producer: BaseProducer = config(&server.bootstrap()).set("linger.ms", "1").create().expect("a producer");
+        let producer: BaseProducer =
+            client_config(&server.bootstrap()).set("linger.ms", "1").create().expect("a producer");
         for n in 0..3_000 {
             let value = format!("order {n} ").repeat(n % 9 + 1);
             let record = BaseRecord::<str, str>::to("orders").partition((n % 3) as i32).payload(&value);
             producer.send(record).expect("room");
             if n % 50 == 0 {
-                producer.flush(PATIENCE).expect("acknowledged");
+                producer.flush(TIMEOUT).expect("acknowledged");
             }
         }
-        producer.flush(PATIENCE).expect("acknowledged");
-        let contents = contents(&server.bootstrap());
+        producer.flush(TIMEOUT).expect("acknowledged");
+        let contents = read_contents(&server.bootstrap());
         if is_stopped {
             server.stop_process()
         } else {
             server.kill_process()
         }
-        Folder { brokers, files: Files::read(&server.folder().join("data")), contents }
+        ClusterImage { brokers, files: FolderImage::read(&server.folder().join("data")), contents }
     }
 }
 
 /// The offsets of a partition that the cluster reports as lost, or possibly lost.
-fn told(events: &str, partition: &str) -> Vec<Range<i64>> {
-    let mut told = Vec::new();
+fn reported_losses(events: &str, partition: &str) -> Vec<Range<i64>> {
+    let mut ranges = Vec::new();
     for event in events.lines().filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok()) {
         let is_about = |name: &str| event["event"] == name;
         if is_about("store_damaged") && event["everything"] == true {
-            told.push(0..i64::MAX);
+            ranges.push(0..i64::MAX);
         }
         if (is_about("log_damaged") || is_about("leads_with_loss")) && event["partition"] == partition {
-            told.push(event["from"].as_i64().unwrap_or(0)..event["until"].as_i64().unwrap_or(i64::MAX));
+            ranges.push(event["from"].as_i64().unwrap_or(0)..event["until"].as_i64().unwrap_or(i64::MAX));
         }
     }
-    told
+    ranges
 }
 
 /// The most damaged clusters at a time: they wait for their clients more than for the processor.
-const AT_ONCE: usize = 4;
+const MAX_PARALLEL: usize = 4;
 
 /// Clusters with one damage each: `CLUSTER_DAMAGES` many, from `DAMAGE_SEED` on. With three replicas no acknowledged record is
 /// missing; with one, only reported ones.
 #[test]
-fn a_cluster_lives_on_with_a_damaged_disk() {
-    let (first, count) = (number("DAMAGE_SEED", 1), number("CLUSTER_DAMAGES", 8));
+fn a_cluster_survives_a_damaged_disk() {
+    let (first, count) = (env_number("DAMAGE_SEED", 1), env_number("CLUSTER_DAMAGES", 8));
     let folders = std::thread::scope(|scope| {
         let made = [(3, false), (1, false), (3, true), (1, true)]
-            .map(|(brokers, is_stopped)| scope.spawn(move || Folder::of(brokers, is_stopped)));
+            .map(|(brokers, is_stopped)| scope.spawn(move || ClusterImage::create(brokers, is_stopped)));
         made.map(|folder| folder.join().expect("a cluster's folder"))
     });
     let next = AtomicU64::new(first);
     std::thread::scope(|scope| {
-        for _ in 0..AT_ONCE {
+        for _ in 0..MAX_PARALLEL {
             scope.spawn(|| {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
                     if seed >= first + count {
                         return;
                     }
-                    lives_on(&folders[usize::try_from(seed).expect("small") % folders.len()], seed);
+                    assert_survives_damage(&folders[usize::try_from(seed).expect("small") % folders.len()], seed);
                 }
             });
         }
@@ -372,24 +373,27 @@ fn a_cluster_lives_on_with_a_damaged_disk() {
 }
 
 /// Damages a cluster's files as the seed says, starts it, and looks for every record.
-fn lives_on(folder: &Folder, seed: u64) {
+fn assert_survives_damage(folder: &ClusterImage, seed: u64) {
     let mut files = folder.files.clone();
     let is_data = |path: &Path| !matches!(path.to_str(), Some("lock" | "control.sock"));
     let damage = files.damage(&mut Prng::new(seed), is_data);
     let what = format!("seed {seed}, {} brokers: {damage}", folder.brokers);
     println!("{what}");
-    let server = Server::start_on(folder.brokers, &["--timing=lab"], |home| files.write(&home.join("data")));
-    let now = contents(&server.bootstrap());
+    let server = ServerProcess::start_on(folder.brokers, &["--timing=lab"], |home| files.write(&home.join("data")));
+    let now = read_contents(&server.bootstrap());
     for (partition, expected) in &folder.contents["orders"].partitions {
         let left = now.get("orders").and_then(|topic| topic.partitions.get(partition));
         let left = left.map_or(&[][..], |partition| &partition.records);
-        let told =
-            if folder.brokers == 1 { told(&server.events(), &format!("orders-{partition}")) } else { Vec::new() };
+        let reported = if folder.brokers == 1 {
+            reported_losses(&server.events(), &format!("orders-{partition}"))
+        } else {
+            Vec::new()
+        };
         for record in &expected.records {
-            let is_told = told.iter().any(|offsets| offsets.contains(&record.offset));
+            let is_reported = reported.iter().any(|offsets| offsets.contains(&record.offset));
             let is_there =
                 left.binary_search_by_key(&record.offset, |record| record.offset).is_ok_and(|at| left[at] == *record);
-            assert!(is_there || is_told, "{what}: orders-{partition} lacks {record:?}");
+            assert!(is_there || is_reported, "{what}: orders-{partition} lacks {record:?}");
         }
     }
 }

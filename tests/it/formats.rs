@@ -2,9 +2,9 @@
 //!
 //! `KAFKARIUM_WRITE_FORMAT=NAME KAFKARIUM=PROGRAM cargo test --test it formats::write` makes one with a program, `NAME` being its commit.
 
-use crate::crash_points::{record, sample};
+use crate::crash_points::{record_crash_points, sample_crash_points};
 use crate::live::crash_points::{reports_damage, start};
-use crate::support::{PATIENCE, Server, eventually, on_all_cores};
+use crate::support::{ServerProcess, TIMEOUT, eventually, on_all_cores};
 use kafkarium::cluster::hosts::options::ClusterOptions;
 use kafkarium::sorted::LargeMap;
 use rdkafka::admin::{
@@ -20,11 +20,11 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-const READER: &str = "billing";
+const GROUP_ID: &str = "billing";
 
 /// A record as a client reads it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Record {
+pub struct StoredRecord {
     pub offset: i64,
     timestamp: Option<i64>,
     key: Option<String>,
@@ -33,26 +33,28 @@ pub struct Record {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Partition {
+pub struct PartitionContents {
     start: i64,
-    pub records: Vec<Record>,
+    pub records: Vec<StoredRecord>,
     /// The offsets that readers of committed transactions see.
-    committed: Vec<i64>,
+    #[serde(rename = "committed")]
+    read_committed: Vec<i64>,
     /// What the group has committed.
-    read_up_to: Option<i64>,
+    #[serde(rename = "read_up_to")]
+    group_offset: Option<i64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Topic {
+pub struct TopicContents {
     settings: LargeMap<String, String>,
-    pub partitions: LargeMap<i32, Partition>,
+    pub partitions: LargeMap<i32, PartitionContents>,
 }
 
-pub type Contents = LargeMap<String, Topic>;
+pub type ClusterContents = LargeMap<String, TopicContents>;
 
-pub fn config(servers: &str) -> ClientConfig {
+pub fn client_config(servers: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
-    config.set("bootstrap.servers", servers).set("group.id", READER).set("enable.auto.commit", "false");
+    config.set("bootstrap.servers", servers).set("group.id", GROUP_ID).set("enable.auto.commit", "false");
     config.set("enable.partition.eof", "true").set("fetch.wait.max.ms", "10");
     config
 }
@@ -62,18 +64,18 @@ fn text(bytes: Option<&[u8]>) -> Option<String> {
 }
 
 /// Every record of a partition up to its end.
-fn records(consumer: &BaseConsumer, topic: &str, partition: i32) -> Vec<Record> {
+fn read_records(consumer: &BaseConsumer, topic: &str, partition: i32) -> Vec<StoredRecord> {
     let mut list = TopicPartitionList::new();
     list.add_partition_offset(topic, partition, Offset::Beginning).expect("an offset");
     consumer.assign(&list).expect("assigned");
-    let (mut records, begun) = (Vec::new(), Instant::now());
+    let (mut records, started) = (Vec::new(), Instant::now());
     loop {
-        match consumer.poll(PATIENCE).expect("an answer in time") {
+        match consumer.poll(TIMEOUT).expect("an answer in time") {
             Ok(message) => {
                 let headers = message.headers().map(|headers| {
                     headers.iter().map(|header| (header.key.to_owned(), text(header.value))).collect::<Vec<_>>()
                 });
-                records.push(Record {
+                records.push(StoredRecord {
                     offset: message.offset(),
                     timestamp: message.timestamp().to_millis(),
                     key: text(message.key()),
@@ -82,61 +84,63 @@ fn records(consumer: &BaseConsumer, topic: &str, partition: i32) -> Vec<Record> 
                 });
             }
             Err(rdkafka::error::KafkaError::PartitionEOF(_)) => return records,
-            Err(error) if begun.elapsed() < PATIENCE => eprintln!("{topic}-{partition}: {error}"),
+            Err(error) if started.elapsed() < TIMEOUT => eprintln!("{topic}-{partition}: {error}"),
             Err(error) => panic!("{topic}-{partition}: {error}"),
         }
     }
 }
 
 /// Everything that clients find in a cluster.
-pub fn contents(servers: &str) -> Contents {
+pub fn read_contents(servers: &str) -> ClusterContents {
     // One for all partitions: to connect takes longer than to read.
-    let reader =
-        |isolation| -> BaseConsumer { config(servers).set("isolation.level", isolation).create().expect("a consumer") };
+    let reader = |isolation| -> BaseConsumer {
+        client_config(servers).set("isolation.level", isolation).create().expect("a consumer")
+    };
     let (consumer, of_committed) = (reader("read_uncommitted"), reader("read_committed"));
-    let metadata = consumer.fetch_metadata(None, PATIENCE).expect("metadata");
+    let metadata = consumer.fetch_metadata(None, TIMEOUT).expect("metadata");
     let topics: Vec<_> = metadata.topics().iter().filter(|topic| !topic.name().starts_with("__")).collect();
-    let mut settings = settings(servers, &topics.iter().map(|topic| topic.name()).collect::<Vec<_>>());
-    let mut contents = Contents::new();
+    let mut settings = topic_configs(servers, &topics.iter().map(|topic| topic.name()).collect::<Vec<_>>());
+    let mut contents = ClusterContents::new();
     for topic in topics {
         let name = topic.name();
         let mut partitions = LargeMap::new();
         for partition in topic.partitions().iter().map(rdkafka::metadata::MetadataPartition::id) {
             // Leaders may move for a moment after a start.
-            let (start, _) = eventually("offsets", || consumer.fetch_watermarks(name, partition, PATIENCE).ok());
+            let (start, _) = eventually("offsets", || consumer.fetch_watermarks(name, partition, TIMEOUT).ok());
             let mut list = TopicPartitionList::new();
             list.add_partition(name, partition);
-            let committed = eventually("committed offsets", || consumer.committed_offsets(list.clone(), PATIENCE).ok());
-            let read_up_to = committed.elements()[0].offset().to_raw().filter(|offset| *offset >= 0);
-            let offsets = |records: Vec<Record>| records.iter().map(|record| record.offset).collect();
+            let committed = eventually("committed offsets", || consumer.committed_offsets(list.clone(), TIMEOUT).ok());
+            let group_offset = committed.elements()[0].offset().to_raw().filter(|offset| *offset >= 0);
+            let offsets = |records: Vec<StoredRecord>| records.iter().map(|record| record.offset).collect();
             partitions.insert(
                 partition,
-                Partition {
+                PartitionContents {
                     start,
-                    records: records(&consumer, name, partition),
-                    committed: offsets(records(&of_committed, name, partition)),
-                    read_up_to,
+                    records: read_records(&consumer, name, partition),
+                    read_committed: offsets(read_records(&of_committed, name, partition)),
+                    group_offset,
                 },
             );
         }
-        contents.insert(name.to_owned(), Topic { settings: settings.remove(name).expect("asked for"), partitions });
+        contents
+            .insert(name.to_owned(), TopicContents { settings: settings.remove(name).expect("asked for"), partitions });
     }
     contents
 }
 
 fn admin(servers: &str) -> AdminClient<DefaultClientContext> {
-    config(servers).create().expect("an admin client")
+    client_config(servers).create().expect("an admin client")
 }
 
-fn wait<T>(future: impl Future<Output = T>) -> T {
+fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(future)
 }
 
 /// What was set for the topics themselves.
-fn settings(servers: &str, topics: &[&str]) -> LargeMap<String, LargeMap<String, String>> {
-    let asked: Vec<ResourceSpecifier> = topics.iter().map(|topic| ResourceSpecifier::Topic(topic)).collect();
+fn topic_configs(servers: &str, topics: &[&str]) -> LargeMap<String, LargeMap<String, String>> {
+    let resources: Vec<ResourceSpecifier> = topics.iter().map(|topic| ResourceSpecifier::Topic(topic)).collect();
     let admin = admin(servers);
-    let described = eventually("settings", || wait(admin.describe_configs(&asked, &AdminOptions::new())).ok());
+    let described = eventually("settings", || block_on(admin.describe_configs(&resources, &AdminOptions::new())).ok());
     let own = described.into_iter().map(|found| {
         let found = found.expect("its settings");
         let OwnedResourceSpecifier::Topic(topic) = found.specifier else { panic!("{:?}", found.specifier) };
@@ -147,7 +151,7 @@ fn settings(servers: &str, topics: &[&str]) -> LargeMap<String, LargeMap<String,
 }
 
 /// What compaction may not take, whenever it looks: the newest record of each key.
-fn lasting(mut contents: Contents) -> Contents {
+fn after_compaction(mut contents: ClusterContents) -> ClusterContents {
     let compacted = contents
         .values_mut()
         .filter(|topic| topic.settings.get("cleanup.policy").is_some_and(|policy| policy == "compact"));
@@ -155,13 +159,13 @@ fn lasting(mut contents: Contents) -> Contents {
         let newest: LargeMap<_, _> =
             partition.records.iter().map(|record| (record.key.clone(), record.offset)).collect();
         partition.records.retain(|record| newest[&record.key] == record.offset);
-        partition.committed.retain(|offset| newest.values().any(|newest| newest == offset));
+        partition.read_committed.retain(|offset| newest.values().any(|newest| newest == offset));
     }
     contents
 }
 
 /// The folder of a stored format, unpacked.
-fn unpack(archive: &Path, into: &Path) -> Contents {
+fn unpack(archive: &Path, into: &Path) -> ClusterContents {
     let file = zstd::Decoder::new(File::open(archive).expect("there")).expect("compressed");
     tar::Archive::new(file).unpack(into).expect("unpacked");
     serde_json::from_slice(&std::fs::read(into.join("contents.json")).expect("there")).expect("contents")
@@ -177,16 +181,16 @@ fn archives() -> Vec<PathBuf> {
 }
 
 #[test]
-fn what_every_format_stored_opens_whole() {
+fn data_of_every_format_opens_intact() {
     for archive in archives() {
-        let mut expected = Contents::new();
-        let mut server = Server::start_on(3, &[], |home| expected = unpack(&archive, home));
-        let expected = lasting(expected);
-        assert_eq!(lasting(contents(&server.bootstrap())), expected, "{archive:?}");
+        let mut expected = ClusterContents::new();
+        let mut server = ServerProcess::start_on(3, &[], |home| expected = unpack(&archive, home));
+        let expected = after_compaction(expected);
+        assert_eq!(after_compaction(read_contents(&server.bootstrap())), expected, "{archive:?}");
         // And once more as this version has stored it.
         server.stop_process();
         server.start_process();
-        assert_eq!(lasting(contents(&server.bootstrap())), expected, "{archive:?}, stored anew");
+        assert_eq!(after_compaction(read_contents(&server.bootstrap())), expected, "{archive:?}, stored anew");
     }
 }
 
@@ -194,13 +198,16 @@ fn what_every_format_stored_opens_whole() {
 fn a_kill_during_a_conversion_loses_nothing() {
     for archive in archives() {
         let home = tempfile::tempdir().expect("a folder");
-        let expected = lasting(unpack(&archive, home.path()));
+        let expected = after_compaction(unpack(&archive, home.path()));
         let (folder, options) = (home.path().join("data").canonicalize().expect("a path"), ClusterOptions::default());
-        let points = sample(record(&folder, |_| start(&folder, &options, "the conversion").shut_down()), 2);
+        let points = sample_crash_points(
+            record_crash_points(&folder, |_| start(&folder, &options, "the conversion").shut_down()),
+            2,
+        );
         on_all_cores(&points[1..], |point| {
             let (folder, what) = (point.restore(), format!("{archive:?}, {}", point.name));
             let cluster = start(folder.path(), &options, &what);
-            assert_eq!(lasting(contents(&cluster.bootstrap_servers())), expected, "{what}");
+            assert_eq!(after_compaction(read_contents(&cluster.bootstrap_servers())), expected, "{what}");
             cluster.shut_down();
             assert!(!reports_damage(&cluster), "{what}");
         });
@@ -209,7 +216,7 @@ fn a_kill_during_a_conversion_loses_nothing() {
 }
 
 /// Writes a little of everything.
-fn fill(servers: &str) {
+fn populate(servers: &str) {
     let topic = |name, settings: &[(&'static str, &'static str)]| {
         let new = NewTopic::new(name, 2, TopicReplication::Fixed(3));
         settings.iter().fold(new, |new, (key, value)| new.set(key, value))
@@ -222,11 +229,12 @@ fn fill(servers: &str) {
         ),
         topic("transfers", &[("retention.ms", "-1"), ("min.insync.replicas", "1")]),
     ];
-    for made in wait(admin(servers).create_topics(&topics, &AdminOptions::new())).expect("an answer") {
+    for made in block_on(admin(servers).create_topics(&topics, &AdminOptions::new())).expect("an answer") {
         made.expect("made");
     }
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
-        let producer: BaseProducer = config(servers).set("compression.codec", codec).create().expect("a producer");
+        let producer: BaseProducer =
+            client_config(servers).set("compression.codec", codec).create().expect("a producer");
         for n in 0..40 {
             let (key, value) = (format!("{codec}-{n}"), format!("order {n} of {codec}").repeat(n % 5));
             let headers = OwnedHeaders::new().insert(Header { key: "codec", value: Some(codec) });
@@ -238,28 +246,28 @@ fn fill(servers: &str) {
             producer.send(BaseRecord::to("prices").key(&key).payload(&value)).expect("room");
             // Batches of a few: a segment is to be full soon.
             if n % 20 == 0 {
-                producer.flush(PATIENCE).expect("acknowledged");
+                producer.flush(TIMEOUT).expect("acknowledged");
             }
         }
-        producer.flush(PATIENCE).expect("acknowledged");
+        producer.flush(TIMEOUT).expect("acknowledged");
     }
     for (n, ending) in ["commit", "abort", "stay open"].into_iter().enumerate() {
         let id = format!("transfer {n}");
-        let producer: BaseProducer = config(servers).set("transactional.id", &id).create().expect("a producer");
-        producer.init_transactions(PATIENCE).expect("a producer id");
+        let producer: BaseProducer = client_config(servers).set("transactional.id", &id).create().expect("a producer");
+        producer.init_transactions(TIMEOUT).expect("a producer id");
         producer.begin_transaction().expect("begun");
         for partition in 0..2 {
             let record = BaseRecord::<str, str>::to("transfers").partition(partition).payload(ending);
             producer.send(record).expect("room");
         }
-        producer.flush(PATIENCE).expect("acknowledged");
+        producer.flush(TIMEOUT).expect("acknowledged");
         match ending {
-            "commit" => producer.commit_transaction(PATIENCE).expect("committed"),
-            "abort" => producer.abort_transaction(PATIENCE).expect("aborted"),
+            "commit" => producer.commit_transaction(TIMEOUT).expect("committed"),
+            "abort" => producer.abort_transaction(TIMEOUT).expect("aborted"),
             _ => {}
         }
     }
-    let consumer: BaseConsumer = config(servers).create().expect("a consumer");
+    let consumer: BaseConsumer = client_config(servers).create().expect("a consumer");
     let mut read = TopicPartitionList::new();
     read.add_partition_offset("orders", 0, Offset::Offset(11)).expect("an offset");
     consumer.commit(&read, rdkafka::consumer::CommitMode::Sync).expect("committed");
@@ -269,10 +277,10 @@ fn fill(servers: &str) {
 #[test]
 fn write() {
     let Ok(name) = std::env::var("KAFKARIUM_WRITE_FORMAT") else { return };
-    let mut server = Server::start_on(3, &["--timing=kafka"], |_| ());
-    fill(&server.bootstrap());
+    let mut server = ServerProcess::start_on(3, &["--timing=kafka"], |_| ());
+    populate(&server.bootstrap());
     for ending in ["stopped", "killed"] {
-        let expected = contents(&server.bootstrap());
+        let expected = read_contents(&server.bootstrap());
         if ending == "stopped" {
             server.stop_process()
         } else {

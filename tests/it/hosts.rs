@@ -3,15 +3,15 @@
 
 use kafkarium::cluster::hosts::data_dir::DataDir;
 use kafkarium::cluster::hosts::live::LiveCluster;
-use kafkarium::cluster::hosts::options::{ClusterOptions, DataPlace, Durability};
-use kafkarium::cluster::hosts::sim::run::Run;
-use kafkarium::cluster::hosts::sim::stage::Stage;
-use kafkarium::common::language::{Execute, Reply, catalogue, parse_line};
+use kafkarium::cluster::hosts::options::{ClusterOptions, DataLocation, Durability};
+use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
+use kafkarium::cluster::hosts::sim::run::SimRun;
+use kafkarium::common::language::{CommandExecutor, Reply, command_docs, parse_line};
 use serde_json::Value;
 use std::time::Duration;
 
 /// Given in this order. What follows `~` is why more than the exit code may differ.
-const LINES: &str = "
+const SCRIPT: &str = "
     topic create orders --partitions 1 --replicas 3
     topic create orders
     topic create spare --partitions 2 --replicas 2
@@ -139,7 +139,7 @@ const LINES: &str = "
     broker list";
 
 /// Verbs that only one of them has, or that are about a console: `tests/it/cli` and the console's own tests have them.
-const ONE_HOSTS: [&str; 35] = [
+const HOST_SPECIFIC: [&str; 35] = [
     "plant",
     "pause",
     "run",
@@ -179,62 +179,66 @@ const ONE_HOSTS: [&str; 35] = [
 
 /// What can be compared of an answer.
 #[derive(Debug, PartialEq)]
-struct Answer {
+struct NormalizedReply {
     exit_code: u8,
-    words: String,
+    text: String,
     data: String,
 }
 
 /// The kinds of values that programs get; of lists the first item's.
-fn shape(value: &Value) -> String {
+fn json_shape(value: &Value) -> String {
     match value {
         Value::Null => "null".to_owned(),
         Value::Bool(_) => "bool".to_owned(),
         Value::Number(_) => "number".to_owned(),
         Value::String(_) => "text".to_owned(),
-        Value::Array(items) => format!("[{}]", items.first().map(shape).unwrap_or_default()),
+        Value::Array(items) => format!("[{}]", items.first().map(json_shape).unwrap_or_default()),
         Value::Object(fields) => {
-            let fields: Vec<String> = fields.iter().map(|(name, value)| format!("{name}: {}", shape(value))).collect();
+            let fields: Vec<String> =
+                fields.iter().map(|(name, value)| format!("{name}: {}", json_shape(value))).collect();
             format!("{{{}}}", fields.join(", "))
         }
     }
 }
 
 /// The first line without its numbers and ids: those are the cluster's.
-fn words(text: &str) -> String {
+fn normalize_text(text: &str) -> String {
     let is_id = |word: &&str| word.parse::<uuid::Uuid>().is_ok();
     let words = text.lines().next().unwrap_or_default().split_whitespace().filter(|word| !is_id(word));
-    words.map(|word| word.replace(|sign: char| sign.is_ascii_digit(), "")).collect::<Vec<_>>().join(" ")
+    words.map(|word| word.replace(|character: char| character.is_ascii_digit(), "")).collect::<Vec<_>>().join(" ")
 }
 
-fn answer(reply: &Reply) -> Answer {
+fn normalize_reply(reply: &Reply) -> NormalizedReply {
     match reply {
-        Reply::Done { text, data } => Answer { exit_code: 0, words: words(text), data: shape(data) },
+        Reply::Done { text, data } => {
+            NormalizedReply { exit_code: 0, text: normalize_text(text), data: json_shape(data) }
+        }
         Reply::Failed { reason, exit_code } => {
-            Answer { exit_code: *exit_code, words: words(reason), data: String::new() }
+            NormalizedReply { exit_code: *exit_code, text: normalize_text(reason), data: String::new() }
         }
     }
 }
 
-fn live(folder: &std::path::Path) -> LiveCluster {
-    let place = DataPlace::Folder(folder.to_owned());
-    let data = DataDir::open(&place).expect("a data folder");
-    let options = ClusterOptions { first_port: 0, durability: Durability::Sync, place, ..ClusterOptions::default() };
+fn start_live(folder: &std::path::Path) -> LiveCluster {
+    let data_location = DataLocation::Folder(folder.to_owned());
+    let data = DataDir::open(&data_location).expect("a data folder");
+    let options =
+        ClusterOptions { first_port: 0, durability: Durability::Sync, data_location, ..ClusterOptions::default() };
     let cluster = LiveCluster::start(options, data).expect("starts");
     assert_eq!(cluster.wait_ready(Duration::from_secs(60)), Ok(()));
     cluster
 }
 
 #[test]
-fn both_hosts_answer_every_command_alike() {
+fn both_hosts_reply_alike_to_every_command() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (live, mut simulated) = (live(folder.path()), Stage::new(Run::open(1, 3), 1));
+    let (live, mut simulated) = (start_live(folder.path()), InteractiveSim::new(SimRun::interactive(1, 3), 1));
     let mut differ = Vec::new();
-    for line in LINES.lines().map(str::trim).filter(|line| !line.is_empty()) {
+    for line in SCRIPT.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let (line, may_differ) = line.split_once('~').map_or((line, false), |(line, _)| (line.trim(), true));
         let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
         let (on_sockets, in_world) = (live.execute(command.clone()), simulated.execute(command));
-        let (one, other) = (answer(&on_sockets), answer(&in_world));
+        let (one, other) = (normalize_reply(&on_sockets), normalize_reply(&in_world));
         if one.exit_code != other.exit_code || one != other && !may_differ {
             differ.push(format!("{line}\n  live:      {on_sockets:?}\n  simulated: {in_world:?}"));
         }
@@ -244,9 +248,9 @@ fn both_hosts_answer_every_command_alike() {
 
 #[test]
 fn no_command_is_forgotten() {
-    let given = |name: &str| LINES.lines().any(|line| format!("{} ", line.trim()).starts_with(&format!("{name} ")));
-    let names: Vec<String> = catalogue().into_iter().map(|doc| doc.name).collect();
+    let given = |name: &str| SCRIPT.lines().any(|line| format!("{} ", line.trim()).starts_with(&format!("{name} ")));
+    let names: Vec<String> = command_docs().into_iter().map(|doc| doc.name).collect();
     let missing: Vec<&String> =
-        names.iter().filter(|name| !given(name) && !ONE_HOSTS.contains(&name.as_str())).collect();
+        names.iter().filter(|name| !given(name) && !HOST_SPECIFIC.contains(&name.as_str())).collect();
     assert!(missing.is_empty(), "neither given to both hosts nor one host's alone: {missing:?}");
 }

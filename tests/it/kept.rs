@@ -1,9 +1,9 @@
 //! What a cluster saw, kept in a file: written by `ctl`, over HTTP and by earlier versions, and opened again.
 
-use crate::support::{PATIENCE, Server, program};
-use kafkarium::cluster::hosts::recorded::RecordedPort;
+use crate::support::{ServerProcess, TIMEOUT, kafkarium_command};
+use kafkarium::cluster::hosts::recorded::RecordingBackend;
 use kafkarium::common::picture::observation::file::Recording;
-use kafkarium::common::picture::view::{ClusterPort, ClusterView, ViewRequest};
+use kafkarium::common::picture::view::{ClusterView, ConsoleBackend, ViewRequest};
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -12,8 +12,8 @@ use std::process::{Output, Stdio};
 use std::sync::Arc;
 
 /// Opens a recording with the program, as lines, and says something there.
-fn open(file: &Path, said: &str) -> Output {
-    let mut command = program(file.parent().expect("a folder"));
+fn open_recording(file: &Path, input: &str) -> Output {
+    let mut command = kafkarium_command(file.parent().expect("a folder"));
     command
         .args(["open".as_ref(), file.as_os_str()])
         .stdin(Stdio::piped())
@@ -21,16 +21,19 @@ fn open(file: &Path, said: &str) -> Output {
         .stderr(Stdio::piped());
     let mut child = command.spawn().expect("it starts");
     // Whoever refuses a file does not listen.
-    let _ = child.stdin.take().expect("piped").write_all(said.as_bytes());
+    let _ = child.stdin.take().expect("piped").write_all(input.as_bytes());
     child.wait_with_output().expect("its end is told")
 }
 
 /// The first moment at which something is so, from the oldest on.
-fn first(port: &mut RecordedPort, is_so: impl Fn(&ClusterView) -> bool) -> Option<Arc<ClusterView>> {
+fn first_view_where(
+    backend: &mut RecordingBackend,
+    condition: impl Fn(&ClusterView) -> bool,
+) -> Option<Arc<ClusterView>> {
     let mut next = Some(0);
     while let Some(at_ms) = next {
-        let view = port.view(&ViewRequest { at_ms: Some(at_ms), ..ViewRequest::default() });
-        if is_so(&view) {
+        let view = backend.view(&ViewRequest { at_ms: Some(at_ms), ..ViewRequest::default() });
+        if condition(&view) {
             return Some(view);
         }
         next = view.recorded.as_ref().and_then(|recorded| recorded.next_ms);
@@ -38,51 +41,53 @@ fn first(port: &mut RecordedPort, is_so: impl Fn(&ClusterView) -> bool) -> Optio
     None
 }
 
-fn dead(view: &ClusterView) -> usize {
+fn dead_brokers(view: &ClusterView) -> usize {
     view.brokers.iter().filter(|card| card.state.is_dead()).count()
 }
 
 /// What every recording here is of: `orders` with three partitions, a broker that was killed, and came back.
-fn shows_a_kill(file: &Path) {
+fn assert_shows_kill(file: &Path) {
     let recording = Recording::read(File::open(file).expect("there"));
     let recording = recording.unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-    let mut port = RecordedPort::open(recording, "a test");
-    let now = port.view(&ViewRequest::default());
-    assert_eq!((now.brokers.len(), dead(&now), now.recorded.is_some()), (3, 0, true));
-    let killed = first(&mut port, |view| dead(view) == 1).expect("the kill is in it");
+    let mut backend = RecordingBackend::open(recording, "a test");
+    let now = backend.view(&ViewRequest::default());
+    assert_eq!((now.brokers.len(), dead_brokers(&now), now.recorded.is_some()), (3, 0, true));
+    let killed = first_view_where(&mut backend, |view| dead_brokers(view) == 1).expect("the kill is in it");
     assert!(killed.at_ms < now.at_ms && killed.timeline.events.iter().any(|event| event.text.contains("kill −9")));
     let of_orders = killed.rows.rows.iter().filter(|row| &*row.name.topic == "orders");
     assert_eq!(of_orders.count(), 3);
-    assert!(first(&mut port, |view| dead(view) == 0).is_some_and(|view| view.at_ms < killed.at_ms));
+    assert!(
+        first_view_where(&mut backend, |view| dead_brokers(view) == 0).is_some_and(|view| view.at_ms < killed.at_ms)
+    );
 }
 
 #[test]
-fn what_a_cluster_saw_is_kept_and_opened_again() {
-    let server = Server::start(&["--ephemeral", "--http", "127.0.0.1:0"]);
+fn a_recording_is_saved_and_opened_again() {
+    let server = ServerProcess::start(&["--ephemeral", "--http", "127.0.0.1:0"]);
     server.ctl("topic create orders --partitions 3 --replicas 3");
     server.ctl("produce orders --value a-secret-of-somebody --count 3");
     server.ctl("kill 2");
     server.ctl("wait alive = 2");
     server.ctl("start 2");
     let file = server.folder().join("crash.krec");
-    let said = server.ctl("keep crash.krec");
-    assert!(said.contains("kafkarium open crash.krec"), "{said}");
-    shows_a_kill(&file);
+    let output = server.ctl("keep crash.krec");
+    assert!(output.contains("kafkarium open crash.krec"), "{output}");
+    assert_shows_kill(&file);
     let again = server.try_ctl("keep crash.krec").expect_err("it is there");
     assert!(again.contains("there already"), "{again}");
 
     let mut stream = TcpStream::connect(server.http().trim_start_matches("http://")).expect("connected");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a limit");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("a limit");
     stream.write_all(b"GET /recording HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").expect("asked");
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).expect("answered");
-    let begin = answer.windows(4).position(|end| end == b"\r\n\r\n").expect("a head") + 4;
-    fs::write(server.folder().join("fetched.krec"), &answer[begin..]).expect("written");
-    shows_a_kill(&server.folder().join("fetched.krec"));
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).expect("answered");
+    let begin = response.windows(4).position(|end| end == b"\r\n\r\n").expect("a head") + 4;
+    fs::write(server.folder().join("fetched.krec"), &response[begin..]).expect("written");
+    assert_shows_kill(&server.folder().join("fetched.krec"));
 
-    let Output { status, stdout, .. } = open(&file, "partitions orders\nkill 1\n");
-    let said = String::from_utf8_lossy(&stdout);
-    assert!(said.contains("orders-0") && said.contains("this is a recording") && !status.success(), "{said}");
+    let Output { status, stdout, .. } = open_recording(&file, "partitions orders\nkill 1\n");
+    let output = String::from_utf8_lossy(&stdout);
+    assert!(output.contains("orders-0") && output.contains("this is a recording") && !status.success(), "{output}");
     let recorded = zstd::decode_all(&fs::read(&file).expect("there")[8..]).expect("whole");
     let has = |text: &[u8]| recorded.windows(text.len()).any(|part| part == text);
     assert!(has(b"orders") && !has(b"a-secret-of-somebody"), "no record is in it");
@@ -98,12 +103,12 @@ fn a_file_that_cannot_be_shown_is_refused_with_the_reason() {
     ] {
         let file = home.path().join(name);
         fs::write(&file, bytes).expect("written");
-        let Output { status, stderr, .. } = open(&file, "");
-        let said = String::from_utf8_lossy(&stderr);
-        assert!(said.contains(reason) && said.contains(name), "{said}");
+        let Output { status, stderr, .. } = open_recording(&file, "");
+        let output = String::from_utf8_lossy(&stderr);
+        assert!(output.contains(reason) && output.contains(name), "{output}");
         assert_eq!(status.code(), Some(exit), "{name}");
     }
-    assert_eq!(open(&home.path().join("nothing"), "").status.code(), Some(66));
+    assert_eq!(open_recording(&home.path().join("nothing"), "").status.code(), Some(66));
 }
 
 /// `kafkarium ctl keep` has made them, each with the last program of its format; `tests/formats` has them for good.
@@ -113,5 +118,5 @@ fn recordings_of_every_format_open() {
     let files = fs::read_dir(folder).expect("there").map(|entry| entry.expect("readable").path());
     let recordings: Vec<PathBuf> = files.filter(|path| path.extension().is_some_and(|end| end == "krec")).collect();
     assert!(!recordings.is_empty(), "a recording of each format");
-    recordings.iter().for_each(|file| shows_a_kill(file));
+    recordings.iter().for_each(|file| assert_shows_kill(file));
 }

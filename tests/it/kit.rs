@@ -1,6 +1,6 @@
 //! The kit for tests in Rust, as such tests use it: with a real client, on plain threads and in tokio's runtimes.
 
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use kafkarium::Cluster;
 use kafkarium::kit::{Error, Ledger};
 use rdkafka::ClientConfig;
@@ -14,28 +14,28 @@ async fn place_order(bootstrap: &str) {
     config.set("bootstrap.servers", bootstrap).set("enable.idempotence", "true");
     let producer: FutureProducer = config.create().expect("a producer");
     let order = FutureRecord::to("orders").key("table 4").payload("two coffees");
-    producer.send(order, PATIENCE).await.map_err(|(error, _)| error).expect("acknowledged");
+    producer.send(order, TIMEOUT).await.map_err(|(error, _)| error).expect("acknowledged");
 }
 
-fn faults(kafka: &Cluster) -> Result<u64, Error> {
+fn fault_count(kafka: &Cluster) -> Result<u64, Error> {
     Ok(kafka.run("status")?.data["faults"].as_u64().expect("a number"))
 }
 
 /// The id of the cluster that listens at an address, if any does.
-fn cluster_at(address: &str) -> Option<String> {
+fn cluster_id_at(address: &str) -> Option<String> {
     TcpStream::connect(address).ok()?;
     let client: BaseConsumer = ClientConfig::new().set("bootstrap.servers", address).create().expect("a client");
-    client.client().fetch_cluster_id(PATIENCE)
+    client.client().fetch_cluster_id(TIMEOUT)
 }
 
 async fn orders_survive() -> Result<(), Error> {
     let kafka = Cluster::start()?;
     kafka.topic("orders", 3)?;
     let killed = kafka.killed("leader of orders-0")?;
-    kafka.wait("alive = 2", PATIENCE)?;
+    kafka.wait("alive = 2", TIMEOUT)?;
     place_order(kafka.bootstrap()).await;
     killed.end()?;
-    kafka.wait("isr orders-0 = 1,2,3", PATIENCE)?;
+    kafka.wait("isr orders-0 = 1,2,3", TIMEOUT)?;
     assert_eq!(kafka.ledger("orders")?, Ledger { acked: 1, lost: 0 });
     Ok(())
 }
@@ -51,7 +51,7 @@ async fn orders_survive_in_a_test_with_several() -> Result<(), Error> {
 }
 
 #[test]
-fn a_loss_is_seen() -> Result<(), Error> {
+fn the_ledger_reports_a_loss() -> Result<(), Error> {
     let kafka = Cluster::start()?;
     kafka.run("topic create orders --partitions 1 --replicas 1")?;
     assert_eq!(kafka.ledger("orders")?, Ledger::default());
@@ -59,7 +59,7 @@ fn a_loss_is_seen() -> Result<(), Error> {
     // Without power a broker's memory is empty; there is no other replica.
     kafka.run("powerloss leader of orders-0")?;
     kafka.run("start killed")?;
-    kafka.wait("leader orders-0 != none", PATIENCE)?;
+    kafka.wait("leader orders-0 != none", TIMEOUT)?;
     assert_eq!(kafka.ledger("orders")?, Ledger { acked: 3, lost: 3 });
     Ok(())
 }
@@ -68,24 +68,24 @@ fn a_loss_is_seen() -> Result<(), Error> {
 fn a_fault_lasts_until_it_is_dropped() -> Result<(), Error> {
     let kafka = Cluster::start()?;
     let hanging = kafka.suspended("controller")?;
-    kafka.wait("alive = 2", PATIENCE)?;
+    kafka.wait("alive = 2", TIMEOUT)?;
     drop(hanging);
-    kafka.wait("alive = 3", PATIENCE)?;
+    kafka.wait("alive = 3", TIMEOUT)?;
     {
         let _cut = kafka.cut("1 clients")?;
         let _slow = kafka.delayed("2 3", Duration::from_millis(20))?;
-        assert_eq!(faults(&kafka)?, 2);
+        assert_eq!(fault_count(&kafka)?, 2);
     }
-    assert_eq!(faults(&kafka)?, 0);
+    assert_eq!(fault_count(&kafka)?, 0);
     kafka.run("kill 2")?;
     kafka.heal()?;
     kafka.restart(3)?;
-    kafka.wait("alive = 3", PATIENCE)?;
+    kafka.wait("alive = 3", TIMEOUT)?;
     kafka.drop_next("response of Produce")
 }
 
 #[test]
-fn errors_say_what_the_cluster_said() -> Result<(), Error> {
+fn errors_carry_the_reason_of_the_cluster() -> Result<(), Error> {
     let kafka = Cluster::start()?;
     let refused = kafka.run("kill 9").expect_err("there are three");
     assert!(matches!(refused, Error::Refused { .. }));
@@ -94,40 +94,43 @@ fn errors_say_what_the_cluster_said() -> Result<(), Error> {
     let late = kafka.wait("alive = 4", Duration::from_millis(100)).expect_err("there are three");
     assert!(matches!(&late, Error::TimedOut { reason, .. } if reason.contains("alive is 3")), "{late}");
     assert_eq!(kafka.ledger("odrers").expect_err("a typo").to_string(), "there is no topic odrers");
-    for (wrong, why) in [
+    for (wrong, expected) in [
         (Cluster::builder().brokers(99), "99 brokers"),
         (Cluster::builder().setting("min.insync.replicsa", 2), "min.insync.replicsa"),
     ] {
         let error = wrong.start().expect_err("a mistake");
-        assert!(matches!(error, Error::Start(_)) && error.to_string().contains(why), "{error}");
+        assert!(matches!(error, Error::Start(_)) && error.to_string().contains(expected), "{error}");
     }
     Ok(())
 }
 
 #[test]
-fn a_cluster_tells_what_it_saw_and_leaves_nothing_behind() -> Result<(), Error> {
+fn a_cluster_reports_its_events_and_leaves_nothing_behind() -> Result<(), Error> {
     let kafka = Cluster::builder().brokers(4).setting("num.partitions", 5).start()?;
     drop(kafka.killed("2")?);
-    let saw = kafka.facts().join("\n");
-    assert!(saw.contains("broker_ended  how=killed subject=2\n") && saw.contains("broker_running  subject=2"), "{saw}");
+    let events = kafka.facts().join("\n");
+    assert!(
+        events.contains("broker_ended  how=killed subject=2\n") && events.contains("broker_running  subject=2"),
+        "{events}"
+    );
     let addresses: Vec<String> = kafka.bootstrap().split(',').map(str::to_owned).collect();
     assert_eq!(addresses.len(), 4);
-    let own = cluster_at(&addresses[0]);
-    assert!(own.is_some() && addresses.iter().all(|address| cluster_at(address) == own));
+    let own = cluster_id_at(&addresses[0]);
+    assert!(own.is_some() && addresses.iter().all(|address| cluster_id_at(address) == own));
     drop(kafka);
     // Its ports may belong to the cluster of another test already.
-    assert!(addresses.iter().all(|address| cluster_at(address) != own));
+    assert!(addresses.iter().all(|address| cluster_id_at(address) != own));
     Ok(())
 }
 
 #[test]
-fn faults_at_random_are_mended_and_can_be_had_again() -> Result<(), Error> {
+fn random_faults_are_healed_and_report_their_seed() -> Result<(), Error> {
     let kafka = Cluster::start()?;
     kafka.topic("orders", 1)?;
     let chaos = kafka.chaos(4711);
-    kafka.wait("faults > 0", PATIENCE)?;
+    kafka.wait("faults > 0", TIMEOUT)?;
     chaos.end()?;
-    assert_eq!(faults(&kafka)?, 0);
+    assert_eq!(fault_count(&kafka)?, 0);
     kafka.wait("alive = 3", Duration::ZERO)?;
     assert_eq!(kafka.facts()[0], "chaos with seed 4711");
     // Without a seed it has one all the same, and ends with what holds it.
@@ -137,7 +140,7 @@ fn faults_at_random_are_mended_and_can_be_had_again() -> Result<(), Error> {
 }
 
 #[test]
-fn what_a_cluster_saw_is_kept_whatever_the_test_is_called() -> Result<(), Error> {
+fn a_recording_is_saved_under_any_test_name() -> Result<(), Error> {
     let kafka = Cluster::start()?;
     let (first, second) = (kafka.keep("shop/süß: 5 €")?, kafka.keep(&"試".repeat(300))?);
     assert!(first.file_name().is_some_and(|name| name.to_string_lossy().starts_with("shop-süß--5---")));
@@ -149,7 +152,7 @@ fn what_a_cluster_saw_is_kept_whatever_the_test_is_called() -> Result<(), Error>
 }
 
 #[test]
-fn clusters_that_start_together_do_not_meet() {
+fn clusters_that_start_together_are_isolated() {
     std::thread::scope(|scope| {
         let start = |number: usize| {
             let kafka = Cluster::start()?;

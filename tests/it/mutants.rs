@@ -5,8 +5,8 @@
 //! A run ends at the first rule that breaks, and a hunt with the first run that shows its mutant.
 
 use crate::support::on_all_cores;
-use kafkarium::cluster::hosts::sim::run::Options;
-use kafkarium::cluster::hosts::sim::run::mutants::{Recorded, hunt, recorded};
+use kafkarium::cluster::hosts::sim::run::SimOptions;
+use kafkarium::cluster::hosts::sim::run::mutants::{MutantEntry, parse_table, search};
 use kafkarium::engine::mutant::Mutant;
 use kafkarium::sorted::LargeMap;
 use std::fs;
@@ -21,14 +21,14 @@ const EASILY_FOUND: u64 = 3;
 const MISSED_MAX: usize = 1;
 
 /// What is to be run for a mutant.
-struct Errand {
+struct MutantSearch {
     mutant: Mutant,
     seeds: Vec<u64>,
-    why: Why,
+    kind: SearchKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Why {
+enum SearchKind {
     /// It was found there.
     Recorded,
     /// It is found nearly everywhere.
@@ -38,7 +38,7 @@ enum Why {
 }
 
 /// Of each rule the mutant that breaks it soonest, if that is easily found.
-fn telling(table: &str, recorded: &LargeMap<Mutant, Recorded>) -> Vec<Mutant> {
+fn representative_mutants(table: &str, recorded: &LargeMap<Mutant, MutantEntry>) -> Vec<Mutant> {
     let mut of_rule: LargeMap<&str, (u64, Mutant)> = LargeMap::new();
     for line in table.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
@@ -54,43 +54,46 @@ fn telling(table: &str, recorded: &LargeMap<Mutant, Recorded>) -> Vec<Mutant> {
 }
 
 /// The recorded seeds first: those that take longest come before the short hunts on new ones.
-fn errands(recorded: &LargeMap<Mutant, Recorded>, telling: &[Mutant]) -> Vec<Errand> {
-    let wanted = std::env::var("MUTANT_SEEDS").ok().map(|count| count.parse().expect("MUTANT_SEEDS is a number"));
-    let new: Vec<u64> = (FIRST_NEW_SEED..FIRST_NEW_SEED + wanted.unwrap_or(0)).collect();
-    let meant = recorded.iter().filter(|(mutant, _)| wanted.is_some() || telling.contains(mutant));
-    let on_recorded = meant.map(|(mutant, found)| Errand {
+fn plan_searches(recorded: &LargeMap<Mutant, MutantEntry>, representative: &[Mutant]) -> Vec<MutantSearch> {
+    let seed_count = std::env::var("MUTANT_SEEDS").ok().map(|count| count.parse().expect("MUTANT_SEEDS is a number"));
+    let new: Vec<u64> = (FIRST_NEW_SEED..FIRST_NEW_SEED + seed_count.unwrap_or(0)).collect();
+    let meant = recorded.iter().filter(|(mutant, _)| seed_count.is_some() || representative.contains(mutant));
+    let on_recorded = meant.map(|(mutant, found)| MutantSearch {
         mutant: *mutant,
         seeds: found.seed.into_iter().collect(),
-        why: Why::Recorded,
+        kind: SearchKind::Recorded,
     });
-    let on_new = recorded.iter().map(|(mutant, found)| Errand {
+    let on_new = recorded.iter().map(|(mutant, found)| MutantSearch {
         mutant: *mutant,
         seeds: new.clone(),
-        why: if found.seeds <= EASILY_FOUND { Why::Easy } else { Why::Rare },
+        kind: if found.seeds <= EASILY_FOUND { SearchKind::Easy } else { SearchKind::Rare },
     });
-    on_recorded.chain(on_new.filter(|_| wanted.is_some())).collect()
+    on_recorded.chain(on_new.filter(|_| seed_count.is_some())).collect()
 }
 
 #[test]
 fn the_simulator_finds_mutants_by_their_checkers() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("docs/mutants.md");
     let table = fs::read_to_string(path).expect("docs/mutants.md can be read");
-    let recorded = recorded(&table);
+    let recorded = parse_table(&table);
     let unknown: Vec<&str> =
         Mutant::all().filter(|mutant| !recorded.contains_key(mutant)).map(|mutant| mutant.name()).collect();
     assert!(unknown.is_empty(), "docs/mutants.md does not know {unknown:?}");
     let missed = Mutex::new(Vec::new());
-    on_all_cores(&errands(&recorded, &telling(&table, &recorded)), |errand| {
-        let hunt = hunt(Options { mutant: Some(errand.mutant), ..Options::of(0) }, errand.seeds.clone());
-        if hunt.found.is_none() {
-            let what = (errand.mutant.name(), hunt.others);
-            missed.lock().expect("no hunter panics").push((errand.why, what));
+    on_all_cores(&plan_searches(&recorded, &representative_mutants(&table, &recorded)), |errand| {
+        let result =
+            search(SimOptions { mutant: Some(errand.mutant), ..SimOptions::for_seed(0) }, errand.seeds.clone());
+        if result.found.is_none() {
+            let what = (errand.mutant.name(), result.others);
+            missed.lock().expect("no hunter panics").push((errand.kind, what));
         }
     });
     let missed = missed.into_inner().expect("no hunter panics");
-    let of = |why: Why| -> Vec<_> { missed.iter().filter(|missed| missed.0 == why).map(|missed| &missed.1).collect() };
-    let (on_recorded, on_new) = (of(Why::Recorded), of(Why::Easy));
-    println!("not found on new seeds, where that is rare: {:?}", of(Why::Rare));
+    let of = |kind: SearchKind| -> Vec<_> {
+        missed.iter().filter(|missed| missed.0 == kind).map(|missed| &missed.1).collect()
+    };
+    let (on_recorded, on_new) = (of(SearchKind::Recorded), of(SearchKind::Easy));
+    println!("not found on new seeds, where that is rare: {:?}", of(SearchKind::Rare));
     assert!(
         on_recorded.is_empty(),
         "kafkarium sim --mutants --write docs/mutants.md records new seeds; not found: {on_recorded:?}"

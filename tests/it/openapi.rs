@@ -1,14 +1,14 @@
 //! `openapi.json` against the rules of OpenAPI 3.1, and the program's real responses against its schemas. A missing field in a schema is an error,
 //! too: a generated client would not have it.
 
-use crate::http::{Beside, ask, get};
-use crate::support::{Server, eventually};
-use kafkarium::http::DESCRIPTION;
+use crate::http::{BackgroundProcess, get_json, http_request};
+use crate::support::{ServerProcess, eventually};
+use kafkarium::http::OPENAPI_JSON;
 use kafkarium::sorted::LargeSet;
 use serde_json::{Map, Value, json};
 
-fn description() -> Value {
-    serde_json::from_str(DESCRIPTION).expect("JSON")
+fn openapi_spec() -> Value {
+    serde_json::from_str(OPENAPI_JSON).expect("JSON")
 }
 
 fn object(value: &Value) -> &Map<String, Value> {
@@ -20,7 +20,7 @@ fn text<'a>(value: &'a Value, key: &str) -> &'a str {
 }
 
 /// What a reference leads to; anything else is itself.
-fn behind<'a>(all: &'a Value, value: &'a Value) -> &'a Value {
+fn resolve_ref<'a>(all: &'a Value, value: &'a Value) -> &'a Value {
     match value["$ref"].as_str() {
         Some(reference) => {
             let path = reference.strip_prefix('#').unwrap_or_else(|| panic!("{reference} leads elsewhere"));
@@ -31,7 +31,7 @@ fn behind<'a>(all: &'a Value, value: &'a Value) -> &'a Value {
 }
 
 /// That an object has no other keys than these, and has the first of them.
-fn has(what: &str, value: &Value, needed: &[&str], allowed: &[&str]) {
+fn assert_keys(what: &str, value: &Value, needed: &[&str], allowed: &[&str]) {
     let keys = object(value);
     for key in keys.keys() {
         assert!(needed.contains(&key.as_str()) || allowed.contains(&key.as_str()), "{what} has no field {key}");
@@ -40,13 +40,13 @@ fn has(what: &str, value: &Value, needed: &[&str], allowed: &[&str]) {
 }
 
 /// Every reference in a value.
-fn references(value: &Value, found: &mut LargeSet<String>) {
+fn collect_refs(value: &Value, found: &mut LargeSet<String>) {
     match value {
         Value::Object(fields) => {
             found.extend(fields.get("$ref").and_then(Value::as_str).map(str::to_owned));
-            fields.values().for_each(|value| references(value, found));
+            fields.values().for_each(|value| collect_refs(value, found));
         }
-        Value::Array(items) => items.iter().for_each(|value| references(value, found)),
+        Value::Array(items) => items.iter().for_each(|value| collect_refs(value, found)),
         _ => {}
     }
 }
@@ -54,17 +54,17 @@ fn references(value: &Value, found: &mut LargeSet<String>) {
 fn check_operation(all: &Value, path: &str, method: &str, operation: &Value) {
     let what = format!("{method} {path}");
     let allowed = ["description", "parameters", "requestBody", "security"];
-    has(&what, operation, &["summary", "operationId", "responses"], &allowed);
+    assert_keys(&what, operation, &["summary", "operationId", "responses"], &allowed);
     let in_path: LargeSet<&str> = path.split('{').skip(1).filter_map(|part| part.split('}').next()).collect();
     let mut declared = LargeSet::new();
     for parameter in operation["parameters"].as_array().into_iter().flatten() {
-        let parameter = behind(all, parameter);
-        has(&what, parameter, &["name", "in", "schema"], &["description", "required"]);
-        let (name, place) = (text(parameter, "name"), text(parameter, "in"));
-        assert!(["query", "header", "path", "cookie"].contains(&place), "{what}: {name} is in {place}");
-        assert_eq!(place == "path", in_path.contains(name), "{what}: {name} is no part of the path, or is one");
-        assert!(place != "path" || parameter["required"] == json!(true), "{what}: {name} has to be required");
-        assert!(declared.insert((name, place)), "{what}: {name} is declared twice");
+        let parameter = resolve_ref(all, parameter);
+        assert_keys(&what, parameter, &["name", "in", "schema"], &["description", "required"]);
+        let (name, location) = (text(parameter, "name"), text(parameter, "in"));
+        assert!(["query", "header", "path", "cookie"].contains(&location), "{what}: {name} is in {location}");
+        assert_eq!(location == "path", in_path.contains(name), "{what}: {name} is no part of the path, or is one");
+        assert!(location != "path" || parameter["required"] == json!(true), "{what}: {name} has to be required");
+        assert!(declared.insert((name, location)), "{what}: {name} is declared twice");
         check_schema(all, &parameter["schema"], &what);
     }
     assert!(
@@ -78,25 +78,25 @@ fn check_operation(all: &Value, path: &str, method: &str, operation: &Value) {
                 && status.starts_with(['1', '2', '3', '4', '5'])
                 && (status.ends_with("XX") || status.parse::<u16>().is_ok());
         assert!(is_status, "{what}: {status} is no status");
-        let response = behind(all, response);
-        has(&what, response, &["description"], &["content"]);
+        let response = resolve_ref(all, response);
+        assert_keys(&what, response, &["description"], &["content"]);
         contents.push(&response["content"]);
     }
     if let Some(body) = operation.get("requestBody") {
-        has(&what, body, &["content"], &["description", "required"]);
+        assert_keys(&what, body, &["content"], &["description", "required"]);
         contents.push(&body["content"]);
     }
     for (kind, content) in contents.into_iter().filter_map(Value::as_object).flatten() {
         assert!(kind.contains('/'), "{what}: {kind} is no media type");
-        has(&what, content, &[], &["schema"]);
+        assert_keys(&what, content, &[], &["schema"]);
         content.get("schema").into_iter().for_each(|schema| check_schema(all, schema, &what));
     }
 }
 
-/// That a schema is one, in the words that [`misfit`] knows.
+/// That a schema is one, in the words that [`schema_error`] knows.
 fn check_schema(all: &Value, schema: &Value, what: &str) {
     const TYPES: [&str; 7] = ["null", "boolean", "integer", "number", "string", "array", "object"];
-    let words = [
+    let keywords = [
         "$ref",
         "type",
         "description",
@@ -110,9 +110,9 @@ fn check_schema(all: &Value, schema: &Value, what: &str) {
         "additionalProperties",
         "propertyNames",
     ];
-    has(what, schema, &[], &words);
-    behind(all, schema);
-    types(schema).iter().for_each(|name| assert!(TYPES.contains(name), "{what}: {name} is no type"));
+    assert_keys(what, schema, &[], &keywords);
+    resolve_ref(all, schema);
+    schema_types(schema).iter().for_each(|name| assert!(TYPES.contains(name), "{what}: {name} is no type"));
     let properties = schema["properties"].as_object();
     for name in schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         assert!(properties.is_some_and(|all| all.contains_key(name)), "{what}: {name} is required and not described");
@@ -124,7 +124,7 @@ fn check_schema(all: &Value, schema: &Value, what: &str) {
     inner.chain(properties.into_iter().flat_map(Map::values)).for_each(|schema| check_schema(all, schema, what));
 }
 
-fn types(schema: &Value) -> Vec<&str> {
+fn schema_types(schema: &Value) -> Vec<&str> {
     match &schema["type"] {
         Value::String(one) => vec![one],
         Value::Array(several) => several.iter().filter_map(Value::as_str).collect(),
@@ -133,12 +133,13 @@ fn types(schema: &Value) -> Vec<&str> {
 }
 
 /// Why a value does not fit a schema. A field that the schema does not name is one reason.
-fn misfit(all: &Value, schema: &Value, value: &Value, place: &str) -> Option<String> {
-    let schema = behind(all, schema);
+fn schema_error(all: &Value, schema: &Value, value: &Value, location: &str) -> Option<String> {
+    let schema = resolve_ref(all, schema);
     if let Some(choices) = schema["oneOf"].as_array() {
-        let misfits: Vec<Option<String>> = choices.iter().map(|choice| misfit(all, choice, value, place)).collect();
-        let fitting = misfits.iter().filter(|misfit| misfit.is_none()).count();
-        return (fitting != 1).then(|| format!("{place}: {fitting} of the choices fit: {misfits:?}"));
+        let errors: Vec<Option<String>> =
+            choices.iter().map(|choice| schema_error(all, choice, value, location)).collect();
+        let fitting = errors.iter().filter(|error| error.is_none()).count();
+        return (fitting != 1).then(|| format!("{location}: {fitting} of the choices fit: {errors:?}"));
     }
     let kind = match value {
         Value::Null => "null",
@@ -149,34 +150,34 @@ fn misfit(all: &Value, schema: &Value, value: &Value, place: &str) -> Option<Str
         Value::Array(_) => "array",
         Value::Object(_) => "object",
     };
-    let types = types(schema);
+    let types = schema_types(schema);
     let fits = types.is_empty() || types.contains(&kind) || kind == "integer" && types.contains(&"number");
     if !fits {
-        return Some(format!("{place}: {value} is of type {kind}, and not {types:?}"));
+        return Some(format!("{location}: {value} is of type {kind}, and not {types:?}"));
     }
     if schema["enum"].as_array().is_some_and(|known| !known.contains(value)) {
-        return Some(format!("{place}: {value} is none of {}", schema["enum"]));
+        return Some(format!("{location}: {value} is none of {}", schema["enum"]));
     }
     if value.as_f64().zip(schema["minimum"].as_f64()).is_some_and(|(value, least)| value < least) {
-        return Some(format!("{place}: {value} is less than {}", schema["minimum"]));
+        return Some(format!("{location}: {value} is less than {}", schema["minimum"]));
     }
     match value {
         Value::Array(items) => {
-            let inner = |(index, item)| misfit(all, schema.get("items")?, item, &format!("{place}[{index}]"));
+            let inner = |(index, item)| schema_error(all, schema.get("items")?, item, &format!("{location}[{index}]"));
             items.iter().enumerate().find_map(inner)
         }
         Value::Object(fields) if !types.is_empty() => {
             let required = schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str);
             let missing = required.into_iter().find(|name| !fields.contains_key(*name));
             let inner = |(name, field): (&String, &Value)| {
-                let place = format!("{place}.{name}");
+                let location = format!("{location}.{name}");
                 let others = schema.get("additionalProperties").filter(|schema| schema.is_object());
                 match schema["properties"].get(name).or(others) {
-                    Some(schema) => misfit(all, schema, field, &place),
-                    None => Some(format!("{place} is not described")),
+                    Some(schema) => schema_error(all, schema, field, &location),
+                    None => Some(format!("{location} is not described")),
                 }
             };
-            missing.map(|name| format!("{place}.{name} is missing")).or_else(|| fields.iter().find_map(inner))
+            missing.map(|name| format!("{location}.{name} is missing")).or_else(|| fields.iter().find_map(inner))
         }
         _ => None,
     }
@@ -184,10 +185,10 @@ fn misfit(all: &Value, schema: &Value, value: &Value, place: &str) -> Option<Str
 
 #[test]
 fn the_description_keeps_the_rules_of_openapi() {
-    let all = description();
-    has("the description", &all, &["openapi", "info", "paths"], &["components", "security", "servers"]);
+    let all = openapi_spec();
+    assert_keys("the description", &all, &["openapi", "info", "paths"], &["components", "security", "servers"]);
     assert!(text(&all, "openapi").starts_with("3.1."));
-    has("info", &all["info"], &["title", "version"], &["description", "license"]);
+    assert_keys("info", &all["info"], &["title", "version"], &["description", "license"]);
     let mut names = LargeSet::new();
     for (path, methods) in object(&all["paths"]) {
         assert!(path.starts_with('/'), "{path}");
@@ -201,10 +202,10 @@ fn the_description_keeps_the_rules_of_openapi() {
         check_schema(&all, schema, name);
     }
     let schemes = object(&all["components"]["securitySchemes"]);
-    let wanted = all["security"].as_array().into_iter().flatten().flat_map(|choice| object(choice).keys());
-    wanted.for_each(|name| assert!(schemes.contains_key(name), "{name} is no security scheme"));
+    let required_schemes = all["security"].as_array().into_iter().flatten().flat_map(|choice| object(choice).keys());
+    required_schemes.for_each(|name| assert!(schemes.contains_key(name), "{name} is no security scheme"));
     let mut used = LargeSet::new();
-    references(&all, &mut used);
+    collect_refs(&all, &mut used);
     for kind in ["schemas", "responses"] {
         for name in object(&all["components"][kind]).keys() {
             assert!(used.contains(&format!("#/components/{kind}/{name}")), "{name} is described for nobody");
@@ -214,9 +215,9 @@ fn the_description_keeps_the_rules_of_openapi() {
 
 #[test]
 fn what_does_not_fit_a_schema_is_found() {
-    let all = description();
+    let all = openapi_spec();
     let fits = |name: &str, value: Value| {
-        misfit(&all, &json!({ "$ref": format!("#/components/schemas/{name}") }), &value, "it").unwrap_or_default()
+        schema_error(&all, &json!({ "$ref": format!("#/components/schemas/{name}") }), &value, "it").unwrap_or_default()
     };
     assert_eq!(fits("Problem", json!({ "error": "no" })), "");
     assert!(fits("Problem", json!({})).contains("it.error is missing"));
@@ -225,53 +226,60 @@ fn what_does_not_fit_a_schema_is_found() {
 }
 
 /// What the pages of a program answer, held against the description.
-fn check_answers(url: &str) {
-    let all = description();
+fn check_responses(url: &str) {
+    let all = openapi_spec();
     for (path, methods) in object(&all["paths"]) {
-        let answer = |method: &str| &methods[method]["responses"]["200"]["content"]["application/json"]["schema"];
-        if !answer("get").is_null() {
-            assert_eq!(misfit(&all, answer("get"), &get(url, path), path), None, "{url}");
+        let response = |method: &str| &methods[method]["responses"]["200"]["content"]["application/json"]["schema"];
+        if !response("get").is_null() {
+            assert_eq!(schema_error(&all, response("get"), &get_json(url, path), path), None, "{url}");
         }
         for parameter in methods["get"]["parameters"].as_array().into_iter().flatten() {
-            if !answer("get").is_null() {
-                let asked = format!("{path}?{}=orders", text(parameter, "name"));
-                assert_eq!(misfit(&all, answer("get"), &get(url, &asked), &asked), None, "{url}");
+            if !response("get").is_null() {
+                let query = format!("{path}?{}=orders", text(parameter, "name"));
+                assert_eq!(schema_error(&all, response("get"), &get_json(url, &query), &query), None, "{url}");
             }
         }
     }
     let command = |line: &str| {
-        let (status, answer) =
-            ask(url, "POST /command", &[("content-type", "application/json")], &json!({ "line": line }).to_string());
-        let answer: Value = serde_json::from_str(&answer).expect("JSON");
+        let (status, response) = http_request(
+            url,
+            "POST /command",
+            &[("content-type", "application/json")],
+            &json!({ "line": line }).to_string(),
+        );
+        let response: Value = serde_json::from_str(&response).expect("JSON");
         let schema = &all["paths"]["/command"]["post"]["responses"]["200"]["content"]["application/json"]["schema"];
-        assert_eq!((status, misfit(&all, schema, &answer, line)), (200, None), "{url}");
+        assert_eq!((status, schema_error(&all, schema, &response, line)), (200, None), "{url}");
     };
     ["status", "kil 2"].into_iter().for_each(command);
-    let (status, refusal) = ask(url, "GET /groups?gruop=a", &[], "");
-    let refusal = serde_json::from_str(&refusal).expect("JSON");
-    assert_eq!((status, misfit(&all, &json!({ "$ref": "#/components/schemas/Problem" }), &refusal, "it")), (400, None));
+    let (status, error) = http_request(url, "GET /groups?gruop=a", &[], "");
+    let error = serde_json::from_str(&error).expect("JSON");
+    assert_eq!(
+        (status, schema_error(&all, &json!({ "$ref": "#/components/schemas/Problem" }), &error, "it")),
+        (400, None)
+    );
 }
 
 #[test]
-fn answers_are_as_they_are_described() {
-    let server = Server::start(&["--ephemeral", "--http", "127.0.0.1:0"]);
-    check_answers(&server.http());
+fn responses_match_their_schemas() {
+    let server = ServerProcess::start(&["--ephemeral", "--http", "127.0.0.1:0"]);
+    check_responses(&server.http());
     server.ctl("topic create orders --partitions 2 --replicas 3");
     server.ctl("produce orders --count 20");
     server.ctl("consume orders --group orders --max 10");
     server.ctl("demo");
     let is_read = |url: &str| {
-        let groups = get(url, "/groups");
+        let groups = get_json(url, "/groups");
         groups.as_array()?.iter().any(|group| group["members"][0].is_object()).then_some(())
     };
     eventually("a group has members", || is_read(&server.http()));
     server.ctl("link cut 1 2");
-    check_answers(&server.http());
-    assert_eq!(get(&server.http(), "/groups?group=orders").as_array().map(Vec::len), Some(1));
-    assert_eq!(get(&server.http(), "/groups?group=nobody"), json!([]));
-    let beside = Beside::start(&["attach", "-b", &server.bootstrap(), "--plain", "--http", "0"]);
-    eventually("a group is seen from outside", || is_read(&beside.url()));
-    check_answers(&beside.url());
-    let simulated = Beside::start(&["up", "--sim", "--seed", "7", "--plain", "--http", "0"]);
-    check_answers(&simulated.url());
+    check_responses(&server.http());
+    assert_eq!(get_json(&server.http(), "/groups?group=orders").as_array().map(Vec::len), Some(1));
+    assert_eq!(get_json(&server.http(), "/groups?group=nobody"), json!([]));
+    let attached = BackgroundProcess::start(&["attach", "-b", &server.bootstrap(), "--plain", "--http", "0"]);
+    eventually("a group is seen from outside", || is_read(&attached.url()));
+    check_responses(&attached.url());
+    let simulated = BackgroundProcess::start(&["up", "--sim", "--seed", "7", "--plain", "--http", "0"]);
+    check_responses(&simulated.url());
 }

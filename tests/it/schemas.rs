@@ -1,13 +1,13 @@
 //! The schema registry of the built program, over HTTP. `tests/clients/run schemas` has other people's serializers use it.
 
-use crate::support::{Server, program};
+use crate::support::{ServerProcess, kafkarium_command};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-const REGISTRY: &str = "--schema-registry=127.0.0.1:0";
+const REGISTRY_FLAG: &str = "--schema-registry=127.0.0.1:0";
 
 /// The status of an answer, and its body.
-fn ask(method: &str, url: &str, body: Option<&Value>, headers: &[(&str, &str)]) -> (u16, Value) {
+fn http_request(method: &str, url: &str, body: Option<&Value>, headers: &[(&str, &str)]) -> (u16, Value) {
     let agent: ureq::Agent = ureq::Agent::config_builder()
         .http_status_as_error(false)
         .timeout_global(Some(Duration::from_secs(60)))
@@ -18,63 +18,65 @@ fn ask(method: &str, url: &str, body: Option<&Value>, headers: &[(&str, &str)]) 
         request = request.header(*name, *value);
     }
     let body = body.map(Value::to_string).unwrap_or_default();
-    let mut answer = agent.run(request.body(body).expect("a request")).unwrap_or_else(|error| panic!("{url}: {error}"));
-    let text = answer.body_mut().read_to_string().expect("text");
-    (answer.status().as_u16(), serde_json::from_str(&text).unwrap_or_else(|_| panic!("{method} {url}: {text}")))
+    let mut response =
+        agent.run(request.body(body).expect("a request")).unwrap_or_else(|error| panic!("{url}: {error}"));
+    let text = response.body_mut().read_to_string().expect("text");
+    (response.status().as_u16(), serde_json::from_str(&text).unwrap_or_else(|_| panic!("{method} {url}: {text}")))
 }
 
 fn get(url: &str) -> (u16, Value) {
-    ask("GET", url, None, &[])
+    http_request("GET", url, None, &[])
 }
 
 /// An order with these fields, all of them numbers.
-fn order(fields: &[&str]) -> Value {
+fn order_schema(fields: &[&str]) -> Value {
     let fields: Vec<Value> = fields.iter().map(|name| json!({"name": name, "type": "long"})).collect();
     json!({"schema": json!({"type": "record", "name": "Order", "fields": fields}).to_string()})
 }
 
 #[test]
 fn schemas_survive_whatever_the_cluster_survives() {
-    let mut server = Server::start(&[REGISTRY]);
-    let orders = |server: &Server| format!("{}/subjects/orders-value/versions", server.http());
-    let (status, first) = ask("POST", &orders(&server), Some(&order(&["id", "total"])), &[]);
+    let mut server = ServerProcess::start(&[REGISTRY_FLAG]);
+    let orders = |server: &ServerProcess| format!("{}/subjects/orders-value/versions", server.http());
+    let (status, first) = http_request("POST", &orders(&server), Some(&order_schema(&["id", "total"])), &[]);
     assert_eq!((status, &first["id"], &first["version"]), (200, &json!(1), &json!(1)), "{first}");
     // The topic has three replicas: one broker less changes nothing.
     server.ctl("kill leader of _schemas-0");
-    let (status, second) = ask("POST", &orders(&server), Some(&order(&["id"])), &[]);
+    let (status, second) = http_request("POST", &orders(&server), Some(&order_schema(&["id"])), &[]);
     assert_eq!((status, &second["id"]), (200, &json!(2)), "{second}");
     server.kill_process();
     server.start_process();
     assert_eq!(get(&orders(&server)), (200, json!([1, 2])));
     let (_, last) = get(&format!("{}/latest", orders(&server)));
     assert_eq!((&last["id"], &last["schema"]), (&json!(2), &second["schema"]));
-    let (status, refusal) = ask("POST", &orders(&server), Some(&order(&["number"])), &[]);
-    assert_eq!((status, &refusal["error_code"]), (409, &json!(40901)), "{refusal}");
-    assert!(refusal["message"].as_str().expect("a sentence").contains("number"), "{refusal}");
+    let (status, error) = http_request("POST", &orders(&server), Some(&order_schema(&["number"])), &[]);
+    assert_eq!((status, &error["error_code"]), (409, &json!(40901)), "{error}");
+    assert!(error["message"].as_str().expect("a sentence").contains("number"), "{error}");
 }
 
 #[test]
-fn pages_answer_as_the_original_does() {
-    let server = Server::start(&["--ephemeral", REGISTRY]);
+fn the_rest_api_responds_like_the_confluent_registry() {
+    let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
     let url = server.http();
-    let put = |path: &str, body: Value| ask("PUT", &format!("{url}{path}"), Some(&body), &[]);
-    let post = |path: &str, body: &Value| ask("POST", &format!("{url}{path}"), Some(body), &[]);
+    let put = |path: &str, body: Value| http_request("PUT", &format!("{url}{path}"), Some(&body), &[]);
+    let post = |path: &str, body: &Value| http_request("POST", &format!("{url}{path}"), Some(body), &[]);
     let get = |path: &str| get(&format!("{url}{path}"));
-    let delete = |path: &str| ask("DELETE", &format!("{url}{path}"), None, &[]);
+    let delete = |path: &str| http_request("DELETE", &format!("{url}{path}"), None, &[]);
     assert_eq!(get("/config"), (200, json!({"compatibilityLevel": "BACKWARD"})));
     assert_eq!(put("/config/a%2Fb", json!({"compatibility": "full"})), (200, json!({"compatibility": "FULL"})));
     assert_eq!(get("/config/a%2Fb"), (200, json!({"compatibilityLevel": "FULL"})));
-    assert_eq!(post("/subjects/a%2Fb/versions", &order(&["id"])).0, 200);
+    assert_eq!(post("/subjects/a%2Fb/versions", &order_schema(&["id"])).0, 200);
     assert_eq!(get("/subjects"), (200, json!(["a/b"])));
     assert_eq!(get("/schemas/ids/1/versions"), (200, json!([{"subject": "a/b", "version": 1}])));
     assert_eq!(get("/schemas/types"), (200, json!(["AVRO", "JSON", "PROTOBUF"])));
-    let (status, found) = post("/subjects/a%2Fb", &order(&["id"]));
+    let (status, found) = post("/subjects/a%2Fb", &order_schema(&["id"]));
     assert_eq!((status, &found["version"], &found["subject"]), (200, &json!(1), &json!("a/b")));
-    let (_, verdict) = post("/compatibility/subjects/a%2Fb/versions/latest?verbose=true", &order(&["id", "total"]));
+    let (_, verdict) =
+        post("/compatibility/subjects/a%2Fb/versions/latest?verbose=true", &order_schema(&["id", "total"]));
     assert_eq!((&verdict["is_compatible"], verdict["messages"].as_array().map(Vec::len)), (&json!(false), Some(2)));
     assert_eq!(delete("/subjects/a%2Fb"), (200, json!([1])));
     assert_eq!(delete("/subjects/a%2Fb?permanent=true"), (200, json!([1])));
-    for (told, expected) in [
+    for (response, expected) in [
         (get("/subjects/a%2Fb/versions"), (404, 40401)),
         (get("/schemas/ids/1"), (404, 40403)),
         (get("/config/a%2Fb"), (404, 40408)),
@@ -88,27 +90,28 @@ fn pages_answer_as_the_original_does() {
         (get("/subjects/%FF/versions"), (400, 400)),
         (post("/subjects/x/versions", &json!({"schema": "x".repeat(2 << 20)})), (413, 413)),
     ] {
-        assert_eq!((told.0, told.1["error_code"].as_u64()), (expected.0, Some(expected.1)), "{}", told.1);
+        assert_eq!((response.0, response.1["error_code"].as_u64()), (expected.0, Some(expected.1)), "{}", response.1);
     }
 }
 
 /// What a verb prints.
-fn run(server: &Server, words: &[&str]) -> String {
+fn run(server: &ServerProcess, args: &[&str]) -> String {
     let registry = format!("--schema-registry={}", server.http());
-    let output = program(server.folder()).args(words).arg(registry).args(["-b", &server.bootstrap()]).output();
+    let output = kafkarium_command(server.folder()).args(args).arg(registry).args(["-b", &server.bootstrap()]).output();
     let output = output.expect("it starts");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{words:?}: {said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{args:?}: {stderr}");
     String::from_utf8(output.stdout).expect("text")
 }
 
 #[test]
 fn records_are_written_and_read_by_their_schemas() {
-    let server = Server::start(&["--ephemeral", REGISTRY]);
+    let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
     let schema = json!({"type": "record", "name": "Order", "fields": [
         {"name": "id", "type": "long"}, {"name": "city", "type": ["null", "string"], "default": null}]});
     let body = json!({"schema": schema.to_string()});
-    let registered = ask("POST", &format!("{}/subjects/orders-value/versions", server.http()), Some(&body), &[]);
+    let registered =
+        http_request("POST", &format!("{}/subjects/orders-value/versions", server.http()), Some(&body), &[]);
     assert_eq!(registered.0, 200, "{}", registered.1);
     server.ctl("topic create orders --partitions 1 --replicas 3");
     let csv = server.folder().join("orders.csv");
@@ -133,8 +136,8 @@ fn records_are_written_and_read_by_their_schemas() {
 }
 
 #[test]
-fn protobuf_and_json_schema_are_told_as_well() {
-    let server = Server::start(&["--ephemeral", REGISTRY]);
+fn protobuf_and_json_schemas_work_as_well() {
+    let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
     let protobuf = "syntax = \"proto3\"; message Order { int64 id = 1; string city = 2; }";
     let json = json!({"type": "object", "properties": {"id": {"type": "integer"}}, "additionalProperties": false});
     for (kind, schema, wrong) in [
@@ -143,10 +146,12 @@ fn protobuf_and_json_schema_are_told_as_well() {
     ] {
         let (topic, subject) = (kind.to_lowercase(), format!("{kind}-value"));
         let versions = format!("{}/subjects/{subject}/versions", server.http());
-        let (status, told) = ask("POST", &versions, Some(&json!({"schemaType": kind, "schema": schema})), &[]);
-        assert_eq!((status, &told["schemaType"]), (200, &json!(kind)), "{told}");
-        let (status, told) = ask("POST", &versions, Some(&json!({"schemaType": kind, "schema": wrong})), &[]);
-        assert_eq!((status, &told["error_code"]), (409, &json!(40901)), "{told}");
+        let (status, response) =
+            http_request("POST", &versions, Some(&json!({"schemaType": kind, "schema": schema})), &[]);
+        assert_eq!((status, &response["schemaType"]), (200, &json!(kind)), "{response}");
+        let (status, response) =
+            http_request("POST", &versions, Some(&json!({"schemaType": kind, "schema": wrong})), &[]);
+        assert_eq!((status, &response["error_code"]), (409, &json!(40901)), "{response}");
         run(&server, &["produce", &topic, "--schema", &subject, "--value", r#"{"id":7}"#]);
         let read = run(&server, &["consume", &topic, "--from=earliest"]);
         let read: Value = serde_json::from_str(read.trim()).unwrap_or_else(|_| panic!("{kind}: {read}"));
@@ -157,34 +162,34 @@ fn protobuf_and_json_schema_are_told_as_well() {
 }
 
 /// A page as it comes, which is no JSON.
-fn page(url: &str) -> String {
+fn get_text(url: &str) -> String {
     ureq::get(url)
         .call()
-        .and_then(|mut answer| answer.body_mut().read_to_string())
+        .and_then(|mut response| response.body_mut().read_to_string())
         .unwrap_or_else(|error| panic!("{url}: {error}"))
 }
 
 #[test]
 fn a_schema_and_its_values_stay_as_they_were_written() {
-    let server = Server::start(&["--ephemeral", REGISTRY]);
+    let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
     let url = server.http();
     let versions = |subject: &str, body: Value| {
-        let (status, told) = ask("POST", &format!("{url}/subjects/{subject}/versions"), Some(&body), &[]);
-        assert_eq!(status, 200, "{told}");
-        told
+        let (status, response) = http_request("POST", &format!("{url}/subjects/{subject}/versions"), Some(&body), &[]);
+        assert_eq!(status, 200, "{response}");
+        response
     };
     let source = "syntax = \"proto3\";\n// Of the till.\nmessage Receipt {\n  int64 no = 1; // counted\n}\n";
     versions(
         "receipts-value",
         json!({"schemaType": "PROTOBUF", "schema": source, "metadata": {"properties": {"owner": "till"}}}),
     );
-    for place in ["/subjects/receipts-value/versions/latest/schema", "/schemas/ids/1/schema"] {
-        assert_eq!(page(&format!("{url}{place}")), source);
+    for path in ["/subjects/receipts-value/versions/latest/schema", "/schemas/ids/1/schema"] {
+        assert_eq!(get_text(&format!("{url}{path}")), source);
     }
     let (status, found) = get(&format!("{url}/subjects/receipts-value/metadata?key=owner&value=till"));
     assert_eq!((status, &found["version"], &found["schema"]), (200, &json!(1), &json!(source)));
-    let (_, told) = get(&format!("{url}/v1/metadata/id"));
-    assert!(told["scope"]["clusters"]["kafka-cluster"].as_str().is_some_and(|id| !id.is_empty()), "{told}");
+    let (_, response) = get(&format!("{url}/v1/metadata/id"));
+    assert!(response["scope"]["clusters"]["kafka-cluster"].as_str().is_some_and(|id| !id.is_empty()), "{response}");
     let numbers = json!({"type": "object", "properties": {"no": {"type": "integer"}, "sum": {"type": "number"}}});
     versions("sums-value", json!({"schemaType": "JSON", "schema": numbers.to_string()}));
     let value = r#"{"no": 98765432109876543210, "sum":7.50}"#;
@@ -194,10 +199,10 @@ fn a_schema_and_its_values_stay_as_they_were_written() {
 
 #[test]
 fn pages_of_other_sites_reach_no_schemas() {
-    let server = Server::start(&["--ephemeral", REGISTRY]);
+    let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
     let subjects = format!("{}/subjects", server.http());
-    assert_eq!(ask("GET", &subjects, None, &[("host", "example.org")]).0, 403);
-    assert_eq!(ask("GET", &subjects, None, &[("origin", "http://example.org")]).0, 403);
+    assert_eq!(http_request("GET", &subjects, None, &[("host", "example.org")]).0, 403);
+    assert_eq!(http_request("GET", &subjects, None, &[("origin", "http://example.org")]).0, 403);
     assert_eq!(get(&subjects), (200, json!([])));
     assert!(server.events().contains(r#""schema_registry":"http://127.0.0.1:"#));
 }

@@ -1,13 +1,13 @@
 //! The simulator: a seed repeats its run to the byte, and the rules hold under faults that really happened.
 
 use crate::support::on_all_cores;
-use kafkarium::cluster::hosts::sim::faults::Fault;
+use kafkarium::cluster::hosts::sim::faults::SimFault;
+use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
 use kafkarium::cluster::hosts::sim::run::plan_file::PlanFile;
 use kafkarium::cluster::hosts::sim::run::timeline::Timeline;
-use kafkarium::cluster::hosts::sim::run::{ASSERTION, Options, Phase, Run, run};
-use kafkarium::cluster::hosts::sim::stage::Stage;
-use kafkarium::cluster::hosts::sim::world::Happening;
-use kafkarium::cluster::player::{self, LessonHost, Mismatch, Player, SimHost};
+use kafkarium::cluster::hosts::sim::run::{ASSERTION_RULE, RunPhase, SimOptions, SimRun, run};
+use kafkarium::cluster::hosts::sim::world::SimEvent;
+use kafkarium::cluster::player::{self, LessonHost, LessonMismatch, LessonPlayer, SimHost};
 use kafkarium::common::language::parse_line;
 use kafkarium::engine::mutant::Mutant;
 use kafkarium::engine::time::Instant;
@@ -21,20 +21,20 @@ const MUTANTS: [(Mutant, u64, &str); 3] = [
     (Mutant::NoPreVote, 2, "NoDisruptiveCandidate"),
 ];
 
-fn options(seed: u64) -> Options {
-    Options::of(seed)
+fn options(seed: u64) -> SimOptions {
+    SimOptions::for_seed(seed)
 }
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
     let (first, second) = (run(options(7)), run(options(7)));
-    assert_eq!((first.hash, first.happenings), (second.hash, second.happenings));
+    assert_eq!((first.hash, first.trace_lines), (second.hash, second.trace_lines));
     assert_ne!(first.hash, run(options(8)).hash);
 }
 
 #[test]
 fn the_codec_changes_nothing() {
-    let with = run(Options { has_codec: true, ..options(8) });
+    let with = run(SimOptions { has_codec: true, ..options(8) });
     assert!(with.failure.is_none(), "kafkarium sim --seed 8 --codec");
     assert_eq!(with.hash, run(options(8)).hash);
 }
@@ -42,96 +42,101 @@ fn the_codec_changes_nothing() {
 #[test]
 fn a_plan_that_was_written_gives_the_run_of_its_seed() {
     for seed in 11..13 {
-        let options = Options { seconds: Some(seed - 8), has_transfers: seed % 2 == 0, ..options(seed) };
-        let file = PlanFile::of_seed(options);
-        let read = PlanFile::read(&file.write()).expect("what was written can be read");
-        assert_eq!(read.run().finish().hash, run(options).hash, "seed {seed}");
+        let options = SimOptions { seconds: Some(seed - 8), has_transfers: seed % 2 == 0, ..options(seed) };
+        let file = PlanFile::from_seed(options);
+        let read = PlanFile::parse(&file.to_text()).expect("what was written can be read");
+        assert_eq!(read.to_run().finish().hash, run(options).hash, "seed {seed}");
     }
 }
 
 /// The result of `play --check` for the lesson that `sim --emit-demo` writes.
-fn played(options: Options) -> Option<Mismatch> {
-    let file = PlanFile::of_seed(options);
-    let ended = file.run().finish();
-    let text = file.demo(&ended);
-    let demo = player::read("seed.md", &text).unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
-    let mut host = SimHost::of(&demo);
-    let mut player = Player::new(Arc::new(demo));
-    let mismatch = std::iter::from_fn(|| player.next(&mut host)).find_map(Result::err);
+fn play_emitted_lesson(options: SimOptions) -> Option<LessonMismatch> {
+    let file = PlanFile::from_seed(options);
+    let ended = file.to_run().finish();
+    let text = file.to_lesson(&ended);
+    let lesson = player::parse_lesson("seed.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+    let mut host = SimHost::from_lesson(&lesson);
+    let mut player = LessonPlayer::new(Arc::new(lesson));
+    let mismatch = std::iter::from_fn(|| player.play_next(&mut host)).find_map(Result::err);
     // It stops where the rule was broken, or at the end of the run.
     assert_eq!(host.elapsed().as_millis(), u128::from(ended.virtual_ms), "{options:?}");
     mismatch
 }
 
 #[test]
-fn the_demo_of_a_seed_is_its_run_and_tells_the_rule_that_is_broken() {
-    assert_eq!(played(Options { seconds: Some(3), ..options(7) }), None);
+fn the_lesson_of_a_seed_replays_its_run_and_reports_the_violation() {
+    assert_eq!(play_emitted_lesson(SimOptions { seconds: Some(3), ..options(7) }), None);
     for (mutant, seed, rule) in MUTANTS {
-        let mismatch = played(Options { mutant: Some(mutant), ..options(seed) }).expect("a rule is broken");
-        assert!(mismatch.seen.starts_with(rule), "{mismatch}");
+        let mismatch =
+            play_emitted_lesson(SimOptions { mutant: Some(mutant), ..options(seed) }).expect("a rule is broken");
+        assert!(mismatch.actual.starts_with(rule), "{mismatch}");
         assert_eq!(mismatch.seed, Some(seed));
     }
 }
 
 #[test]
-fn a_plan_may_lose_records_where_it_says_so() {
+fn a_plan_loses_records_only_with_may_lose_records() {
     let plan = "seed 7\nbrokers 3\nseconds 6\n\
         4.000000 powerloss 1\n4.000000 powerloss 2\n4.000000 powerloss 3\n\
         4.100000 start 1\n4.200000 start 2\n4.300000 start 3\n";
-    let ended = |plan: &str| PlanFile::read(plan).expect("a plan").run().finish();
+    let ended = |plan: &str| PlanFile::parse(plan).expect("a plan").to_run().finish();
     let careful = ended(plan);
     assert!(careful.failure.is_none() && careful.counts["faults refused"] > 0, "{:?}", careful.counts);
     let careless = ended(&format!("may-lose-records\n{plan}"));
     assert!(careless.failure.is_none(), "{:?}", careless.failure);
     assert_eq!((careless.counts["power losses"], careless.counts.get("faults refused")), (3, None));
-    assert!(careless.account.expect("clients write").counts.lost > 0);
+    assert!(careless.ledger.expect("clients write").counts.lost > 0);
 }
 
 #[test]
 fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
     let at = |ms| Instant::from_millis(ms);
-    let mut run = Run::open(3, 3);
+    let mut run = SimRun::interactive(3, 3);
     // There is no such broker.
-    run.world.plan(at(3_000), Happening::Fault(Arc::new(Fault::Skew(BrokerId(9), 1))));
-    let mut timeline = Timeline::watched(run);
-    let say = |timeline: &mut Timeline, line| timeline.command(parse_line(line).expect("a command")).is_done();
-    assert!(say(&mut timeline, "topic create orders --partitions 1 --replicas 3"));
+    run.world.schedule(at(3_000), SimEvent::Fault(Arc::new(SimFault::Skew(BrokerId(9), 1))));
+    let mut timeline = Timeline::with_observer(run);
+    let execute = |timeline: &mut Timeline, line| timeline.execute(parse_line(line).expect("a command")).is_done();
+    assert!(execute(&mut timeline, "topic create orders --partitions 1 --replicas 3"));
     timeline.run_to(at(9_000));
-    let broken = timeline.broken().expect("the panic is noted").clone();
-    assert_eq!((broken.violation.rule, broken.step), (ASSERTION, timeline.steps() + 1));
-    assert!(timeline.phase() == Phase::Done && timeline.now() < at(3_000) && !timeline.is_in_the_past());
+    let broken = timeline.violation().expect("the panic is noted").clone();
+    assert_eq!((broken.violation.rule, broken.step), (ASSERTION_RULE, timeline.steps() + 1));
+    assert!(timeline.phase() == RunPhase::Done && timeline.now() < at(3_000) && !timeline.is_in_the_past());
     let (steps, hash) = (timeline.steps(), timeline.world().trace.hash());
     timeline.go_to(at(1_000));
     timeline.run_to(at(9_000));
     assert_eq!((timeline.steps(), timeline.world().trace.hash()), (steps, hash));
-    assert!(say(&mut timeline, "expect leader orders-0 != none"), "it can be asked");
-    assert!(!say(&mut timeline, "wait alive = 1 --within 5s"), "a command gets as far as the assertion");
+    assert!(execute(&mut timeline, "expect leader orders-0 != none"), "it can be asked");
+    assert!(!execute(&mut timeline, "wait alive = 1 --within 5s"), "a command gets as far as the assertion");
     assert_eq!((timeline.steps(), timeline.now() < at(3_000)), (steps, true));
 }
 
 #[test]
-fn whoever_looks_for_a_broken_rule_in_vain_has_been_nowhere() {
-    let options = Options { seconds: Some(1), ..options(7) };
-    let mut stage = Stage::paused(Run::new(options, None), 7);
-    let mut say = |line| stage.execute(parse_line(line).expect("a command")).is_done();
-    assert!(say("run 500ms") && !say("rewind --violation"));
+fn a_failed_rewind_to_a_violation_changes_nothing() {
+    let options = SimOptions { seconds: Some(1), ..options(7) };
+    let mut stage = InteractiveSim::paused(SimRun::new(options, None), 7);
+    let mut execute = |line| stage.execute(parse_line(line).expect("a command")).is_done();
+    assert!(execute("run 500ms") && !execute("rewind --violation"));
     assert!(!stage.timeline().is_in_the_past() && stage.timeline().now() <= Instant::from_millis(501));
     assert!(stage.execute(parse_line("kill 3").expect("a command")).is_done());
     assert_eq!(stage.timeline().branch(), 0);
 }
 
 /// So many of the seeds that failed last run here, where nothing is optimised. `.ci/run` has them all.
-const LATEST: usize = 3;
+const RECENT_SEEDS: usize = 3;
 
 #[test]
 fn no_seed_that_failed_lately_fails_again() {
     let path = std::path::PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/seeds.txt");
     let text = std::fs::read_to_string(path).expect("tests/seeds.txt can be read");
     let seeds = text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty());
-    for line in seeds.rev().take(LATEST) {
-        let (seed, story) = line.split_once(": ").expect("a seed and its story");
-        let report = run(recorded(seed));
-        assert!(report.failure.is_none(), "kafkarium sim --seed {seed} ({story}) fails again: {:?}", report.failure);
+    for line in seeds.rev().take(RECENT_SEEDS) {
+        let (seed, description) = line.split_once(": ").expect("a seed and its story");
+        let report = run(parse_seed_line(seed));
+        assert!(
+            report.failure.is_none(),
+            "kafkarium sim --seed {seed} ({description}) fails again: {:?}",
+            report.failure
+        );
     }
 }
 
@@ -142,26 +147,26 @@ fn no_plan_that_failed_fails_again() {
     let files: Vec<_> = std::fs::read_dir(folder).expect("a folder").map(|file| file.expect("a file").path()).collect();
     assert!(!files.is_empty());
     on_all_cores(&files, |path| {
-        let plan = PlanFile::read(&std::fs::read_to_string(path).expect("text")).expect("a plan");
-        let report = plan.run().finish();
+        let plan = PlanFile::parse(&std::fs::read_to_string(path).expect("text")).expect("a plan");
+        let report = plan.to_run().finish();
         assert!(report.failure.is_none(), "kafkarium sim --plan {}: {:?}", path.display(), report.failure);
     });
 }
 
 #[test]
-fn without_the_rule_that_mended_it_a_plan_fails_again() {
-    let mut file = PlanFile::read(include_str!("../plans/79000214.plan")).expect("a plan");
+fn without_its_fix_a_plan_fails_again() {
+    let mut file = PlanFile::parse(include_str!("../plans/79000214.plan")).expect("a plan");
     file.options.mutant = Some(Mutant::LossNotCompared);
-    let broken = file.run().finish().failure.expect("a rule is broken");
+    let broken = file.to_run().finish().failure.expect("a rule is broken");
     assert_eq!(broken.violation.rule, "MetadataLeaderCompleteness");
 }
 
 /// A seed, and the other options of `kafkarium sim`.
-fn recorded(seed: &str) -> Options {
-    let mut words = seed.split(' ');
-    let mut options = options(words.next().and_then(|seed| seed.parse().ok()).expect("a seed"));
-    while let Some(option) = words.next() {
-        let mut value = || words.next().expect("an option with a value");
+fn parse_seed_line(seed: &str) -> SimOptions {
+    let mut args = seed.split(' ');
+    let mut options = options(args.next().and_then(|seed| seed.parse().ok()).expect("a seed"));
+    while let Some(option) = args.next() {
+        let mut value = || args.next().expect("an option with a value");
         match option {
             "--brokers" => options.brokers = Some(value().parse().expect("a number")),
             "--seconds" => options.seconds = Some(value().parse().expect("a number")),

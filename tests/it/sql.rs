@@ -1,9 +1,9 @@
 //! SQL over topics: held against SQLite's own tables, and followed while a broker and the process itself die.
 
-use crate::support::{Server, eventually, number, program};
-use kafkarium::cluster::sql::decoding::Plain;
-use kafkarium::cluster::sql::{Rows, Session, Sight, ValueRef};
-use kafkarium::common::admin::dial::access::Access;
+use crate::support::{ServerProcess, env_number, eventually, kafkarium_command};
+use kafkarium::cluster::sql::decoding::PlainDecoder;
+use kafkarium::cluster::sql::{QueryMonitor, RowSink, SqlSession, ValueRef};
+use kafkarium::common::admin::net::config::ConnectionConfig;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use serde_json::json;
@@ -15,9 +15,9 @@ use std::sync::Arc;
 
 /// Result sets as text, a line a row.
 #[derive(Default)]
-struct Kept(Vec<String>);
+struct RowCollector(Vec<String>);
 
-impl Rows for Kept {
+impl RowSink for RowCollector {
     fn begin(&mut self, _columns: &[String]) -> io::Result<()> {
         Ok(())
     }
@@ -31,34 +31,34 @@ impl Rows for Kept {
         Ok(())
     }
 
-    fn written(&mut self, records: u64) {
+    fn on_written(&mut self, records: u64) {
         self.0.push(format!("{records} written"));
     }
 }
 
-fn session(server: &Server) -> Session {
-    let access = Access::plain(&server.bootstrap(), "test").expect("an address");
-    Session::open(access, None, Arc::new(Plain), Arc::new(Sight::default())).expect("a session")
+fn open_session(server: &ServerProcess) -> SqlSession {
+    let access = ConnectionConfig::plaintext(&server.bootstrap(), "test").expect("an address");
+    SqlSession::open(access, None, Arc::new(PlainDecoder), Arc::new(QueryMonitor::default())).expect("a session")
 }
 
 /// What a query gives, and why it does not.
-fn ask(session: &mut Session, sql: &str) -> Result<Vec<String>, String> {
-    let mut kept = Kept::default();
-    session.run(sql, &mut kept).map_err(|trouble| trouble.to_string())?;
-    Ok(kept.0)
+fn run_query(session: &mut SqlSession, sql: &str) -> Result<Vec<String>, String> {
+    let mut rows = RowCollector::default();
+    session.run(sql, &mut rows).map_err(|error| error.to_string())?;
+    Ok(rows.0)
 }
 
 /// The output and messages of the program for a query.
-fn sql(server: &Server, words: &[&str]) -> (String, String) {
-    let mut command = program(server.folder());
-    let output = command.args(["sql", "-b", &server.bootstrap()]).args(words).output().expect("it starts");
+fn sql_command(server: &ServerProcess, args: &[&str]) -> (String, String) {
+    let mut command = kafkarium_command(server.folder());
+    let output = command.args(["sql", "-b", &server.bootstrap()]).args(args).output().expect("it starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (text(&output.stdout), text(&output.stderr))
 }
 
 /// Writes lines as `produce` takes them.
-fn produce(server: &Server, topic: &str, lines: &[String]) {
-    let mut command = program(server.folder());
+fn produce(server: &ServerProcess, topic: &str, lines: &[String]) {
+    let mut command = kafkarium_command(server.folder());
     command.args(["produce", topic, "--format", "json", "-b", &server.bootstrap()]);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("it starts");
     child.stdin.take().expect("piped").write_all(lines.join("\n").as_bytes()).expect("it reads");
@@ -66,9 +66,9 @@ fn produce(server: &Server, topic: &str, lines: &[String]) {
 }
 
 /// A record: partition, timestamp, key and value.
-type Made = (i32, i64, Option<String>, Option<String>);
+type GeneratedRecord = (i32, i64, Option<String>, Option<String>);
 
-fn record() -> impl Strategy<Value = Made> {
+fn arb_record() -> impl Strategy<Value = GeneratedRecord> {
     let scalar = prop_oneof![
         (-5..100_i64).prop_map(|number| json!(number)),
         "[a-c]{0,2}".prop_map(|text| json!(text)),
@@ -83,7 +83,7 @@ fn record() -> impl Strategy<Value = Made> {
 }
 
 /// A column's number: some are no integers, or no numbers.
-fn operand(around: std::ops::Range<i64>) -> impl Strategy<Value = String> {
+fn arb_operand(around: std::ops::Range<i64>) -> impl Strategy<Value = String> {
     let inside = around.clone();
     prop_oneof![
         8 => around.prop_map(|number| number.to_string()),
@@ -93,10 +93,10 @@ fn operand(around: std::ops::Range<i64>) -> impl Strategy<Value = String> {
 }
 
 /// Boxed: these strategies hold each other by value, and would not fit on a thread's stack.
-fn condition() -> BoxedStrategy<String> {
+fn arb_condition() -> BoxedStrategy<String> {
     let operator = || prop_oneof![Just("="), Just("<"), Just("<="), Just(">"), Just(">="), Just("<>"), Just("is")];
     let of = |column: &'static str, around| {
-        (operator(), operand(around)).prop_map(move |(operator, number)| format!("{column} {operator} {number}"))
+        (operator(), arb_operand(around)).prop_map(move |(operator, number)| format!("{column} {operator} {number}"))
     };
     let one_of = |column: &'static str, around: std::ops::Range<i64>| {
         proptest::collection::vec(around, 1..4).prop_map(move |numbers| {
@@ -122,7 +122,7 @@ fn condition() -> BoxedStrategy<String> {
 }
 
 /// A query over a table that is called `@t`; `@a` is a field of its value.
-fn query() -> impl Strategy<Value = String> {
+fn arb_query() -> impl Strategy<Value = String> {
     let what = prop_oneof![
         Just(("*", "order by partition, offset")),
         Just(("count(*), min(offset), max(timestamp)", "")),
@@ -134,11 +134,11 @@ fn query() -> impl Strategy<Value = String> {
         )),
         Just(("key, @c", "order by timestamp desc, partition, offset limit 7")),
     ];
-    let plain = (what, proptest::collection::vec(condition(), 0..3)).prop_map(|((columns, rest), conditions)| {
+    let plain = (what, proptest::collection::vec(arb_condition(), 0..3)).prop_map(|((columns, rest), conditions)| {
         let conditions: String = conditions.iter().map(|condition| format!(" and {condition}")).collect();
         format!("select {columns} from @t where true{conditions} {rest}")
     });
-    let join = condition().prop_map(|condition| {
+    let join = arb_condition().prop_map(|condition| {
         let condition = condition.replace("@a", "0");
         format!(
             "select count(*), sum(r.offset) from (select * from @t where {condition}) l join @t r on r.key = l.key and r.partition >= l.partition"
@@ -148,23 +148,23 @@ fn query() -> impl Strategy<Value = String> {
 }
 
 /// The query for a table, with fields read by an expression.
-fn written(query: &str, table: &str, field: impl Fn(&str) -> String) -> String {
+fn expand_query(query: &str, table: &str, field: impl Fn(&str) -> String) -> String {
     let fields =
         ["a", "b", "c"].iter().fold(query.to_owned(), |query, name| query.replace(&format!("@{name}"), &field(name)));
     fields.replace("@t", table)
 }
 
 #[test]
-fn a_topic_answers_as_a_table_of_sqlite_with_the_same_records() {
-    let server = Server::start(&[]);
+fn a_topic_gives_the_results_of_an_sqlite_table_with_the_same_records() {
+    let server = ServerProcess::start(&[]);
     let mut runner = TestRunner::new(Config { failure_persistence: None, ..Config::with_cases(60) });
-    let session = RefCell::new(session(&server));
+    let session = RefCell::new(open_session(&server));
     for round in 0..3 {
         let topic = format!("t{round}");
         server.ctl(&format!("topic create {topic} --partitions 3 --replicas 3"));
-        let tree = proptest::collection::vec(record(), 0..150).new_tree(&mut runner).expect("records");
+        let tree = proptest::collection::vec(arb_record(), 0..150).new_tree(&mut runner).expect("records");
         let records = proptest::strategy::ValueTree::current(&tree);
-        let line = |(partition, timestamp, key, value): &Made| {
+        let line = |(partition, timestamp, key, value): &GeneratedRecord| {
             json!({"partition": partition, "timestamp": timestamp, "key": key, "value": value}).to_string()
         };
         produce(&server, &topic, &records.iter().map(line).collect::<Vec<_>>());
@@ -178,19 +178,19 @@ fn a_topic_answers_as_a_table_of_sqlite_with_the_same_records() {
             table.execute("insert into o values (?1, ?2, ?3, ?4, ?5, ?6, ?7)", row).expect("a row");
             *offset += 1;
         }
-        let outcome = runner.run(&query(), |query| {
+        let outcome = runner.run(&arb_query(), |query| {
             let plain =
-                written(&query, "o", |name| format!("(case when json_valid(value) then value ->> '{name}' end)"));
+                expand_query(&query, "o", |name| format!("(case when json_valid(value) then value ->> '{name}' end)"));
             let mut statement = table.prepare(&plain).expect("a query");
             let columns = statement.column_count();
             let mut rows = statement.query([]).expect("it runs");
             let mut expected = Vec::new();
             while let Some(row) = rows.next().expect("a row") {
-                let cells: Vec<ValueRef<'_>> = (0..columns).map(|place| row.get_ref(place).expect("a cell")).collect();
+                let cells: Vec<ValueRef<'_>> = (0..columns).map(|index| row.get_ref(index).expect("a cell")).collect();
                 expected.push(format!("{cells:?}"));
             }
-            let ours = written(&query, &topic, |name| format!("(value ->> '{name}')"));
-            prop_assert_eq!(ask(&mut session.borrow_mut(), &ours), Ok(expected), "{}", ours);
+            let ours = expand_query(&query, &topic, |name| format!("(value ->> '{name}')"));
+            prop_assert_eq!(run_query(&mut session.borrow_mut(), &ours), Ok(expected), "{}", ours);
             Ok(())
         });
         outcome.unwrap_or_else(|failure| panic!("{failure}"));
@@ -198,8 +198,8 @@ fn a_topic_answers_as_a_table_of_sqlite_with_the_same_records() {
 }
 
 /// A cluster with 100 orders in JSON and a record that is none.
-fn with_orders() -> Server {
-    let server = Server::start(&[]);
+fn server_with_orders() -> ServerProcess {
+    let server = ServerProcess::start(&[]);
     for line in
         ["topic create orders --partitions 3 --replicas 3", "topic create big-orders --partitions 2 --replicas 3"]
     {
@@ -216,9 +216,9 @@ fn with_orders() -> Server {
 }
 
 #[test]
-fn a_query_is_asked_on_the_command_line() {
-    let server = with_orders();
-    let (out, err) = sql(
+fn a_query_runs_on_the_command_line() {
+    let server = server_with_orders();
+    let (out, err) = sql_command(
         &server,
         &["select value->>'city' city, count(*), sum(value->>'total') from orders group by 1 order by 2 desc, 1"],
     );
@@ -232,42 +232,46 @@ fn a_query_is_asked_on_the_command_line() {
     assert_eq!(out.lines().collect::<Vec<_>>(), table);
     assert_eq!(err, "1 value of 101 is no JSON: -> and ->> give null for it, and json_each no rows.\n");
     let each = "select count(*) from orders o, json_each(o.value) each where each.key = 'city'";
-    assert_eq!(sql(&server, &["--output", "csv", each]).0, "count(*)\n100\n");
-    let (out, _) =
-        sql(&server, &["--output", "json", "select headers->>'n' n, key from orders where value->>'total' = 7"]);
+    assert_eq!(sql_command(&server, &["--output", "csv", each]).0, "count(*)\n100\n");
+    let (out, _) = sql_command(
+        &server,
+        &["--output", "json", "select headers->>'n' n, key from orders where value->>'total' = 7"],
+    );
     assert_eq!(out, "{\"n\":\"7\",\"key\":\"c2\"}\n");
-    let (out, err) = sql(&server, &["--output", "csv", "select 1 a, 'x,y' b; select count(*) from order"]);
+    let (out, err) = sql_command(&server, &["--output", "csv", "select 1 a, 'x,y' b; select count(*) from order"]);
     assert_eq!(out, "a,b\n1,\"x,y\"\n");
     assert!(err.contains("near \"order\": syntax error"), "{err}");
-    assert!(sql(&server, &["select * from oders"]).1.contains("there is no topic oders: did you mean orders?"));
+    assert!(sql_command(&server, &["select * from oders"]).1.contains("there is no topic oders: did you mean orders?"));
     assert!(
-        sql(&server, &["select o.city from orders o"]).1.contains("a field of a record's JSON is o.value->>'city'")
+        sql_command(&server, &["select o.city from orders o"])
+            .1
+            .contains("a field of a record's JSON is o.value->>'city'")
     );
-    assert!(sql(&server, &["select * from orders where timestamp > ago(5)"]).1.contains("ago('5 min')"));
-    assert!(sql(&server, &[" "]).1.contains("no query"));
-    assert!(sql(&server, &["--chart", "select key, value from orders"]).1.contains("is no number"));
+    assert!(sql_command(&server, &["select * from orders where timestamp > ago(5)"]).1.contains("ago('5 min')"));
+    assert!(sql_command(&server, &[" "]).1.contains("no query"));
+    assert!(sql_command(&server, &["--chart", "select key, value from orders"]).1.contains("is no number"));
     assert!(
-        sql(&server, &["select * from big-orders"])
+        sql_command(&server, &["select * from big-orders"])
             .1
             .contains("put a name with dots or dashes in double quotes: \"big-orders\"")
     );
-    assert!(sql(&server, &["select * from orders where timestamp > '2026-01-31'"]).1.contains("unixepoch("));
+    assert!(sql_command(&server, &["select * from orders where timestamp > '2026-01-31'"]).1.contains("unixepoch("));
 
     let insert = "insert into \"big-orders\" (key, value) select key, value from orders where value->>'total' >= 90";
-    assert!(sql(&server, &[insert]).1.contains("10 records written."));
+    assert!(sql_command(&server, &[insert]).1.contains("10 records written."));
     std::fs::write(server.folder().join("cities.csv"), "city,country\nBerlin,DE\nRome,IT\nBern,CH\n").expect("written");
     let join = "select country, count(*) n from \"big-orders\" b join 'cities.csv' c on c.city = b.value->>'city' group by 1 order by 1";
-    assert_eq!(sql(&server, &["--output", "csv", join]).0, "country,n\nCH,3\nDE,4\nIT,3\n");
-    assert!(sql(&server, &["--db", "orders.db", "create table kept as select * from orders"]).1.is_empty());
+    assert_eq!(sql_command(&server, &["--output", "csv", join]).0, "country,n\nCH,3\nDE,4\nIT,3\n");
+    assert!(sql_command(&server, &["--db", "orders.db", "create table kept as select * from orders"]).1.is_empty());
     let kept = rusqlite::Connection::open(server.folder().join("orders.db")).expect("a file that every tool opens");
     let count: i64 = kept.query_row("select count(*) from kept", [], |row| row.get(0)).expect("a table");
     assert_eq!(count, 101);
-    let (out, err) = sql(
+    let (out, err) = sql_command(
         &server,
         &["--output", "csv", "select sum(high_watermark) from kafkarium_partitions where topic = 'orders'"],
     );
     assert_eq!((out.as_str(), err.as_str()), ("sum(high_watermark)\n101\n", ""));
-    let (out, err) = sql(
+    let (out, err) = sql_command(
         &server,
         &[
             "--output",
@@ -280,7 +284,7 @@ fn a_query_is_asked_on_the_command_line() {
 
 #[test]
 fn a_join_reads_each_topic_once() {
-    let server = Server::start(&[]);
+    let server = ServerProcess::start(&[]);
     for topic in ["orders", "payments", "big-orders"] {
         server.ctl(&format!("topic create {topic} --partitions 3 --replicas 3"));
     }
@@ -290,9 +294,9 @@ fn a_join_reads_each_topic_once() {
         (0..3_000).step_by(3).map(|id| line(json!({"id": id, "order": id, "sum": 2}))).collect();
     produce(&server, "orders", &orders);
     produce(&server, "payments", &payments);
-    let access = Access::plain(&server.bootstrap(), "test").expect("an address");
-    let sight = Arc::new(Sight::default());
-    let mut session = Session::open(access, None, Arc::new(Plain), Arc::clone(&sight)).expect("a session");
+    let access = ConnectionConfig::plaintext(&server.bootstrap(), "test").expect("an address");
+    let progress = Arc::new(QueryMonitor::default());
+    let mut session = SqlSession::open(access, None, Arc::new(PlainDecoder), Arc::clone(&progress)).expect("a session");
     let integer =
         |numbers: &[i64]| numbers.iter().map(|number| format!("Integer({number})")).collect::<Vec<_>>().join(", ");
     for (query, expected) in [
@@ -311,30 +315,30 @@ fn a_join_reads_each_topic_once() {
         ("select count(*) from orders a join orders b using (partition, offset)", vec![3_000]),
         ("select count(*) from payments p left join orders o on cast(o.value->>'id' as text) = p.key", vec![1_000]),
     ] {
-        let before = sight.progress().read;
-        assert_eq!(ask(&mut session, query), Ok(vec![format!("[{}]", integer(&expected))]), "{query}");
-        let read = sight.progress().read - before;
+        let before = progress.progress().read;
+        assert_eq!(run_query(&mut session, query), Ok(vec![format!("[{}]", integer(&expected))]), "{query}");
+        let read = progress.progress().read - before;
         assert!(read <= 6_000, "{read} records were read for {query}");
     }
     let insert = "insert into \"big-orders\" (key) select o.key from orders o join payments p on p.value->>'order' = o.value->>'id'";
-    assert_eq!(ask(&mut session, insert), Ok(vec!["1000 written".to_owned()]));
-    assert_eq!(ask(&mut session, "select count(*) from \"big-orders\""), Ok(vec!["[Integer(1000)]".to_owned()]));
+    assert_eq!(run_query(&mut session, insert), Ok(vec!["1000 written".to_owned()]));
+    assert_eq!(run_query(&mut session, "select count(*) from \"big-orders\""), Ok(vec!["[Integer(1000)]".to_owned()]));
 }
 
 #[test]
-fn what_has_happened_is_a_table() {
-    let server = Server::start(&[]);
+fn cluster_events_are_a_table() {
+    let server = ServerProcess::start(&[]);
     server.ctl("topic create orders --partitions 3 --replicas 3");
     server.ctl("kill 2");
-    let facts = |query: &str| sql(&server, &["--output", "csv", query]);
+    let facts = |query: &str| sql_command(&server, &["--output", "csv", query]);
     let of_orders = "select distinct kind, partition from kafkarium_facts where topic = 'orders' \
         and kind in ('isr_shrunk', 'topic_changed') and timestamp > ago('5 min') order by 1, 2";
-    let told = eventually("every partition has lost a copy", || {
-        let (told, err) = facts(of_orders);
+    let output = eventually("every partition has lost a copy", || {
+        let (output, err) = facts(of_orders);
         assert_eq!(err, "");
-        (told.lines().count() == 5).then_some(told)
+        (output.lines().count() == 5).then_some(output)
     });
-    assert_eq!(told, "kind,partition\nisr_shrunk,0\nisr_shrunk,1\nisr_shrunk,2\ntopic_changed,\n");
+    assert_eq!(output, "kind,partition\nisr_shrunk,0\nisr_shrunk,1\nisr_shrunk,2\ntopic_changed,\n");
     assert_eq!(
         facts("select text from kafkarium_facts where kind = 'broker_died' and broker = 2").0,
         "text\nkill −9 broker 2\n"
@@ -351,7 +355,7 @@ fn what_has_happened_is_a_table() {
     assert_eq!(facts(of_payments).0, "n\n1\n");
     // Another user on this machine, without a cluster.
     let home = tempfile::tempdir().expect("a folder");
-    let mut other = program(home.path());
+    let mut other = kafkarium_command(home.path());
     let other =
         other.args(["sql", "-b", &server.bootstrap(), "select * from kafkarium_facts"]).output().expect("it starts");
     assert!(!other.status.success());
@@ -360,23 +364,23 @@ fn what_has_happened_is_a_table() {
 }
 
 /// A process that follows, ended with its value.
-struct Follower(Child);
+struct FollowProcess(Child);
 
-impl Follower {
-    fn start(server: &Server, query: &str) -> Follower {
-        let mut command = program(server.folder());
+impl FollowProcess {
+    fn start(server: &ServerProcess, query: &str) -> FollowProcess {
+        let mut command = kafkarium_command(server.folder());
         command.args(["sql", "--follow", "--group", "big", "-b", &server.bootstrap(), query]);
-        Follower(command.stderr(Stdio::null()).spawn().expect("it starts"))
+        FollowProcess(command.stderr(Stdio::null()).spawn().expect("it starts"))
     }
 
     /// kill -9.
-    fn die(mut self) {
+    fn kill(mut self) {
         assert!(self.0.try_wait().expect("its state is told").is_none(), "it has ended by itself");
         self.0.kill().expect("it runs");
     }
 }
 
-impl Drop for Follower {
+impl Drop for FollowProcess {
     fn drop(&mut self) {
         // It may have ended already.
         let _ = self.0.kill();
@@ -386,8 +390,8 @@ impl Drop for Follower {
 
 #[test]
 fn each_record_is_written_once_while_brokers_and_the_process_die() {
-    let (count, rounds) = (number("FOLLOW_RECORDS", 60_000), number("FOLLOW_KILLS", 2));
-    let server = Server::start(&[]);
+    let (count, rounds) = (env_number("FOLLOW_RECORDS", 60_000), env_number("FOLLOW_KILLS", 2));
+    let server = ServerProcess::start(&[]);
     for line in [
         "topic create orders --partitions 6 --replicas 3",
         "topic create big --partitions 3 --replicas 3",
@@ -397,15 +401,15 @@ fn each_record_is_written_once_while_brokers_and_the_process_die() {
     }
     let customer = |name: &str| json!({"key": name, "value": {"name": name.repeat(2)}}).to_string();
     produce(&server, "customers", &["a", "b"].map(customer));
-    let mut session = session(&server);
+    let mut session = open_session(&server);
     let mut numbers = |query: &str| {
-        let told = ask(&mut session, query).expect("an answer").remove(0);
-        let parts = told.split(|sign: char| !sign.is_ascii_digit());
+        let output = run_query(&mut session, query).expect("an answer").remove(0);
+        let parts = output.split(|character: char| !character.is_ascii_digit());
         parts.filter_map(|part| part.parse().ok()).collect::<Vec<u64>>()
     };
     let query = "insert into big (value) select json_object('n', o.value->>'n', 'name', c.value->>'name') \
         from orders o left join customers c on c.key = o.value->>'customer' where o.value->>'n' % 2 = 0";
-    let mut followers = VecDeque::from([Follower::start(&server, query), Follower::start(&server, query)]);
+    let mut followers = VecDeque::from([FollowProcess::start(&server, query), FollowProcess::start(&server, query)]);
     for round in 0..rounds {
         let order = |number: u64| {
             let customer = ["a", "b", "c"][usize::try_from(number % 3).expect("small")];
@@ -417,10 +421,10 @@ fn each_record_is_written_once_while_brokers_and_the_process_die() {
         produce(&server, "orders", &first.map(order).collect::<Vec<_>>());
         // In the middle of its work, whatever that is.
         eventually("something is written", || (numbers("select count(*) from big")[0] > before).then_some(()));
-        followers.pop_front().expect("there are two").die();
+        followers.pop_front().expect("there are two").kill();
         let broker = round % 3 + 1;
         server.ctl(&format!("kill {broker}"));
-        followers.push_back(Follower::start(&server, query));
+        followers.push_back(FollowProcess::start(&server, query));
         produce(&server, "orders", &second.map(order).collect::<Vec<_>>());
         server.ctl(&format!("start {broker}"));
     }

@@ -11,25 +11,25 @@ use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// How long anything may take on a machine that has other things to do.
-pub const PATIENCE: Duration = Duration::from_secs(90);
+pub const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Asks again and again until there is an answer.
 ///
 /// # Panics
-/// If there is none within [`PATIENCE`].
-pub fn eventually<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
-    let begun = Instant::now();
+/// If there is none within [`TIMEOUT`].
+pub fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
+    let started = Instant::now();
     loop {
-        if let Some(answer) = ask() {
-            return answer;
+        if let Some(value) = poll() {
+            return value;
         }
-        assert!(begun.elapsed() < PATIENCE, "not within {PATIENCE:?}: {what}");
+        assert!(started.elapsed() < TIMEOUT, "not within {TIMEOUT:?}: {what}");
         std::thread::sleep(Duration::from_millis(2));
     }
 }
 
 /// A number from the environment, or what it is without.
-pub fn number(variable: &str, default: u64) -> u64 {
+pub fn env_number(variable: &str, default: u64) -> u64 {
     std::env::var(variable).map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{variable}={text}")))
 }
 
@@ -51,8 +51,8 @@ pub fn free_ports(count: u16) -> u16 {
     panic!("no {count} ports in a row are free");
 }
 
-/// A kafkarium.
-pub struct Server {
+/// A `kafkarium serve` process with its own folder and ports.
+pub struct ServerProcess {
     folder: PathBuf,
     brokers: u16,
     flags: Vec<String>,
@@ -61,36 +61,37 @@ pub struct Server {
     http: Option<String>,
     child: Child,
     /// The time from the start of the process until it is ready.
-    pub opened_in: Duration,
+    pub startup_time: Duration,
     _home: tempfile::TempDir,
 }
 
-impl Server {
+impl ServerProcess {
     /// Starts one on a folder of its own and waits until it is ready.
-    pub fn start(flags: &[&str]) -> Server {
-        Server::start_on(3, flags, |_| ())
+    pub fn start(flags: &[&str]) -> ServerProcess {
+        ServerProcess::start_on(3, flags, |_| ())
     }
 
     /// The same with the port of the first broker.
-    pub fn start_at(first_port: u16, flags: &[&str]) -> Server {
-        Server::start_with(first_port, 3, flags, |_| ())
+    pub fn start_at(first_port: u16, flags: &[&str]) -> ServerProcess {
+        ServerProcess::start_with(first_port, 3, flags, |_| ())
     }
 
     /// The same with so many brokers, on a folder that something was put into before (its data are in `data`).
-    pub fn start_on(brokers: u16, flags: &[&str], prepare: impl FnOnce(&Path)) -> Server {
-        Server::start_with(free_ports(brokers), brokers, flags, prepare)
+    pub fn start_on(brokers: u16, flags: &[&str], prepare: impl FnOnce(&Path)) -> ServerProcess {
+        ServerProcess::start_with(free_ports(brokers), brokers, flags, prepare)
     }
 
-    fn start_with(first_port: u16, brokers: u16, flags: &[&str], prepare: impl FnOnce(&Path)) -> Server {
+    fn start_with(first_port: u16, brokers: u16, flags: &[&str], prepare: impl FnOnce(&Path)) -> ServerProcess {
         let home = tempfile::tempdir().expect("a temporary folder");
         prepare(home.path());
         let folder = home.path().to_owned();
         let flags: Vec<String> = flags.iter().map(|&flag| flag.to_owned()).collect();
-        let begun = Instant::now();
+        let started = Instant::now();
         let child = spawn(&folder, brokers, &flags, first_port);
-        let opened_in = Duration::ZERO;
-        let mut server = Server { folder, brokers, flags, first_port, http: None, child, opened_in, _home: home };
-        server.await_ready(begun);
+        let startup_time = Duration::ZERO;
+        let mut server =
+            ServerProcess { folder, brokers, flags, first_port, http: None, child, startup_time, _home: home };
+        server.await_ready(started);
         server
     }
 
@@ -123,10 +124,10 @@ impl Server {
 
     /// Runs one command of the command language; the reason if it fails.
     pub fn try_ctl(&self, line: &str) -> Result<String, String> {
-        let words = line.split_whitespace();
+        let args = line.split_whitespace();
         let socket = self.folder.join("control");
-        let mut command = program(&self.folder);
-        let output = command.args(["ctl", "--socket"]).arg(socket).args(words).output().expect("it starts");
+        let mut command = kafkarium_command(&self.folder);
+        let output = command.args(["ctl", "--socket"]).arg(socket).args(args).output().expect("it starts");
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
         if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
     }
@@ -143,7 +144,7 @@ impl Server {
         let pid = rustix::process::Pid::from_child(&self.child);
         rustix::process::kill_process(pid, rustix::process::Signal::TERM).expect("it runs");
         let status = self.child.wait().expect("its end is told");
-        assert!(status.success(), "{status}: {}", self.narration());
+        assert!(status.success(), "{status}: {}", self.stderr());
     }
 
     /// Where it lives.
@@ -159,20 +160,20 @@ impl Server {
     /// Starts the program again on the same folder and ports, and waits until it is ready.
     pub fn start_process(&mut self) {
         let _ = fs::remove_file(self.folder.join("ready"));
-        let begun = Instant::now();
+        let started = Instant::now();
         self.child = spawn(&self.folder, self.brokers, &self.flags, self.first_port);
-        self.await_ready(begun);
+        self.await_ready(started);
     }
 
-    fn await_ready(&mut self, begun: Instant) {
+    fn await_ready(&mut self, started: Instant) {
         let ready = self.folder.join("ready");
         let bootstrap = eventually("the ready file", || {
             if let Some(status) = self.child.try_wait().expect("its state is told") {
-                panic!("kafkarium ended with {status}: {}", self.narration());
+                panic!("kafkarium ended with {status}: {}", self.stderr());
             }
             fs::read_to_string(&ready).ok()
         });
-        self.opened_in = begun.elapsed();
+        self.startup_time = started.elapsed();
         let mut lines = bootstrap.lines();
         assert_eq!(lines.next(), Some(self.bootstrap().as_str()), "what the ready file says");
         self.http = lines.next().map(str::to_owned);
@@ -195,7 +196,7 @@ impl Server {
     }
 
     /// What it wrote to standard error.
-    pub fn narration(&self) -> String {
+    pub fn stderr(&self) -> String {
         fs::read_to_string(self.folder.join("err")).unwrap_or_default()
     }
 
@@ -212,12 +213,12 @@ impl Server {
     }
 }
 
-impl Drop for Server {
+impl Drop for ServerProcess {
     fn drop(&mut self) {
         // It may have ended already.
         let _ = self.child.kill();
         let _ = self.child.wait();
-        let narration = self.narration();
+        let narration = self.stderr();
         if std::thread::panicking() {
             eprintln!("--- kafkarium's last events\n{}\n--- and what it said\n{narration}", self.last_events());
         } else {
@@ -227,9 +228,9 @@ impl Drop for Server {
 }
 
 /// The program with nothing of the user's around it: the one that was built with the tests, unless `KAFKARIUM` names another.
-pub fn program(home: &Path) -> Command {
-    let program = std::env::var_os("KAFKARIUM").unwrap_or_else(|| env!("CARGO_BIN_EXE_kafkarium").into());
-    let mut command = Command::new(program);
+pub fn kafkarium_command(home: &Path) -> Command {
+    let path = std::env::var_os("KAFKARIUM").unwrap_or_else(|| env!("CARGO_BIN_EXE_kafkarium").into());
+    let mut command = Command::new(path);
     command.env_clear().env("HOME", home).env("XDG_RUNTIME_DIR", home).env("RUST_BACKTRACE", "1");
     command.current_dir(home).stdin(Stdio::null());
     command
@@ -237,7 +238,7 @@ pub fn program(home: &Path) -> Command {
 
 fn spawn(folder: &Path, brokers: u16, flags: &[String], first_port: u16) -> Child {
     let append = |name| File::options().create(true).append(true).open(folder.join(name)).expect("a file");
-    let mut command = program(folder);
+    let mut command = kafkarium_command(folder);
     command.args(["serve", "--data=data", "--socket=control", "--ready-file=ready"]);
     command.args([format!("--brokers={brokers}"), format!("--port={first_port}")]).args(flags);
     command.stdout(append("out")).stderr(append("err")).spawn().expect("it starts")

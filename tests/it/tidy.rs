@@ -23,7 +23,7 @@ const LAYERS: &[(&str, &[&str])] = &[
 ];
 
 /// Folders with rooms, what names them in code, and the rooms: each names only those before it, but for tests.
-const ROOMS: [(&str, &str, &[&str]); 3] = [
+const SUBMODULE_ORDER: [(&str, &str, &[&str]); 3] = [
     (
         "src/common",
         "common::",
@@ -73,11 +73,11 @@ fn rust_files(folder: &str) -> Vec<(PathBuf, String)> {
     found.into_iter().map(read).collect()
 }
 
-fn all() -> Vec<(PathBuf, String)> {
+fn all_rust_files() -> Vec<(PathBuf, String)> {
     ["src", "tests", "benches", "examples"].into_iter().flat_map(rust_files).collect()
 }
 
-fn report(kind: &str, found: &[String]) {
+fn assert_none(kind: &str, found: &[String]) {
     assert!(found.is_empty(), "{kind}:\n{}", found.join("\n"));
 }
 
@@ -100,24 +100,24 @@ fn arrows_of_dependency_point_down() {
             }
         }
     }
-    report("imports against the layers", &found);
+    assert_none("imports against the layers", &found);
 }
 
 #[test]
-fn rooms_name_only_those_before_them() {
+fn submodules_import_only_earlier_ones() {
     let mut found = Vec::new();
-    for (folder, prefix, rooms) in ROOMS {
+    for (folder, prefix, modules) in SUBMODULE_ORDER {
         for (path, text) in rust_files(folder) {
-            let place = path.strip_prefix(folder).expect("below it");
-            let name = place.iter().next().and_then(|part| part.to_str()).expect("a name").trim_end_matches(".rs");
+            let relative = path.strip_prefix(folder).expect("below it");
+            let name = relative.iter().next().and_then(|part| part.to_str()).expect("a name").trim_end_matches(".rs");
             if ["mod", "lib"].contains(&name) || path.ends_with("tests.rs") {
                 continue;
             }
-            let at = rooms.iter().position(|room| *room == name);
+            let at = modules.iter().position(|module| *module == name);
             let at = at.unwrap_or_else(|| panic!("{}: `{name}` is no room of the list", path.display()));
             let code = text.lines().take_while(|line| *line != "mod tests {").enumerate();
             for (number, line) in code.filter(|(_, line)| !line.trim_start().starts_with("//")) {
-                for later in &rooms[at + 1..] {
+                for later in &modules[at + 1..] {
                     if line.contains(&format!("{prefix}{later}")) {
                         found.push(format!("{}:{}: `{name}` names `{later}`", path.display(), number + 1));
                     }
@@ -125,24 +125,25 @@ fn rooms_name_only_those_before_them() {
             }
         }
     }
-    report("imports against the order of the rooms", &found);
+    assert_none("imports against the order of the rooms", &found);
 }
 
 #[test]
-fn files_that_comments_name_are_there() {
-    let files: Vec<String> = all().into_iter().map(|(path, _)| format!("/{}", path.display())).collect();
+fn files_that_comments_name_exist() {
+    let files: Vec<String> = all_rust_files().into_iter().map(|(path, _)| format!("/{}", path.display())).collect();
     let mut found = Vec::new();
-    for (path, text) in all() {
+    for (path, text) in all_rust_files() {
         for (number, line) in text.lines().enumerate().filter(|(_, line)| line.trim_start().starts_with("//")) {
             let named = line.split('`').skip(1).step_by(2).filter(|name| {
-                name.ends_with(".rs") && name.chars().all(|sign| sign.is_ascii_alphanumeric() || "_/.".contains(sign))
+                name.ends_with(".rs")
+                    && name.chars().all(|character| character.is_ascii_alphanumeric() || "_/.".contains(character))
             });
             for name in named.filter(|name| !files.iter().any(|file| file.ends_with(&format!("/{name}")))) {
                 found.push(format!("{}:{}: there is no `{name}`", path.display(), number + 1));
             }
         }
     }
-    report("files that are named and not there", &found);
+    assert_none("files that are named and not there", &found);
 }
 
 #[test]
@@ -157,7 +158,7 @@ fn the_core_is_pure() {
             }
         }
     }
-    report("impurities in the core", &found);
+    assert_none("impurities in the core", &found);
 }
 
 /// Otherwise the tests of crash points would miss the change.
@@ -179,7 +180,7 @@ fn one_module_changes_the_files_of_a_data_folder() {
             found.extend(used.map(|call| format!("{}: {call}", path.display())));
         }
     }
-    report("calls that belong to store/files.rs", &found);
+    assert_none("calls that belong to store/files.rs", &found);
 }
 
 #[test]
@@ -198,7 +199,7 @@ fn all_output_is_escaped_for_terminals() {
             }
         }
     }
-    report("output that bypasses `common::escape`", &found);
+    assert_none("output that bypasses `common::escape`", &found);
 }
 
 #[test]
@@ -209,7 +210,7 @@ fn only_a_simulated_world_plants_bugs() {
         "src/cluster/hosts/sim",
         "src/common/language/values.rs",
         "src/cli/sim.rs",
-        "src/cli/hunt.rs",
+        "src/cli/mutant_search.rs",
         "src/cli/world.rs",
     ];
     let found: Vec<String> = rust_files("src")
@@ -220,13 +221,13 @@ fn only_a_simulated_world_plants_bugs() {
         })
         .map(|(path, _)| path.display().to_string())
         .collect();
-    report("files that name planted bugs", &found);
+    assert_none("files that name planted bugs", &found);
 }
 
 #[test]
 fn files_functions_and_lines_stay_short() {
     let mut found = Vec::new();
-    for (path, text) in all() {
+    for (path, text) in all_rust_files() {
         if is_generated(&text) {
             continue;
         }
@@ -239,17 +240,17 @@ fn files_functions_and_lines_stay_short() {
                 found.push(format!("{}:{}: longer than {COLUMNS_MAX} columns", path.display(), number + 1));
             }
         }
-        for (start, length) in functions(&text) {
+        for (start, length) in function_spans(&text) {
             if length > FUNCTION_LINES_MAX {
                 found.push(format!("{}:{start}: a function of {length} lines", path.display()));
             }
         }
     }
-    report("too long", &found);
+    assert_none("too long", &found);
 }
 
 /// Each function's first line and its length in lines, by the indentation that rustfmt keeps.
-fn functions(text: &str) -> Vec<(usize, usize)> {
+fn function_spans(text: &str) -> Vec<(usize, usize)> {
     let lines: Vec<&str> = text.lines().collect();
     let mut found = Vec::new();
     for (index, line) in lines.iter().enumerate() {
@@ -272,13 +273,13 @@ fn functions(text: &str) -> Vec<(usize, usize)> {
 }
 
 #[test]
-fn every_file_says_what_it_is_for() {
-    let missing: Vec<String> = all()
+fn every_file_has_a_module_comment() {
+    let missing: Vec<String> = all_rust_files()
         .into_iter()
         .filter(|(_, text)| !text.trim_start().starts_with("//!"))
         .map(|(path, _)| path.display().to_string())
         .collect();
-    report("files that do not begin with `//!`", &missing);
+    assert_none("files that do not begin with `//!`", &missing);
 }
 
 /// Words that add nothing to a name: "The group." over `group`.
@@ -288,13 +289,14 @@ const FILLERS: [&str; 16] =
 /// Whether a comment says only what the line below it names.
 fn repeats_the_name(comment: &str, below: &str) -> bool {
     let code = if below.starts_with("pub(") { below.split_once(") ").map_or("", |(_, code)| code) } else { below };
-    let mut words = code.split(|sign: char| !sign.is_alphanumeric() && sign != '_').filter(|word| !word.is_empty());
+    let mut words =
+        code.split(|character: char| !character.is_alphanumeric() && character != '_').filter(|word| !word.is_empty());
     let is_keyword =
         |word: &&str| ["pub", "async", "const", "fn", "struct", "enum", "type", "trait", "static"].contains(word);
     let name = words.find(|word| !is_keyword(word)).unwrap_or_default().replace('_', "").to_lowercase();
-    let said = comment.trim_end_matches('.').to_lowercase();
-    let said: String = said.split(' ').filter(|word| !FILLERS.contains(word)).collect();
-    said.is_empty() || said.trim_end_matches('s') == name.trim_end_matches('s')
+    let text = comment.trim_end_matches('.').to_lowercase();
+    let text: String = text.split(' ').filter(|word| !FILLERS.contains(word)).collect();
+    text.is_empty() || text.trim_end_matches('s') == name.trim_end_matches('s')
 }
 
 #[test]
@@ -316,7 +318,7 @@ fn comments_say_more_than_the_name_below_them() {
             before = line;
         }
     }
-    report("comments that repeat the name below them", &found);
+    assert_none("comments that repeat the name below them", &found);
 }
 
 #[test]
@@ -324,7 +326,7 @@ fn nothing_is_left_over() {
     // Written in two parts, so that this file does not find itself.
     let marks = [["FIX", "ME"], ["XX", "X:"], ["dbg", "!("], ["todo", "!("], ["unimplemented", "!("], ["#[ign", "ore"]];
     let mut found = Vec::new();
-    for (path, text) in all() {
+    for (path, text) in all_rust_files() {
         for (number, line) in text.lines().enumerate() {
             for [a, b] in marks {
                 if line.contains(&format!("{a}{b}")) {
@@ -333,7 +335,7 @@ fn nothing_is_left_over() {
             }
         }
     }
-    report("left-overs", &found);
+    assert_none("left-overs", &found);
 }
 
 #[test]
@@ -346,5 +348,5 @@ fn no_test_file_is_forgotten() {
         .map(|path| path.file_stem().expect("a name").to_string_lossy().into_owned())
         .filter(|name| name != "main" && !main.contains(&format!("mod {name};")))
         .collect();
-    report("test files that no binary holds", &forgotten);
+    assert_none("test files that no binary holds", &forgotten);
 }

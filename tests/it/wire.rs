@@ -11,7 +11,7 @@ use kafkarium::protocol::codec::{self, DecodeError, RequestHeader, Response};
 use kafkarium::protocol::error::ErrorCode;
 use kafkarium::protocol::records::{BatchBuilder, Compression};
 use kafkarium::protocol::schema::{self, Field, FieldType, Schema};
-use kafkarium::protocol::{batch::Batch, records, tree};
+use kafkarium::protocol::{batch::Batch, field_tree, records};
 use proptest::prelude::*;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -19,14 +19,14 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 
 /// The system's allocator, counting for each thread what is held and what was held at most.
-struct Counting;
+struct CountingAllocator;
 
 thread_local! {
     static HELD: Cell<isize> = const { Cell::new(0) };
     static PEAK: Cell<isize> = const { Cell::new(0) };
 }
 
-fn count(change: isize) {
+fn record_allocation(change: isize) {
     // A thread that is being torn down has no counters any more.
     let _ = HELD.try_with(|held| {
         held.set(held.get() + change);
@@ -39,36 +39,36 @@ fn signed(size: usize) -> isize {
 }
 
 // SAFETY: every call is handed on to the system's allocator unchanged; the counters allocate nothing.
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        count(signed(layout.size()));
+        record_allocation(signed(layout.size()));
         // SAFETY: the caller's promises are the system's.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        count(-signed(layout.size()));
+        record_allocation(-signed(layout.size()));
         // SAFETY: as above.
         unsafe { System.dealloc(pointer, layout) }
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        count(signed(size) - signed(layout.size()));
+        record_allocation(signed(size) - signed(layout.size()));
         // SAFETY: as above.
         unsafe { System.realloc(pointer, layout, size) }
     }
 }
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 /// What this thread holds, in bytes, beyond what it gave back for others.
-pub fn held() -> isize {
+pub fn held_bytes() -> isize {
     HELD.with(Cell::get)
 }
 
 /// What `work` held at most, in bytes, beyond what was held before.
-fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
+fn peak_bytes<T>(work: impl FnOnce() -> T) -> (T, usize) {
     let before = HELD.with(Cell::get);
     PEAK.with(|peak| peak.set(before));
     let result = work();
@@ -76,9 +76,9 @@ fn peak_of<T>(work: impl FnOnce() -> T) -> (T, usize) {
 }
 
 /// Choices, as bytes: proptest shrinks them, and none left means zero, the smallest choice.
-struct Choices<'a>(&'a [u8]);
+struct Entropy<'a>(&'a [u8]);
 
-impl Choices<'_> {
+impl Entropy<'_> {
     fn byte(&mut self) -> u8 {
         match self.0.split_first() {
             Some((first, rest)) => {
@@ -95,14 +95,14 @@ impl Choices<'_> {
 }
 
 /// Writes one message of a schema that is right in every length.
-struct Writer<'a, 'b> {
+struct RandomMessageWriter<'a, 'b> {
     out: BytesMut,
-    choices: &'a mut Choices<'b>,
+    choices: &'a mut Entropy<'b>,
     version: i16,
     is_flexible: bool,
 }
 
-impl Writer<'_, '_> {
+impl RandomMessageWriter<'_, '_> {
     fn varint(&mut self, mut value: usize) {
         while value >= 0x80 {
             self.out.put_u8(u8::try_from(value & 0x7F).expect("seven bits") | 0x80);
@@ -132,9 +132,9 @@ impl Writer<'_, '_> {
         for field in fields.iter().filter(|field| field.is_in(version)) {
             let Some(tag) = field.tag else { continue };
             if self.choices.below(3) > 0 {
-                let whole = std::mem::take(&mut self.out);
+                let outer = std::mem::take(&mut self.out);
                 self.value(field.kind, field.is_nullable(version));
-                tagged.push((tag, std::mem::replace(&mut self.out, whole)));
+                tagged.push((tag, std::mem::replace(&mut self.out, outer)));
             }
         }
         if self.choices.below(5) == 4 {
@@ -195,7 +195,7 @@ impl Writer<'_, '_> {
 }
 
 /// Every served message: API, version, and whether it is the request.
-fn messages() -> impl Iterator<Item = (ApiKey, i16, bool)> {
+fn all_messages() -> impl Iterator<Item = (ApiKey, i16, bool)> {
     let versions = |api: ApiKey| (api.min_version()..=api.max_version()).map(move |version| (api, version));
     ApiKey::ALL
         .iter()
@@ -209,7 +209,7 @@ fn schema_of(api: ApiKey, is_request: bool) -> &'static Schema {
 }
 
 /// The header of a message's frame, without the frame's length.
-fn head(api: ApiKey, version: i16, is_request: bool) -> BytesMut {
+fn frame_header(api: ApiKey, version: i16, is_request: bool) -> BytesMut {
     let mut frame = BytesMut::new();
     let is_flexible = version >= schema_of(api, is_request).flexible_from;
     if is_request {
@@ -228,11 +228,11 @@ fn head(api: ApiKey, version: i16, is_request: bool) -> BytesMut {
     frame
 }
 
-fn write(api: ApiKey, version: i16, is_request: bool, entropy: &[u8]) -> Bytes {
+fn random_frame(api: ApiKey, version: i16, is_request: bool, entropy: &[u8]) -> Bytes {
     let schema = schema_of(api, is_request);
-    let mut choices = Choices(entropy);
-    let mut writer = Writer {
-        out: head(api, version, is_request),
+    let mut choices = Entropy(entropy);
+    let mut writer = RandomMessageWriter {
+        out: frame_header(api, version, is_request),
         choices: &mut choices,
         version,
         is_flexible: version >= schema.flexible_from,
@@ -263,7 +263,7 @@ fn round_trip(api: ApiKey, version: i16, is_request: bool, frame: Bytes) -> Resu
 /// Decodes what may be anything: no panic, and no more memory than a bounded multiple of the frame.
 fn decode_hostile(api: ApiKey, version: i16, is_request: bool, frame: Bytes) {
     let size = frame.len();
-    let (_, peak) = peak_of(|| {
+    let (_, peak) = peak_bytes(|| {
         if is_request {
             codec::decode_request(frame).is_ok()
         } else {
@@ -284,24 +284,24 @@ proptest! {
 
     #[test]
     fn the_walk_and_the_crate_agree_on_every_message(entropy in prop::collection::vec(any::<u8>(), 0..400)) {
-        for (api, version, is_request) in messages() {
-            let frame = write(api, version, is_request, &entropy);
+        for (api, version, is_request) in all_messages() {
+            let frame = random_frame(api, version, is_request, &entropy);
             let result = round_trip(api, version, is_request, frame.clone());
             prop_assert!(result.is_ok(), "{} {version}, request {is_request}: {result:?}", api.name());
             let tree = match is_request {
-                true => tree::of_request(&frame, 10_000),
-                false => tree::of_response(api, version, &frame, 10_000),
+                true => field_tree::from_request(&frame, 10_000),
+                false => field_tree::from_response(api, version, &frame, 10_000),
             };
             let tree = tree.expect("a header");
-            prop_assert_eq!((tree.error, tree.left_out), (None, 0));
+            prop_assert_eq!((tree.error, tree.omitted), (None, 0));
             prop_assert!(tree.nodes.iter().all(|node| node.range.end <= frame.len()));
         }
     }
 
     #[test]
     fn a_frame_that_is_cut_short_is_refused(entropy in prop::collection::vec(any::<u8>(), 0..200), at in 0.0..1.0_f64) {
-        for (api, version, is_request) in messages() {
-            let frame = write(api, version, is_request, &entropy);
+        for (api, version, is_request) in all_messages() {
+            let frame = random_frame(api, version, is_request, &entropy);
             #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, clippy::cast_precision_loss)]
             let cut = (at * frame.len() as f64) as usize;
             decode_hostile(api, version, is_request, frame.slice(..cut));
@@ -322,10 +322,10 @@ proptest! {
             prop::collection::vec(any::<u8>(), 1..4),
         ],
     ) {
-        for (api, version, is_request) in messages() {
-            let mut frame = BytesMut::from(write(api, version, is_request, &entropy));
+        for (api, version, is_request) in all_messages() {
+            let mut frame = BytesMut::from(random_frame(api, version, is_request, &entropy));
             // The header's key and version stay, so that it is this message that is damaged.
-            let from = head(api, version, is_request).len();
+            let from = frame_header(api, version, is_request).len();
             if frame.len() == from {
                 continue;
             }
@@ -341,9 +341,9 @@ proptest! {
     fn a_response_of_one_version_is_encoded_or_refused_in_every_other(
         entropy in prop::collection::vec(any::<u8>(), 0..400),
     ) {
-        let responses = messages().filter(|(.., is_request)| !is_request);
+        let responses = all_messages().filter(|(.., is_request)| !is_request);
         for (api, from, _) in responses {
-            let frame = write(api, from, false, &entropy);
+            let frame = random_frame(api, from, false, &entropy);
             let (_, response) = codec::decode_response(api, from, frame).expect("rightly written");
             for version in api.min_version()..=api.max_version() {
                 let header = RequestHeader { api, version, correlation_id: 7, client_id: None, client_host: None };
@@ -357,8 +357,8 @@ proptest! {
 
     #[test]
     fn noise_neither_panics_nor_allocates(noise in prop::collection::vec(any::<u8>(), 0..300)) {
-        for (api, version, is_request) in messages() {
-            let mut frame = head(api, version, is_request);
+        for (api, version, is_request) in all_messages() {
+            let mut frame = frame_header(api, version, is_request);
             frame.put_slice(&noise);
             decode_hostile(api, version, is_request, frame.freeze());
         }
@@ -375,7 +375,7 @@ proptest! {
         let good = BatchBuilder::new().value(1, b"one").value(2, b"two").build().expect("a batch");
         let mut header = good.header;
         header.attributes = codec;
-        let (_, peak) = peak_of(|| records::decode(&Batch::seal(header, Bytes::from(noise))).is_ok());
+        let (_, peak) = peak_bytes(|| records::decode(&Batch::from_parts(header, Bytes::from(noise))).is_ok());
         // The codecs' own state is what there is to hold: a few hundred kilobytes, but for zstd, whose frame names its
         // window.
         prop_assert!(peak <= if codec == 4 { 160 << 20 } else { 4 << 20 }, "{peak} bytes held for codec {codec}");
@@ -386,7 +386,7 @@ proptest! {
             let mut body = good.body().to_vec();
             let at = flipped.index(body.len());
             body[at] ^= 0x10;
-            let _ = records::decode(&Batch::seal(good.header, Bytes::from(body)));
+            let _ = records::decode(&Batch::from_parts(good.header, Bytes::from(body)));
         }
     }
 }
@@ -394,9 +394,9 @@ proptest! {
 /// The bytes that make `kafka-protocol` abort the process when it sees them unwalked.
 #[test]
 fn a_claim_of_two_thousand_million_topics_is_refused() {
-    let mut frame = head(ApiKey::Metadata, 0, true);
+    let mut frame = frame_header(ApiKey::Metadata, 0, true);
     frame.put_i32(i32::MAX);
-    let (result, peak) = peak_of(|| codec::decode_request(frame.freeze()));
+    let (result, peak) = peak_bytes(|| codec::decode_request(frame.freeze()));
     assert!(matches!(result, Err(DecodeError::Malformed { what: "Metadata", .. })), "{result:?}");
     assert!(peak < 4096, "{peak} bytes held");
 }
@@ -404,17 +404,17 @@ fn a_claim_of_two_thousand_million_topics_is_refused() {
 /// A frame within every limit of size, all of it elements.
 #[test]
 fn a_request_of_nothing_but_elements_is_refused() {
-    let mut frame = head(ApiKey::Metadata, 0, true);
+    let mut frame = frame_header(ApiKey::Metadata, 0, true);
     let count = 1_000_000;
     frame.put_i32(count);
     frame.put_bytes(0, usize::try_from(count).expect("fits") * 2);
-    let (result, peak) = peak_of(|| codec::decode_request(frame.freeze()));
+    let (result, peak) = peak_bytes(|| codec::decode_request(frame.freeze()));
     assert!(matches!(result, Err(DecodeError::Malformed { what: "Metadata", .. })), "{result:?}");
     assert!(peak < 4096, "{peak} bytes held");
 }
 
 /// What a request is filled with: one element in every array, the same number everywhere.
-struct Filling {
+struct FilledRequest {
     number: i8,
     is_null: bool,
     out: BytesMut,
@@ -422,11 +422,12 @@ struct Filling {
     is_flexible: bool,
 }
 
-impl Filling {
+impl FilledRequest {
     fn request(api: ApiKey, version: i16, number: i8, is_null: bool) -> Bytes {
         let schema = schema::request(api);
         let is_flexible = version >= schema.flexible_from;
-        let mut filling = Filling { number, is_null, out: head(api, version, true), version, is_flexible };
+        let mut filling =
+            FilledRequest { number, is_null, out: frame_header(api, version, true), version, is_flexible };
         filling.structure(schema.fields);
         filling.out.freeze()
     }
@@ -484,9 +485,9 @@ impl Filling {
 }
 
 /// Sends a request on a connection of its own: the frame of the answer, or nothing where the connection is closed instead.
-fn ask(port: u16, frame: &[u8]) -> Option<Bytes> {
+fn send_frame(port: u16, frame: &[u8]) -> Option<Bytes> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
-    stream.set_read_timeout(Some(support::PATIENCE)).expect("a socket");
+    stream.set_read_timeout(Some(support::TIMEOUT)).expect("a socket");
     stream.write_all(&u32::try_from(frame.len()).expect("short").to_be_bytes()).expect("sent");
     stream.write_all(frame).expect("sent");
     let mut length = [0; 4];
@@ -496,18 +497,18 @@ fn ask(port: u16, frame: &[u8]) -> Option<Bytes> {
         Err(error) if matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset) => return None,
         Err(error) => panic!("neither an answer nor an end: {error}"),
     }
-    let mut answer = vec![0; u32::from_be_bytes(length) as usize];
-    stream.read_exact(&mut answer).expect("a whole answer");
-    Some(Bytes::from(answer))
+    let mut response = vec![0; u32::from_be_bytes(length) as usize];
+    stream.read_exact(&mut response).expect("a whole answer");
+    Some(Bytes::from(response))
 }
 
 /// The APIs that a broker reports: key, first and last version.
-fn told_versions(port: u16) -> Vec<(i16, i16, i16)> {
-    let answer = ask(port, &Filling::request(ApiKey::ApiVersions, 0, 0, false)).expect("an answer");
-    match codec::decode_response(ApiKey::ApiVersions, 0, answer).expect("readable") {
-        (_, Response::ApiVersions(told)) => {
-            assert_eq!(told.error_code, 0);
-            told.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect()
+fn advertised_versions(port: u16) -> Vec<(i16, i16, i16)> {
+    let response = send_frame(port, &FilledRequest::request(ApiKey::ApiVersions, 0, 0, false)).expect("an answer");
+    match codec::decode_response(ApiKey::ApiVersions, 0, response).expect("readable") {
+        (_, Response::ApiVersions(advertised)) => {
+            assert_eq!(advertised.error_code, 0);
+            advertised.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version)).collect()
         }
         other => panic!("ApiVersions is answered, not {other:?}"),
     }
@@ -516,13 +517,13 @@ fn told_versions(port: u16) -> Vec<(i16, i16, i16)> {
 /// Every response can be encoded in the version of its request: for every API, every version that brokers report, and
 /// every broker. For the next version on either side, only ApiVersions gets a response, and the broker keeps running.
 #[test]
-fn a_live_broker_answers_every_api_in_every_version_that_it_tells_of() {
-    let server = support::Server::start(&[]);
+fn a_live_broker_serves_every_api_in_every_advertised_version() {
+    let server = support::ServerProcess::start(&[]);
     server.ctl("topic create orders --partitions 6");
-    let told = told_versions(server.port(1));
-    assert_eq!(told.len(), ApiKey::ALL.len());
+    let advertised = advertised_versions(server.port(1));
+    assert_eq!(advertised.len(), ApiKey::ALL.len());
     let mut wrong = Vec::new();
-    for &(key, first, last) in &told {
+    for &(key, first, last) in &advertised {
         let api = ApiKey::from_key(key).expect("an API of the table");
         for version in first - 1..=last + 1 {
             // Produce is reported from version 0 on, for old clients, and refused below 3, as in Kafka.
@@ -530,12 +531,12 @@ fn a_live_broker_answers_every_api_in_every_version_that_it_tells_of() {
             for (number, is_null) in [(0, false), (5, false), (1, true), (-1, true)] {
                 // Broker 1 is not to be unregistered: it is the one that is asked.
                 let number = if api == ApiKey::UnregisterBroker { 7 } else { number };
-                let frame = Filling::request(api, version, number, is_null);
+                let frame = FilledRequest::request(api, version, number, is_null);
                 assert_eq!(codec::decode_request(frame.clone()).is_ok(), is_served, "{} {version}", api.name());
-                let answer = ask(server.port(1 + u16::from(is_null)), &frame);
-                let is_right = match answer {
-                    Some(answer) if is_served => codec::decode_response(api, version, answer).is_ok(),
-                    Some(answer) => api == ApiKey::ApiVersions && is_told_in_version_zero(answer),
+                let response = send_frame(server.port(1 + u16::from(is_null)), &frame);
+                let is_right = match response {
+                    Some(response) if is_served => codec::decode_response(api, version, response).is_ok(),
+                    Some(response) => api == ApiKey::ApiVersions && is_v0_unsupported_version(response),
                     None => !is_served && api != ApiKey::ApiVersions,
                 };
                 if !is_right {
@@ -546,13 +547,13 @@ fn a_live_broker_answers_every_api_in_every_version_that_it_tells_of() {
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
     for broker in 1..=3 {
-        assert_eq!(told_versions(server.port(broker)), told, "broker {broker} goes on");
+        assert_eq!(advertised_versions(server.port(broker)), advertised, "broker {broker} goes on");
     }
 }
 
 /// The answer to an ApiVersions request from the future (KIP-511).
-fn is_told_in_version_zero(answer: Bytes) -> bool {
-    let read = codec::decode_response(ApiKey::ApiVersions, 0, answer);
+fn is_v0_unsupported_version(response: Bytes) -> bool {
+    let read = codec::decode_response(ApiKey::ApiVersions, 0, response);
     let unsupported = ErrorCode::UnsupportedVersion.code();
-    matches!(read, Ok((_, Response::ApiVersions(told))) if told.error_code == unsupported && !told.api_keys.is_empty())
+    matches!(read, Ok((_, Response::ApiVersions(advertised))) if advertised.error_code == unsupported && !advertised.api_keys.is_empty())
 }

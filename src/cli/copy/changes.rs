@@ -6,15 +6,15 @@
 //! Not here: how new topics and partitions are copied. The copy starts again and resumes after the records that it has
 //! written.
 
-use super::Copy;
-use super::plan::{Plan, Planned, failed};
-use crate::cli::exit::{Failure, Outcome};
+use super::CopyArgs;
+use super::plan::{CopyPlan, PlannedTopic, failed_error};
+use crate::cli::connection::ConnectionArgs;
+use crate::cli::exit::{CliError, CliResult};
 use crate::cli::output;
-use crate::cli::remote::Bootstrap;
-use crate::client::copying::Lane;
+use crate::client::copying::PartitionCopy;
 use crate::client::metadata::TopicPartition;
 use crate::common::admin;
-use crate::common::admin::copies::{self, Cluster, Which};
+use crate::common::admin::topic_copy::{self, ClusterInfo, OffsetSpec};
 use crate::common::language::{Command, Reply, TopicCommand};
 use crate::sorted::{SortedMap, SortedSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,12 +23,12 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// How often the topics of the source are read while a copy follows.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What has changed since the copy was planned.
 #[derive(Debug, Default)]
-pub struct Changes {
-    is_new: AtomicBool,
+pub struct SourceChanges {
+    needs_restart: AtomicBool,
     /// Ends the copy that is under way.
     ending: Mutex<Option<Arc<AtomicBool>>>,
     /// The copy's topics that were written to.
@@ -40,21 +40,21 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Changes {
+impl SourceChanges {
     /// Whether the copy has to restart.
-    pub fn is_new(&self) -> bool {
-        self.is_new.load(Ordering::Acquire)
+    pub fn needs_restart(&self) -> bool {
+        self.needs_restart.load(Ordering::Acquire)
     }
 
     /// There is something to copy that is not being copied.
-    pub fn tell(&self) {
-        self.is_new.store(true, Ordering::Release);
+    pub fn request_restart(&self) {
+        self.needs_restart.store(true, Ordering::Release);
         lock(&self.ending).iter().for_each(|ending| ending.store(true, Ordering::Release));
     }
 
     /// Restarts. False if nothing has changed.
-    pub fn take(&self) -> bool {
-        self.is_new.swap(false, Ordering::AcqRel)
+    pub fn take_restart(&self) -> bool {
+        self.needs_restart.swap(false, Ordering::AcqRel)
     }
 
     /// Whether a topic of the copy has only what was copied to it.
@@ -63,7 +63,7 @@ impl Changes {
     }
 
     /// A copy of these topics is under way, until the flag is set.
-    fn begin(&self, plan: &Plan, is_ending: &Arc<AtomicBool>) {
+    fn on_copy_started(&self, plan: &CopyPlan, is_ending: &Arc<AtomicBool>) {
         *lock(&self.ending) = Some(Arc::clone(is_ending));
         lock(&self.copied).extend(plan.topics.iter().map(|topic| topic.to.clone()));
     }
@@ -73,92 +73,106 @@ impl Changes {
 ///
 /// # Errors
 /// If some are gone, unless that is allowed: then the copy goes on behind them.
-pub fn check(
-    lanes: &mut SortedMap<TopicPartition, Lane>,
+pub fn check_gaps(
+    partitions: &mut SortedMap<TopicPartition, PartitionCopy>,
     allows_gaps: bool,
-    from: &Bootstrap,
-) -> Result<bool, Failure> {
-    let names: SortedSet<String> = lanes.keys().map(|at| at.topic.clone()).collect();
+    from: &ConnectionArgs,
+) -> Result<bool, CliError> {
+    let names: SortedSet<String> = partitions.keys().map(|at| at.topic.clone()).collect();
     let names: Vec<String> = names.into_iter().collect();
-    let firsts = copies::offsets(&names, Which::First, &mut from.remote()?).map_err(failed)?;
-    let ends = copies::offsets(&names, Which::LastEnd, &mut from.remote()?).map_err(failed)?;
-    let (mut gone, mut is_anew) = (Vec::new(), false);
-    for (at, lane) in lanes.iter_mut() {
-        let (next, first) = (lane.progress.next, firsts.get(at).copied().unwrap_or(0));
+    let firsts =
+        topic_copy::list_offsets(&names, OffsetSpec::Earliest, &mut from.transport()?).map_err(failed_error)?;
+    let ends =
+        topic_copy::list_offsets(&names, OffsetSpec::HighWatermark, &mut from.transport()?).map_err(failed_error)?;
+    let (mut deleted, mut is_recreated) = (Vec::new(), false);
+    for (at, partition) in partitions.iter_mut() {
+        let (next, first) = (partition.progress.next, firsts.get(at).copied().unwrap_or(0));
         if let Some(end) = ends.get(at).filter(|end| next > **end) {
-            let here = copies::cluster(&mut from.remote()?).map_err(failed)?;
-            if here.topics.get(&at.topic).is_some_and(|topic| topic.id == lane.progress.source) {
-                output::narrate(&format!("{at}: the original has lost its records from {end} on, which were copied."));
-                lane.progress.next = *end;
+            let source = topic_copy::describe_cluster(&mut from.transport()?).map_err(failed_error)?;
+            if source.topics.get(&at.topic).is_some_and(|topic| topic.id == partition.progress.source) {
+                output::print_notice(&format!(
+                    "{at}: the original has lost its records from {end} on, which were copied."
+                ));
+                partition.progress.next = *end;
             } else {
-                is_anew = true;
+                is_recreated = true;
             }
         } else if next < first {
             // What was gone before anything was copied is no part of the copy.
-            if lane.progress.copied > 0 {
-                gone.push(format!("{at}, offsets {next} to {}", first - 1));
+            if partition.progress.copied > 0 {
+                deleted.push(format!("{at}, offsets {next} to {}", first - 1));
             }
-            lane.progress.next = first;
+            partition.progress.next = first;
         }
     }
-    if gone.is_empty() {
-        return Ok(is_anew);
+    if deleted.is_empty() {
+        return Ok(is_recreated);
     }
-    let told = format!("the original has deleted records that were not copied: {}", gone.join("; "));
+    let message = format!("the original has deleted records that were not copied: {}", deleted.join("; "));
     if !allows_gaps {
-        return Err(failed(format!("{told}. --allow-gaps continues after them")));
+        return Err(failed_error(format!("{message}. --allow-gaps continues after them")));
     }
-    output::narrate(&format!("Records are missing in the copy: {told}."));
-    Ok(is_anew)
+    output::print_notice(&format!("Records are missing in the copy: {message}."));
+    Ok(is_recreated)
 }
 
 /// Adds partitions to the topics of the copy, as many as the source has.
-pub fn grow(plan: &Plan, there: &Bootstrap) -> Outcome {
+pub fn add_partitions(plan: &CopyPlan, target: &ConnectionArgs) -> CliResult {
     for topic in plan.topics.iter().filter(|topic| topic.lacks_partitions) {
         let (name, partitions) = (topic.to.clone(), i32::try_from(topic.partitions).ok());
         let command = Command::Topic(TopicCommand::Alter { name, partitions, config: Vec::new() });
-        match admin::run(&command, &mut there.remote()?) {
-            Some(Reply::Failed { reason, .. }) => return Err(failed(reason)),
-            _ => output::narrate(&format!("{} has {} partitions now, as the original.", topic.to, topic.partitions)),
+        match admin::run(&command, &mut target.transport()?) {
+            Some(Reply::Failed { reason, .. }) => return Err(failed_error(reason)),
+            _ => {
+                output::print_notice(&format!("{} has {} partitions now, as the original.", topic.to, topic.partitions))
+            }
         }
     }
     Ok(())
 }
 
 /// Observes the topics of the source until it is dropped, and ends the copy when there is more to copy.
-pub struct Watch {
+pub struct SourceWatcher {
     over: Arc<(Mutex<bool>, Condvar)>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Watch {
+impl SourceWatcher {
     /// Starts, if the copy follows.
-    pub fn begin(copy: &Copy, plan: &Plan, from: &Bootstrap, is_ending: &Arc<AtomicBool>) -> Result<Watch, Failure> {
-        copy.changes.begin(plan, is_ending);
+    pub fn start(
+        copy: &CopyArgs,
+        plan: &CopyPlan,
+        from: &ConnectionArgs,
+        is_ending: &Arc<AtomicBool>,
+    ) -> Result<SourceWatcher, CliError> {
+        copy.changes.on_copy_started(plan, is_ending);
         let over = Arc::new((Mutex::new(false), Condvar::new()));
-        let mut watch = Watch { over: Arc::clone(&over), thread: None };
+        let mut watch = SourceWatcher { over: Arc::clone(&over), thread: None };
         if !copy.follow {
             return Ok(watch);
         }
-        let (mut remote, changes) = (from.remote()?, Arc::clone(&copy.changes));
+        let (mut remote, changes) = (from.transport()?, Arc::clone(&copy.changes));
         let (known, patterns) = (plan.topics.clone(), copy.topics.clone());
-        let is_meant = move |name: &str| patterns.is_empty() || patterns.iter().any(|pattern| pattern.fits(name));
-        let look = move || {
+        let is_selected = move |name: &str| patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(name));
+        let poll = move || {
             let mut is_over = lock(&over.0);
             while !*is_over {
-                is_over = over.1.wait_timeout(is_over, LOOK_EVERY).unwrap_or_else(PoisonError::into_inner).0;
+                is_over = over.1.wait_timeout(is_over, POLL_INTERVAL).unwrap_or_else(PoisonError::into_inner).0;
                 // The next attempt may succeed; the copy itself reports that it waits.
-                if !*is_over && copies::cluster(&mut remote).is_ok_and(|here| has_changed(&known, &here, &is_meant)) {
-                    return changes.tell();
+                if !*is_over
+                    && topic_copy::describe_cluster(&mut remote)
+                        .is_ok_and(|source| has_changed(&known, &source, &is_selected))
+                {
+                    return changes.request_restart();
                 }
             }
         };
-        watch.thread = Some(std::thread::Builder::new().name("topics".to_owned()).spawn(look)?);
+        watch.thread = Some(std::thread::Builder::new().name("topics".to_owned()).spawn(poll)?);
         Ok(watch)
     }
 }
 
-impl Drop for Watch {
+impl Drop for SourceWatcher {
     fn drop(&mut self) {
         *lock(&self.over.0) = true;
         self.over.1.notify_all();
@@ -169,13 +183,13 @@ impl Drop for Watch {
 }
 
 /// Whether there is something to copy that is not being copied.
-fn has_changed(known: &[Planned], here: &Cluster, is_meant: &dyn Fn(&str) -> bool) -> bool {
+fn has_changed(known: &[PlannedTopic], source: &ClusterInfo, is_selected: &dyn Fn(&str) -> bool) -> bool {
     // In one cluster the copies are among the topics.
-    let is_same_cluster = known.iter().any(|topic| here.topics.contains_key(&topic.to) && topic.to != topic.from);
-    here.topics.iter().filter(|(_, topic)| !topic.is_internal).any(|(name, topic)| {
+    let is_same_cluster = known.iter().any(|topic| source.topics.contains_key(&topic.to) && topic.to != topic.from);
+    source.topics.iter().filter(|(_, topic)| !topic.is_internal).any(|(name, topic)| {
         match known.iter().find(|known| known.from == *name) {
             Some(known) => known.id != topic.id || known.partitions < topic.leaders.len(),
-            None => !is_same_cluster && is_meant(name),
+            None => !is_same_cluster && is_selected(name),
         }
     })
 }

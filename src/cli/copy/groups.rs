@@ -5,11 +5,11 @@
 //!
 //! Not here: which offset corresponds to which (`client::copying`), and the commit (`admin::groups`).
 
-use super::patterns::Pattern;
-use super::plan::{Plan, failed};
-use crate::cli::exit::Failure;
-use crate::cli::remote::Bootstrap;
-use crate::client::copying::Lane;
+use super::patterns::NamePattern;
+use super::plan::{CopyPlan, failed_error};
+use crate::cli::connection::ConnectionArgs;
+use crate::cli::exit::CliError;
+use crate::client::copying::PartitionCopy;
 use crate::client::metadata::TopicPartition;
 use crate::common::admin::groups::offsets;
 use crate::common::language::Reply;
@@ -18,35 +18,42 @@ use std::mem;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Groups that are asked about on one connection.
-const GROUPS_AT_ONCE: usize = 100;
+/// How many groups are queried on one connection.
+const GROUPS_PER_CONNECTION: usize = 100;
 /// How often the positions of groups are read while a copy follows.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// An offset of each partition.
 type Offsets = SortedMap<TopicPartition, i64>;
 /// The committed offsets of groups in one of the clusters.
-pub type Groups = SortedMap<String, Offsets>;
+pub type OffsetsByGroup = SortedMap<String, Offsets>;
 
-/// The committed offsets of the groups that are copied. With `persists` it waits until a dead broker is replaced.
-pub fn find(patterns: &[Pattern], plan: &Plan, from: &Bootstrap, persists: bool) -> Result<Groups, Failure> {
+/// The committed offsets of the groups that are copied. With `retries` it waits until a dead broker is replaced.
+pub fn fetch_group_offsets(
+    patterns: &[NamePattern],
+    plan: &CopyPlan,
+    from: &ConnectionArgs,
+    retries: bool,
+) -> Result<OffsetsByGroup, CliError> {
     if patterns.is_empty() {
-        return Ok(Groups::new());
+        return Ok(OffsetsByGroup::new());
     }
-    let remote = || if persists { from.persistent() } else { from.remote() };
-    let names = offsets::groups(&mut remote()?).map_err(failed)?;
-    if let Some(name) = patterns.iter().filter_map(Pattern::alone).find(|name| !names.iter().any(|n| n == name)) {
-        return Err(failed(format!("there is no group {name}")));
+    let remote = || if retries { from.retrying_transport() } else { from.transport() };
+    let names = offsets::list_groups(&mut remote()?).map_err(failed_error)?;
+    if let Some(name) =
+        patterns.iter().filter_map(NamePattern::as_literal).find(|name| !names.iter().any(|n| n == name))
+    {
+        return Err(failed_error(format!("there is no group {name}")));
     }
-    let meant: Vec<String> =
-        names.into_iter().filter(|name| patterns.iter().any(|pattern| pattern.fits(name))).collect();
-    let mut groups = Groups::new();
-    for names in meant.chunks(GROUPS_AT_ONCE) {
+    let selected: Vec<String> =
+        names.into_iter().filter(|name| patterns.iter().any(|pattern| pattern.matches(name))).collect();
+    let mut groups = OffsetsByGroup::new();
+    for names in selected.chunks(GROUPS_PER_CONNECTION) {
         // A connection tries again for a while, and no longer.
         let mut remote = remote()?;
         for name in names {
-            let mut found = offsets::of(name, &mut remote).map_err(failed)?;
-            found.retain(|at, _| plan.spans.contains_key(at));
+            let mut found = offsets::committed_offsets(name, &mut remote).map_err(failed_error)?;
+            found.retain(|at, _| plan.offset_ranges.contains_key(at));
             if !found.is_empty() {
                 groups.insert(name.clone(), found);
             }
@@ -56,74 +63,77 @@ pub fn find(patterns: &[Pattern], plan: &Plan, from: &Bootstrap, persists: bool)
 }
 
 /// The offsets in the copy for offsets of the source.
-pub fn places<'a>(stands: &Offsets, lane: impl Fn(&TopicPartition) -> Option<&'a Lane>) -> Offsets {
-    let place = |(from, offset): (&TopicPartition, &i64)| {
+pub fn translate_offsets<'a>(
+    committed: &Offsets,
+    lane: impl Fn(&TopicPartition) -> Option<&'a PartitionCopy>,
+) -> Offsets {
+    let mapped = |(from, offset): (&TopicPartition, &i64)| {
         let lane = lane(from)?;
         // Where nothing was copied it has nothing to read.
-        let found = lane.progress.places.find(*offset);
-        Some((lane.to.clone(), found.map_or(i64::MAX, |place| place.offset)))
+        let found = lane.progress.offset_map.translate(*offset);
+        Some((lane.to.clone(), found.map_or(i64::MAX, |mapped| mapped.offset)))
     };
-    stands.iter().filter_map(place).collect()
+    committed.iter().filter_map(mapped).collect()
 }
 
 /// The state that the copy and the observer of groups share.
 #[derive(Debug, Default)]
-enum Desk {
+enum TranslationSlot {
     #[default]
     Empty,
     /// The committed offsets in the source.
-    Asked(Groups),
+    Requested(OffsetsByGroup),
     /// Where that is in the copy.
-    Answered(Groups),
+    Translated(OffsetsByGroup),
     /// The copy has ended.
     Closed,
 }
 
 /// Updates the positions of groups in the copy as long as the copy follows.
 #[derive(Debug, Default)]
-pub struct Pursuit {
-    desk: Mutex<Desk>,
+pub struct OffsetSync {
+    slot: Mutex<TranslationSlot>,
     changed: Condvar,
 }
 
-impl Pursuit {
-    fn desk(&self) -> MutexGuard<'_, Desk> {
-        self.desk.lock().unwrap_or_else(PoisonError::into_inner)
+impl OffsetSync {
+    fn slot(&self) -> MutexGuard<'_, TranslationSlot> {
+        self.slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Called by the copy: returns the offsets for the groups that the observer has asked about.
-    pub fn answer<'a>(&self, lane: impl Fn(&TopicPartition) -> Option<&'a Lane>) {
-        let mut desk = self.desk();
-        if let Desk::Asked(groups) = &*desk {
-            let placed = groups.iter().map(|(name, stands)| (name.clone(), places(stands, &lane)));
-            *desk = Desk::Answered(placed.collect());
+    pub fn translate_pending<'a>(&self, lane: impl Fn(&TopicPartition) -> Option<&'a PartitionCopy>) {
+        let mut slot = self.slot();
+        if let TranslationSlot::Requested(groups) = &*slot {
+            let translated = groups.iter().map(|(name, committed)| (name.clone(), translate_offsets(committed, &lane)));
+            *slot = TranslationSlot::Translated(translated.collect());
             self.changed.notify_all();
         }
     }
 
     /// The copy has ended.
-    pub fn end(&self) {
-        *self.desk() = Desk::Closed;
+    pub fn close(&self) {
+        *self.slot() = TranslationSlot::Closed;
         self.changed.notify_all();
     }
 
     /// Updates the positions until the copy has ended. Failures are retried the next time, and reported at the end.
-    pub fn run(&self, look: impl Fn() -> Result<Groups, Failure>, to: &Bootstrap) {
-        let mut put = Groups::new();
+    pub fn run(&self, fetch: impl Fn() -> Result<OffsetsByGroup, CliError>, to: &ConnectionArgs) {
+        let mut put = OffsetsByGroup::new();
         loop {
-            let is_open = |desk: &mut Desk| !matches!(desk, Desk::Closed);
-            let waited = self.changed.wait_timeout_while(self.desk(), LOOK_EVERY, is_open);
-            if matches!(*waited.unwrap_or_else(PoisonError::into_inner).0, Desk::Closed) {
+            let is_open = |slot: &mut TranslationSlot| !matches!(slot, TranslationSlot::Closed);
+            let waited = self.changed.wait_timeout_while(self.slot(), POLL_INTERVAL, is_open);
+            if matches!(*waited.unwrap_or_else(PoisonError::into_inner).0, TranslationSlot::Closed) {
                 return;
             }
-            let Ok(groups) = look() else { continue };
-            let Some(placed) = self.ask(groups) else { return };
-            for (name, offsets) in placed {
+            let Ok(groups) = fetch() else { continue };
+            let Some(translated) = self.request_translation(groups) else { return };
+            for (name, offsets) in translated {
                 if put.get(&name) == Some(&offsets) {
                     continue;
                 }
-                let Ok(mut remote) = to.remote() else { break };
-                if let Reply::Done { .. } = offsets::put(&name, &offsets, true, &mut remote) {
+                let Ok(mut remote) = to.transport() else { break };
+                if let Reply::Done { .. } = offsets::reset_to(&name, &offsets, true, &mut remote) {
                     put.insert(name, offsets);
                 }
             }
@@ -131,25 +141,25 @@ impl Pursuit {
     }
 
     /// Where groups are in the copy; `None` once it has ended.
-    fn ask(&self, groups: Groups) -> Option<Groups> {
-        let mut desk = self.desk();
-        if matches!(*desk, Desk::Closed) {
+    fn request_translation(&self, groups: OffsetsByGroup) -> Option<OffsetsByGroup> {
+        let mut slot = self.slot();
+        if matches!(*slot, TranslationSlot::Closed) {
             return None;
         }
-        *desk = Desk::Asked(groups);
-        let waited = self.changed.wait_while(desk, |desk| matches!(desk, Desk::Asked(_)));
+        *slot = TranslationSlot::Requested(groups);
+        let waited = self.changed.wait_while(slot, |slot| matches!(slot, TranslationSlot::Requested(_)));
         match mem::take(&mut *waited.unwrap_or_else(PoisonError::into_inner)) {
-            Desk::Answered(placed) => Some(placed),
-            Desk::Empty | Desk::Asked(_) | Desk::Closed => None,
+            TranslationSlot::Translated(translated) => Some(translated),
+            TranslationSlot::Empty | TranslationSlot::Requested(_) | TranslationSlot::Closed => None,
         }
     }
 }
 
 /// Ends the updates when the copy ends, for any reason.
-pub struct Ending<'a>(pub Option<&'a Pursuit>);
+pub struct OffsetSyncGuard<'a>(pub Option<&'a OffsetSync>);
 
-impl Drop for Ending<'_> {
+impl Drop for OffsetSyncGuard<'_> {
     fn drop(&mut self) {
-        self.0.iter().for_each(|pursuit| pursuit.end());
+        self.0.iter().for_each(|sync| sync.close());
     }
 }

@@ -4,68 +4,68 @@ use std::str::FromStr;
 
 /// A name, or the beginning and the end of many with anything between.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pattern {
-    begin: String,
+pub struct NamePattern {
+    prefix: String,
     /// What follows the star; `None` without one.
-    end: Option<String>,
+    suffix: Option<String>,
 }
 
-impl FromStr for Pattern {
+impl FromStr for NamePattern {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<Pattern, String> {
-        let (begin, end) = text.split_once('*').map_or((text, None), |(begin, end)| (begin, Some(end)));
-        if text.is_empty() || end.is_some_and(|end| end.contains('*')) {
+    fn from_str(text: &str) -> Result<NamePattern, String> {
+        let (prefix, suffix) = text.split_once('*').map_or((text, None), |(prefix, suffix)| (prefix, Some(suffix)));
+        if text.is_empty() || suffix.is_some_and(|suffix| suffix.contains('*')) {
             return Err(format!("`{text}` is not a name: write orders, or 'orders-*' with one star"));
         }
-        Ok(Pattern { begin: begin.to_owned(), end: end.map(str::to_owned) })
+        Ok(NamePattern { prefix: prefix.to_owned(), suffix: suffix.map(str::to_owned) })
     }
 }
 
-impl Pattern {
+impl NamePattern {
     /// The name, if it is one alone.
-    pub fn alone(&self) -> Option<&str> {
-        self.end.is_none().then_some(&self.begin)
+    pub fn as_literal(&self) -> Option<&str> {
+        self.suffix.is_none().then_some(&self.prefix)
     }
 
     /// The text that the star matches; nothing if the pattern has no star.
-    fn star<'a>(&self, name: &'a str) -> Option<&'a str> {
-        match &self.end {
-            None => (name == self.begin).then_some(""),
-            Some(end) => name.strip_prefix(self.begin.as_str())?.strip_suffix(end.as_str()),
+    fn star_match<'a>(&self, name: &'a str) -> Option<&'a str> {
+        match &self.suffix {
+            None => (name == self.prefix).then_some(""),
+            Some(suffix) => name.strip_prefix(self.prefix.as_str())?.strip_suffix(suffix.as_str()),
         }
     }
 
     /// Whether a name fits.
-    pub fn fits(&self, name: &str) -> bool {
-        self.star(name).is_some()
+    pub fn matches(&self, name: &str) -> bool {
+        self.star_match(name).is_some()
     }
 }
 
 /// What names become.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rename {
-    from: Pattern,
-    to: Pattern,
+pub struct RenameRule {
+    from: NamePattern,
+    to: NamePattern,
 }
 
-impl FromStr for Rename {
+impl FromStr for RenameRule {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<Rename, String> {
+    fn from_str(text: &str) -> Result<RenameRule, String> {
         let wrong = || format!("`{text}` is not a new name: write orders=orders-copy or '*=copy-*'");
         let (from, to) = text.split_once('=').ok_or_else(wrong)?;
-        let rename = Rename { from: from.parse()?, to: to.parse()? };
+        let rename = RenameRule { from: from.parse()?, to: to.parse()? };
         // One name for many would be one topic for all of them.
-        if rename.from.end.is_some() != rename.to.end.is_some() { Err(wrong()) } else { Ok(rename) }
+        if rename.from.suffix.is_some() != rename.to.suffix.is_some() { Err(wrong()) } else { Ok(rename) }
     }
 }
 
-impl Rename {
+impl RenameRule {
     /// What a name becomes, if it is one of those meant.
     pub fn apply(&self, name: &str) -> Option<String> {
-        let star = self.from.star(name)?;
-        Some(format!("{}{star}{}", self.to.begin, self.to.end.as_deref().unwrap_or_default()))
+        let star = self.from.star_match(name)?;
+        Some(format!("{}{star}{}", self.to.prefix, self.to.suffix.as_deref().unwrap_or_default()))
     }
 }
 
@@ -75,21 +75,21 @@ mod tests {
 
     #[test]
     fn a_star_stands_for_anything() {
-        let fits = |pattern: &str, name: &str| pattern.parse::<Pattern>().expect(pattern).fits(name);
-        assert!(fits("orders", "orders") && !fits("orders", "orders-1"));
-        assert!(fits("orders-*", "orders-1") && fits("*", "x") && fits("*.dlt", "orders.dlt"));
-        assert!(!fits("ab*ba", "aba"), "nothing counts twice");
-        assert!("".parse::<Pattern>().is_err() && "a*b*".parse::<Pattern>().is_err());
+        let matches = |pattern: &str, name: &str| pattern.parse::<NamePattern>().expect(pattern).matches(name);
+        assert!(matches("orders", "orders") && !matches("orders", "orders-1"));
+        assert!(matches("orders-*", "orders-1") && matches("*", "x") && matches("*.dlt", "orders.dlt"));
+        assert!(!matches("ab*ba", "aba"), "nothing counts twice");
+        assert!("".parse::<NamePattern>().is_err() && "a*b*".parse::<NamePattern>().is_err());
     }
 
     #[test]
     fn what_stands_for_the_star_is_kept() {
-        let renamed = |rule: &str, name: &str| rule.parse::<Rename>().expect(rule).apply(name);
+        let renamed = |rule: &str, name: &str| rule.parse::<RenameRule>().expect(rule).apply(name);
         assert_eq!(renamed("orders=copy", "orders").as_deref(), Some("copy"));
         assert_eq!(renamed("prod.*=test.*.copy", "prod.orders").as_deref(), Some("test.orders.copy"));
         assert_eq!(renamed("orders=copy", "payments"), None);
         for wrong in ["orders", "orders=", "*=copy", "orders=copy-*"] {
-            assert!(wrong.parse::<Rename>().is_err(), "{wrong}");
+            assert!(wrong.parse::<RenameRule>().is_err(), "{wrong}");
         }
     }
 }

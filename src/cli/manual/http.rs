@@ -2,22 +2,22 @@
 //!
 //! Not here: the texts, which are beside the endpoints (`http`).
 
+use crate::http::list_endpoints;
 use crate::http::metrics::METRICS;
-use crate::http::pages;
 use std::fmt::Write as _;
 
-/// What can be asked.
-pub fn endpoints() -> String {
+/// The table of endpoints.
+pub fn endpoints_table() -> String {
     let mut text = "| request | answer |\n|---|---|\n".to_owned();
-    for (request, answer) in pages() {
+    for (request, summary) in list_endpoints() {
         // Writing into a string cannot fail.
-        let _ = writeln!(text, "| `{request}` | {answer} |");
+        let _ = writeln!(text, "| `{request}` | {summary} |");
     }
     text
 }
 
 /// Every metric.
-pub fn metrics() -> String {
+pub fn metrics_table() -> String {
     let mut text = "| metric | labels | what it says |\n|---|---|---|\n".to_owned();
     for metric in METRICS {
         let labels = metric.labels.iter().map(|label| format!("`{label}`")).collect::<Vec<_>>().join(", ");

@@ -11,12 +11,12 @@ mod reference;
 mod settings;
 mod terms;
 
-pub use pages::pages as written;
+pub use pages::generate_pages as written;
 
-use super::exit::{Exit, Failure, Outcome};
+use super::exit::{CliError, CliResult, ExitStatus};
 use super::output;
 use crate::common::escape;
-use crate::common::language::catalogue;
+use crate::common::language::command_docs;
 use clap::Args;
 use jiff::Timestamp;
 use std::fmt::Write as _;
@@ -48,23 +48,23 @@ const FILES: &[(&str, &str)] = &[
 
 /// Arguments of `completions`.
 #[derive(Debug, Args)]
-pub struct Completions {
+pub struct CompletionsArgs {
     /// The shell
     shell: clap_complete::Shell,
 }
 
-impl Completions {
+impl CompletionsArgs {
     /// Writes the script to standard output.
-    pub fn run(&self) -> Outcome {
+    pub fn run(&self) -> CliResult {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut super::grammar(), "kafkarium", &mut script);
-        escape::stdout().write_all(&script).map_err(Failure::from)
+        escape::stdout().write_all(&script).map_err(CliError::from)
     }
 }
 
 /// Arguments of `man`.
 #[derive(Debug, Args)]
-pub struct Manual {
+pub struct ManArgs {
     /// Write a manual page for each command into this folder
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
@@ -76,44 +76,44 @@ pub struct Manual {
     docs: Option<PathBuf>,
 }
 
-impl Manual {
+impl ManArgs {
     /// Writes the page, or all of them.
-    pub fn run(&self) -> Outcome {
+    pub fn run(&self) -> CliResult {
         if let Some(folder) = &self.docs {
             return written(folder)?
                 .into_iter()
-                .try_for_each(|(path, text)| std::fs::write(path, text).map_err(Failure::from));
+                .try_for_each(|(path, text)| std::fs::write(path, text).map_err(CliError::from));
         }
         match &self.dir {
-            None if self.markdown => output::text(&reference::page(&super::grammar())),
-            None => escape::stdout().write_all(&page()?).map_err(Failure::from),
+            None if self.markdown => output::print_text(&reference::render_page(&super::grammar())),
+            None => escape::stdout().write_all(&main_page()?).map_err(CliError::from),
             Some(folder) => {
                 std::fs::create_dir_all(folder)?;
                 let mut grammar = super::grammar().disable_help_subcommand(true);
                 grammar.build();
-                pages_of(&grammar, &date(), folder)?;
-                std::fs::write(folder.join("kafkarium.1"), page()?).map_err(Failure::from)
+                write_pages(&grammar, &page_date(), folder)?;
+                std::fs::write(folder.join("kafkarium.1"), main_page()?).map_err(CliError::from)
             }
         }
     }
 }
 
 /// The date in the heads of the pages: today, or `SOURCE_DATE_EPOCH` (seconds since 1970) for reproducible packages.
-fn date() -> String {
-    let said = std::env::var("SOURCE_DATE_EPOCH").ok().and_then(|seconds| seconds.trim().parse().ok());
-    let at = said.and_then(|seconds| Timestamp::from_second(seconds).ok()).unwrap_or_else(Timestamp::now);
+fn page_date() -> String {
+    let epoch = std::env::var("SOURCE_DATE_EPOCH").ok().and_then(|seconds| seconds.trim().parse().ok());
+    let at = epoch.and_then(|seconds| Timestamp::from_second(seconds).ok()).unwrap_or_else(Timestamp::now);
     at.strftime("%Y-%m-%d").to_string()
 }
 
 /// A page for a verb and for each below it.
-fn pages_of(verb: &clap::Command, date: &str, folder: &Path) -> io::Result<()> {
-    verb.get_subcommands().filter(|verb| !verb.is_hide_set()).try_for_each(|verb| pages_of(verb, date, folder))?;
+fn write_pages(verb: &clap::Command, date: &str, folder: &Path) -> io::Result<()> {
+    verb.get_subcommands().filter(|verb| !verb.is_hide_set()).try_for_each(|verb| write_pages(verb, date, folder))?;
     clap_mangen::Man::new(verb.clone()).date(date).generate_to(folder).map(drop)
 }
 
 /// The main page.
-fn page() -> Result<Vec<u8>, Failure> {
-    let manual = clap_mangen::Man::new(super::grammar()).date(date());
+fn main_page() -> Result<Vec<u8>, CliError> {
+    let manual = clap_mangen::Man::new(super::grammar()).date(page_date());
     let mut page = Vec::new();
     manual.render_title(&mut page)?;
     manual.render_name_section(&mut page)?;
@@ -121,50 +121,50 @@ fn page() -> Result<Vec<u8>, Failure> {
     manual.render_description_section(&mut page)?;
     manual.render_options_section(&mut page)?;
     manual.render_subcommands_section(&mut page)?;
-    page.extend_from_slice(language().as_bytes());
-    page.extend_from_slice(exit_status().as_bytes());
-    page.extend_from_slice(surroundings().as_bytes());
+    page.extend_from_slice(language_section().as_bytes());
+    page.extend_from_slice(exit_status_section().as_bytes());
+    page.extend_from_slice(environment_section().as_bytes());
     manual.render_version_section(&mut page)?;
     Ok(page)
 }
 
-fn language() -> String {
+fn language_section() -> String {
     let mut text = String::from(".SH \"COMMAND LANGUAGE\"\n");
     text.push_str(
         "These commands work after \\fBkafkarium ctl\\fR and at the console's prompt; those about the console only there.\n",
     );
-    for doc in catalogue() {
-        let _ = write!(text, ".TP\n\\fB{}\\fR\n{}. ", roff(&doc.usage), roff(&doc.summary));
+    for doc in command_docs() {
+        let _ = write!(text, ".TP\n\\fB{}\\fR\n{}. ", escape_roff(&doc.usage), escape_roff(&doc.summary));
         for paragraph in doc.long.split("\n\n").take(1) {
-            let _ = writeln!(text, "{}", roff(paragraph));
+            let _ = writeln!(text, "{}", escape_roff(paragraph));
         }
-        let _ = write!(text, ".br\nExample: \\fI{}\\fR\n", roff(&doc.example));
+        let _ = write!(text, ".br\nExample: \\fI{}\\fR\n", escape_roff(&doc.example));
     }
     text
 }
 
-fn exit_status() -> String {
+fn exit_status_section() -> String {
     let mut text = String::from(".SH \"EXIT STATUS\"\n");
-    for (_, code, meaning) in Exit::ALL {
-        let _ = write!(text, ".TP\n{code}\n{}\n", roff(meaning));
+    for (_, code, meaning) in ExitStatus::ALL {
+        let _ = write!(text, ".TP\n{code}\n{}\n", escape_roff(meaning));
     }
     text
 }
 
-fn surroundings() -> String {
+fn environment_section() -> String {
     let rows = [("ENVIRONMENT", VARIABLES), ("FILES", FILES)];
     let mut text = String::new();
     for (section, entries) in rows {
         let _ = writeln!(text, ".SH {section}");
         for (name, meaning) in entries {
-            let _ = write!(text, ".TP\n{}\n{}\n", roff(name), roff(meaning));
+            let _ = write!(text, ".TP\n{}\n{}\n", escape_roff(name), escape_roff(meaning));
         }
     }
     text
 }
 
 /// Text that roff prints as it is.
-fn roff(text: &str) -> String {
+fn escape_roff(text: &str) -> String {
     let escaped = text.replace('\\', "\\e").replace('-', "\\-");
     // A dot or a quote at the start of a line would be a request.
     match escaped.chars().next() {
@@ -178,18 +178,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_page_tells_every_verb_and_every_exit_code() {
-        let page = String::from_utf8(page().unwrap_or_else(|failure| panic!("{}", failure.reason))).expect("UTF-8");
-        for doc in catalogue() {
-            assert!(page.contains(&format!("\\fB{}\\fR", roff(&doc.usage))), "{}", doc.usage);
+    fn the_page_lists_every_command_and_every_exit_code() {
+        let page =
+            String::from_utf8(main_page().unwrap_or_else(|failure| panic!("{}", failure.reason))).expect("UTF-8");
+        for doc in command_docs() {
+            assert!(page.contains(&format!("\\fB{}\\fR", escape_roff(&doc.usage))), "{}", doc.usage);
         }
-        for (_, code, meaning) in Exit::ALL {
-            assert!(page.contains(&format!(".TP\n{code}\n{}\n", roff(meaning))), "{code}");
+        for (_, code, meaning) in ExitStatus::ALL {
+            assert!(page.contains(&format!(".TP\n{code}\n{}\n", escape_roff(meaning))), "{code}");
         }
     }
 
     #[test]
     fn roff_takes_nothing_for_a_request() {
-        assert_eq!((roff(".TH").as_str(), roff("a\\b --c").as_str()), ("\\&.TH", "a\\eb \\-\\-c"));
+        assert_eq!((escape_roff(".TH").as_str(), escape_roff("a\\b --c").as_str()), ("\\&.TH", "a\\eb \\-\\-c"));
     }
 }

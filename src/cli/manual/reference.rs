@@ -3,10 +3,10 @@
 //! Invariants: the page has what `--help` says, and nothing else; an option that several commands have is described once.
 
 use super::{FILES, VARIABLES};
-use crate::cli::exit::Exit;
+use crate::cli::exit::ExitStatus;
 use crate::cli::sections;
-use crate::common::language::manual::{CONDITIONS, SECTIONS, Section};
-use crate::common::language::{ArgumentDoc, CommandDoc, catalogue};
+use crate::common::language::manual::{CONDITIONS, ManualSection, SECTIONS};
+use crate::common::language::{ArgumentDoc, CommandDoc, command_docs};
 use clap::{Arg, Command};
 use std::fmt::Write as _;
 
@@ -60,56 +60,60 @@ examples show the arguments, and `kafkarium ctl COMMAND --help` describes them.
 ";
 
 /// The whole page.
-pub fn page(grammar: &Command) -> String {
+pub fn render_page(grammar: &Command) -> String {
     let mut text = HEAD.to_owned();
-    let of_section = |section: &Section| -> Vec<&Command> {
+    let of_section = |section: &ManualSection| -> Vec<&Command> {
         section.commands.iter().filter_map(|name| grammar.find_subcommand(name)).collect()
     };
     let commands: Vec<&Command> = sections::SECTIONS.iter().flat_map(of_section).collect();
-    let docs = catalogue();
+    let docs = command_docs();
     let shared = shared_options(&commands, &docs);
     for section in sections::SECTIONS {
         let commands = of_section(section);
-        let note = if commands.iter().any(|command| is_spoken(command)) { OPERATIONS } else { "" };
-        put(&mut text, format_args!("\n## {}\n{note}\n| command | what it does |\n|---|---|\n", section.title));
+        let note = if commands.iter().any(|command| is_language_command(command)) { OPERATIONS } else { "" };
+        append(&mut text, format_args!("\n## {}\n{note}\n| command | what it does |\n|---|---|\n", section.title));
         for command in &commands {
-            let rows = if is_spoken(command) { operation(command, &docs) } else { program_command(command, &shared) };
-            put(&mut text, format_args!("{}\n", rows.join("\n")));
+            let rows = if is_language_command(command) {
+                operation_rows(command, &docs)
+            } else {
+                program_command_rows(command, &shared)
+            };
+            append(&mut text, format_args!("{}\n", rows.join("\n")));
         }
         for command in commands {
             let is_on_a_page = PAGES.iter().any(|(name, _)| *name == command.get_name());
             if let Some(more) = command.get_after_long_help().filter(|_| !is_on_a_page) {
                 let more = format!("**`{}`:** {more}", command.get_name());
-                put(&mut text, format_args!("\n{}\n", textwrap::fill(&more, sections::wrapped(120))));
+                append(&mut text, format_args!("\n{}\n", textwrap::fill(&more, sections::wrap_options(120))));
             }
         }
     }
     text.push_str(SHARED);
     text.push_str("\n| option | meaning |\n|---|---|\n");
     for (title, rows) in &shared {
-        put(&mut text, format_args!("| **{title}** | |\n"));
+        append(&mut text, format_args!("| **{title}** | |\n"));
         let most = rows.iter().map(|row| row.commands.len()).max().unwrap_or(0);
         for row in rows {
             let is_of_some = row.commands.len() < most;
-            let only = if is_of_some { format!(" (only {})", listed(&row.commands)) } else { String::new() };
-            put(&mut text, format_args!("| `{}` | {}{only} |\n", row.option.name, row.option.meaning));
+            let only = if is_of_some { format!(" (only {})", code_list(&row.commands)) } else { String::new() };
+            append(&mut text, format_args!("| `{}` | {}{only} |\n", row.option.name, row.option.meaning));
         }
     }
-    language(&mut text, &docs, grammar);
+    write_language_section(&mut text, &docs, grammar);
     text.push_str("\n## Exit codes\n\n| code | meaning |\n|---|---|\n");
-    for (_, code, meaning) in Exit::ALL {
-        put(&mut text, format_args!("| {code} | {meaning} |\n"));
+    for (_, code, meaning) in ExitStatus::ALL {
+        append(&mut text, format_args!("| {code} | {meaning} |\n"));
     }
     for (title, rows) in [("Variables", VARIABLES), ("Files", FILES)] {
-        put(&mut text, format_args!("\n## {title}\n\n| name | meaning |\n|---|---|\n"));
-        rows.iter().for_each(|(name, meaning)| put(&mut text, format_args!("| `{name}` | {meaning} |\n")));
+        append(&mut text, format_args!("\n## {title}\n\n| name | meaning |\n|---|---|\n"));
+        rows.iter().for_each(|(name, meaning)| append(&mut text, format_args!("| `{name}` | {meaning} |\n")));
     }
     text
 }
 
 /// An option as a row of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Row {
+struct OptionRow {
     /// The heading of its group in `--help`.
     heading: String,
     /// `--port PORT`.
@@ -120,17 +124,17 @@ struct Row {
 /// An option with the program's commands that have it.
 #[derive(Debug)]
 struct SharedRow {
-    option: Row,
+    option: OptionRow,
     commands: Vec<String>,
 }
 
 /// The options of a command and of those below it, without those that the command language describes.
-fn options(command: &Command, docs: &[CommandDoc]) -> Vec<Row> {
-    let mut rows: Vec<Row> = Vec::new();
+fn all_options(command: &Command, docs: &[CommandDoc]) -> Vec<OptionRow> {
+    let mut rows: Vec<OptionRow> = Vec::new();
     let below = command.get_subcommands().filter(|below| below.get_name() != "help" && command.get_name() != "ctl");
-    let all = std::iter::once((command, spoken(command, None, docs)));
-    for (command, doc) in all.chain(below.map(|below| (below, spoken(command, Some(below), docs)))) {
-        for row in own(command, doc) {
+    let all = std::iter::once((command, language_doc(command, None, docs)));
+    for (command, doc) in all.chain(below.map(|below| (below, language_doc(command, Some(below), docs)))) {
+        for row in own_options(command, doc) {
             if !rows.contains(&row) {
                 rows.push(row);
             }
@@ -143,7 +147,7 @@ fn options(command: &Command, docs: &[CommandDoc]) -> Vec<Row> {
 fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Vec<SharedRow>)> {
     let mut all: Vec<SharedRow> = Vec::new();
     for command in commands.iter().filter(|command| !IN_HELP.contains(&command.get_name())) {
-        for option in options(command, docs) {
+        for option in all_options(command, docs) {
             let name = command.get_name().to_owned();
             match all.iter_mut().find(|row| row.option == option) {
                 Some(row) => row.commands.push(name),
@@ -162,75 +166,75 @@ fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Ve
 }
 
 /// One of the program's commands as rows: what it does, with its shared options, then its own options and subcommands.
-fn program_command(command: &Command, shared: &[(String, Vec<SharedRow>)]) -> Vec<String> {
+fn program_command_rows(command: &Command, shared: &[(String, Vec<SharedRow>)]) -> Vec<String> {
     let name = command.get_name();
-    let is_shared = |row: &Row| shared.iter().any(|(_, rows)| rows.iter().any(|shared| shared.option == *row));
+    let is_shared = |row: &OptionRow| shared.iter().any(|(_, rows)| rows.iter().any(|shared| shared.option == *row));
     let has = |rows: &[SharedRow]| rows.iter().any(|row| row.commands.iter().any(|command| command == name));
     let groups: Vec<&str> = shared.iter().filter(|(_, rows)| has(rows)).map(|(title, _)| title.as_str()).collect();
-    let summary = cell(&about(command));
+    let summary = escape_cell(&about(command));
     let page = PAGES.iter().find(|(command, _)| *command == name);
     let mut what = page.map_or_else(|| format!("{summary}."), |(_, page)| format!("[{summary}]({page})."));
     if name == "ctl" {
         what.push_str(" The commands are those of the [command language](#the-command-language).");
     }
     if IN_HELP.contains(&name) {
-        put(&mut what, format_args!(" `kafkarium {name} --help` lists its options."));
+        append(&mut what, format_args!(" `kafkarium {name} --help` lists its options."));
         return vec![format!("| **`kafkarium {name}`** | {what} |")];
     }
     if !groups.is_empty() {
-        put(&mut what, format_args!(" [Shared options](#shared-options): {}.", groups.join(", ")));
+        append(&mut what, format_args!(" [Shared options](#shared-options): {}.", groups.join(", ")));
     }
     let below = || command.get_subcommands().filter(|below| below.get_name() != "help" && name != "ctl");
-    let options: Vec<Vec<Row>> = below().map(|below| own(below, None)).collect();
+    let options: Vec<Vec<OptionRow>> = below().map(|below| own_options(below, None)).collect();
     // Options of several subcommands are listed once, above them.
-    let is_repeated = |row: &Row| options.iter().filter(|rows| rows.contains(row)).count() > 1;
-    let (arguments, mut told): (Vec<Row>, Vec<Row>) =
-        own(command, None).into_iter().partition(|row| is_plain(&row.name, &row.meaning));
+    let is_repeated = |row: &OptionRow| options.iter().filter(|rows| rows.contains(row)).count() > 1;
+    let (arguments, mut listed): (Vec<OptionRow>, Vec<OptionRow>) =
+        own_options(command, None).into_iter().partition(|row| is_self_explanatory(&row.name, &row.meaning));
     for row in options.iter().flatten().filter(|row| is_repeated(row) && row.name.starts_with('-')) {
-        if !told.contains(row) {
-            told.push(row.clone());
+        if !listed.contains(row) {
+            listed.push(row.clone());
         }
     }
     let arguments: String = arguments.iter().map(|row| format!(" {}", row.name)).collect();
     let mut rows = vec![format!("| **`kafkarium {name}{arguments}`** | {what} |")];
-    rows.extend(told.iter().filter(|row| !is_shared(row)).map(written));
+    rows.extend(listed.iter().filter(|row| !is_shared(row)).map(format_row));
     for (below, own) in below().zip(&options) {
         let arguments: String = below.get_positionals().map(|argument| format!(" {}", value_name(argument))).collect();
-        rows.push(format!("| **`{name} {}{arguments}`** | {}. |", below.get_name(), cell(&about(below))));
-        let is_own = |row: &&Row| row.name.starts_with('-') && !is_shared(row) && !told.contains(row);
-        rows.extend(own.iter().filter(is_own).map(written));
+        rows.push(format!("| **`{name} {}{arguments}`** | {}. |", below.get_name(), escape_cell(&about(below))));
+        let is_own = |row: &&OptionRow| row.name.starts_with('-') && !is_shared(row) && !listed.contains(row);
+        rows.extend(own.iter().filter(is_own).map(format_row));
     }
     rows
 }
 
 /// A command of the program that is one of the command language, as rows: where that describes it, and what it has besides.
-fn operation(command: &Command, docs: &[CommandDoc]) -> Vec<String> {
+fn operation_rows(command: &Command, docs: &[CommandDoc]) -> Vec<String> {
     let name = command.get_name();
     let below = || command.get_subcommands().filter(|below| below.get_name() != "help");
     let first = docs.iter().find(|doc| doc.name.split(' ').next() == Some(name.trim_end_matches('s')));
-    let (title, place) = first.map(section_of).unwrap_or_default();
-    let what = cell(&about(command));
-    let mut rows = vec![format!("| **`kafkarium {name}`** | {what}: [{title}](#{place}). |")];
+    let (title, anchor) = first.map(section_of).unwrap_or_default();
+    let what = escape_cell(&about(command));
+    let mut rows = vec![format!("| **`kafkarium {name}`** | {what}: [{title}](#{anchor}). |")];
     for below in below() {
-        let doc = spoken(command, Some(below), docs);
+        let doc = language_doc(command, Some(below), docs);
         let full = format!("{name} {}", below.get_name());
         if doc.is_none() {
             let value = below.get_positionals().next().map(value_name).unwrap_or_default();
-            rows.push(format!("| `{full} {value}` | {} |", cell(&about(below))));
+            rows.push(format!("| `{full} {value}` | {} |", escape_cell(&about(below))));
         }
-        let besides = own(below, doc).into_iter().filter(|row| doc.is_some() && row.name.starts_with('-'));
+        let besides = own_options(below, doc).into_iter().filter(|row| doc.is_some() && row.name.starts_with('-'));
         rows.extend(besides.map(|row| format!("| `{full} … {}` | {} |", row.name, row.meaning)));
     }
     rows
 }
 
-fn written(row: &Row) -> String {
+fn format_row(row: &OptionRow) -> String {
     format!("| `{}` | {} |", row.name, row.meaning)
 }
 
 /// Whether a command of the program is one of the command language. `produce`, `consume` and others have the name of one, and options of their own.
-fn is_spoken(command: &Command) -> bool {
-    const THE_SAME: [&str; 12] = [
+fn is_language_command(command: &Command) -> bool {
+    const LANGUAGE_COMMANDS: [&str; 12] = [
         "topics",
         "config",
         "group",
@@ -244,64 +248,66 @@ fn is_spoken(command: &Command) -> bool {
         "users",
         "quotas",
     ];
-    THE_SAME.contains(&command.get_name())
+    LANGUAGE_COMMANDS.contains(&command.get_name())
 }
 
 /// That command, or one below it: `topic list` for `topics list`.
-fn spoken<'a>(command: &Command, below: Option<&Command>, docs: &'a [CommandDoc]) -> Option<&'a CommandDoc> {
+fn language_doc<'a>(command: &Command, below: Option<&Command>, docs: &'a [CommandDoc]) -> Option<&'a CommandDoc> {
     let names = [command.get_name(), command.get_name().trim_end_matches('s')];
     let names: Vec<String> = match below {
         Some(below) => names.map(|name| format!("{name} {}", below.get_name())).to_vec(),
         None => names.map(str::to_owned).to_vec(),
     };
-    docs.iter().find(|doc| is_spoken(command) && names.contains(&doc.name))
+    docs.iter().find(|doc| is_language_command(command) && names.contains(&doc.name))
 }
 
 /// The options and arguments of a command itself, without those that the command language describes.
-fn own(command: &Command, doc: Option<&CommandDoc>) -> Vec<Row> {
+fn own_options(command: &Command, doc: Option<&CommandDoc>) -> Vec<OptionRow> {
     let is_described = |argument: &Arg| {
         let name = argument.get_long().map_or_else(|| value_name(argument), |long| format!("--{long}"));
         doc.is_some_and(|doc| doc.arguments.iter().any(|known| known.name == name))
     };
-    let is_told =
+    let is_visible =
         |argument: &&Arg| !argument.is_hide_set() && !["help", "version"].contains(&argument.get_id().as_str());
-    command.get_arguments().filter(is_told).filter(|argument| !is_described(argument)).map(row).collect()
+    command.get_arguments().filter(is_visible).filter(|argument| !is_described(argument)).map(row).collect()
 }
 
 /// The commands of the command language: arguments, then a table for each group.
-fn language(text: &mut String, docs: &[CommandDoc], grammar: &Command) {
+fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Command) {
     text.push_str(LANGUAGE);
     let count = |name: &str, help: &str| {
         let has =
             |doc: &&CommandDoc| doc.arguments.iter().any(|argument| argument.name == name && argument.help == help);
         docs.iter().filter(has).count()
     };
-    let mut told: Vec<(&str, &str)> = Vec::new();
+    let mut listed: Vec<(&str, &str)> = Vec::new();
     for doc in docs {
         for argument in &doc.arguments {
             let row = (argument.name.as_str(), argument.help.as_str());
-            if count(row.0, row.1) > 1 && !told.contains(&row) && !is_plain(row.0, row.1) {
-                told.push(row);
-                put(text, format_args!("| `{}` | {} |\n", with_value(&doc.usage, row.0), cell(row.1)));
+            if count(row.0, row.1) > 1 && !listed.contains(&row) && !is_self_explanatory(row.0, row.1) {
+                listed.push(row);
+                append(text, format_args!("| `{}` | {} |\n", with_value(&doc.usage, row.0), escape_cell(row.1)));
             }
         }
     }
-    for Section { title, commands } in SECTIONS {
-        put(text, format_args!("\n### {title}\n\n| command | what it does |\n|---|---|\n"));
+    for ManualSection { title, commands } in SECTIONS {
+        append(text, format_args!("\n### {title}\n\n| command | what it does |\n|---|---|\n"));
         let of_section = |doc: &&CommandDoc| doc.name.split(' ').next().is_some_and(|first| commands.contains(&first));
         for doc in docs.iter().filter(of_section) {
-            language_command(text, doc, &told, &of_program(doc, grammar));
+            write_language_command(text, doc, &listed, &program_options(doc, grammar));
         }
     }
     text.push_str("\n### Conditions\n\nFor `wait`, `expect` and `run until`. In a shell, put `<` and `>` in quotes.\n");
     text.push_str("\n| condition | what it compares |\n|---|---|\n");
-    CONDITIONS.iter().for_each(|(example, meaning)| put(text, format_args!("| `{example}` | {} |\n", cell(meaning))));
+    CONDITIONS
+        .iter()
+        .for_each(|(example, meaning)| append(text, format_args!("| `{example}` | {} |\n", escape_cell(meaning))));
 }
 
 /// The options that the program's command of the same name has too, with the same meaning.
-fn of_program(doc: &CommandDoc, grammar: &Command) -> Vec<String> {
+fn program_options(doc: &CommandDoc, grammar: &Command) -> Vec<String> {
     const DIFFERENT: [&str; 2] = ["--rate", "--value"];
-    let command = grammar.find_subcommand(&doc.name).filter(|command| !is_spoken(command));
+    let command = grammar.find_subcommand(&doc.name).filter(|command| !is_language_command(command));
     let has = |name: &str| {
         let long = |argument: &Arg| argument.get_long().is_some_and(|long| name.strip_prefix("--") == Some(long));
         command.is_some_and(|command| command.get_arguments().any(long))
@@ -311,17 +317,17 @@ fn of_program(doc: &CommandDoc, grammar: &Command) -> Vec<String> {
 }
 
 /// A command with its effect and examples, and a row for each option that no other command has. The examples show its arguments.
-fn language_command(text: &mut String, doc: &CommandDoc, shared: &[(&str, &str)], of_program: &[String]) {
+fn write_language_command(text: &mut String, doc: &CommandDoc, shared: &[(&str, &str)], program_options: &[String]) {
     let is_shared = |name: &str, help: &str| shared.contains(&(name, help));
     let mut usage = doc.usage.split(' ').take_while(|word| !word.starts_with('[')).collect::<Vec<_>>().join(" ");
     if let Some(optional) = doc.usage.find(" [").filter(|at| !doc.usage[at + 2..].starts_with('-')) {
         let end = doc.usage[optional..].find(']').map_or(doc.usage.len(), |end| optional + end + 1);
         usage.push_str(&doc.usage[optional..end]);
     }
-    let options = doc.arguments.iter().filter(|argument| !is_plain(&argument.name, &argument.help));
+    let options = doc.arguments.iter().filter(|argument| !is_self_explanatory(&argument.name, &argument.help));
     let is_option = |argument: &&ArgumentDoc| argument.name.starts_with('-');
     for argument in options.clone().filter(is_option).filter(|option| is_shared(&option.name, &option.help)) {
-        put(&mut usage, format_args!(" [{}]", argument.name));
+        append(&mut usage, format_args!(" [{}]", argument.name));
     }
     let mut parts = doc.long.split("\n\n");
     let effect = parts.next().filter(|effect| *effect != "Changes nothing.").map(|effect| format!(" {effect}"));
@@ -331,23 +337,26 @@ fn language_command(text: &mut String, doc: &CommandDoc, shared: &[(&str, &str)]
         .map(|example| format!("`{example}`"))
         .collect();
     let examples = if examples.is_empty() { String::new() } else { format!("<br>{}", examples.join("<br>")) };
-    let known = if of_program.is_empty() {
+    let known = if program_options.is_empty() {
         String::new()
     } else {
-        format!(" Options as for [`kafkarium {}`](#records): {}.", doc.name, listed(of_program))
+        format!(" Options as for [`kafkarium {}`](#records): {}.", doc.name, code_list(program_options))
     };
     let what = format!("{}.{}{known}{examples}", doc.summary, effect.unwrap_or_default());
-    put(text, format_args!("| **`{usage}`** | {} |\n", cell(&what)));
+    append(text, format_args!("| **`{usage}`** | {} |\n", escape_cell(&what)));
     let is_described =
-        |argument: &&ArgumentDoc| is_shared(&argument.name, &argument.help) || of_program.contains(&argument.name);
+        |argument: &&ArgumentDoc| is_shared(&argument.name, &argument.help) || program_options.contains(&argument.name);
     for argument in options.filter(is_option).filter(|argument| !is_described(argument)) {
-        put(text, format_args!("| `{}` | {} |\n", with_value(&doc.usage, &argument.name), cell(&argument.help)));
+        append(
+            text,
+            format_args!("| `{}` | {} |\n", with_value(&doc.usage, &argument.name), escape_cell(&argument.help)),
+        );
     }
 }
 
 /// Whether an argument needs no explanation: `TOPIC` is “The topic”, and the page explains defaults for all commands at
 /// once.
-fn is_plain(name: &str, help: &str) -> bool {
+fn is_self_explanatory(name: &str, help: &str) -> bool {
     !name.starts_with('-') && (name == "N" || help.split(' ').count() <= 2 || help.ends_with("the default is all"))
 }
 
@@ -360,19 +369,19 @@ fn section_of(doc: &CommandDoc) -> (&'static str, String) {
 
 /// An option with its value, as the usage has it: `--jitter DURATION`.
 fn with_value<'a>(usage: &'a str, name: &'a str) -> &'a str {
-    let is_whole =
+    let is_full_name =
         |at: &usize| !usage[at + name.len()..].starts_with(|next: char| next.is_alphanumeric() || next == '-');
-    let Some(at) = usage.match_indices(name).map(|(at, _)| at).find(is_whole) else { return name };
+    let Some(at) = usage.match_indices(name).map(|(at, _)| at).find(is_full_name) else { return name };
     let rest = &usage[at..];
     let end = if name.starts_with('-') { rest.find(['[', ']']).unwrap_or(rest.len()) } else { name.len() };
     rest[..end].trim_end()
 }
 
-fn put(text: &mut String, part: std::fmt::Arguments<'_>) {
+fn append(text: &mut String, part: std::fmt::Arguments<'_>) {
     text.write_fmt(part).expect("a string takes everything");
 }
 
-fn listed(names: &[String]) -> String {
+fn code_list(names: &[String]) -> String {
     names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
 }
 
@@ -381,7 +390,7 @@ fn about(command: &Command) -> String {
 }
 
 /// Text in a table: a bar would end the cell.
-pub(super) fn cell(text: &str) -> String {
+pub(super) fn escape_cell(text: &str) -> String {
     text.replace('|', "\\|").replace('\n', " ")
 }
 
@@ -390,7 +399,7 @@ fn value_name(argument: &Arg) -> String {
     value.unwrap_or_else(|| argument.get_id().as_str().to_uppercase())
 }
 
-fn row(argument: &Arg) -> Row {
+fn row(argument: &Arg) -> OptionRow {
     let short = argument.get_short().map(|short| format!("-{short}, ")).unwrap_or_default();
     let mut name = argument.get_long().map(|long| format!("{short}--{long}")).unwrap_or_default();
     if argument.is_positional() || argument.get_action().takes_values() {
@@ -399,22 +408,23 @@ fn row(argument: &Arg) -> Row {
     let mut meaning = argument.get_help().map(ToString::to_string).unwrap_or_default();
     let defaults: Vec<_> = argument.get_default_values().iter().map(|value| value.to_string_lossy()).collect();
     if !defaults.is_empty() && !argument.is_hide_default_value_set() {
-        put(&mut meaning, format_args!(" [default: `{}`]", defaults.join(",")));
+        append(&mut meaning, format_args!(" [default: `{}`]", defaults.join(",")));
     }
     if let Some(variable) = argument.get_env() {
-        put(&mut meaning, format_args!(" [env: `{}`]", variable.to_string_lossy()));
+        append(&mut meaning, format_args!(" [env: `{}`]", variable.to_string_lossy()));
     }
     let values = argument.get_possible_values();
-    let choices: Vec<String> = values.iter().filter(|_| argument.get_action().takes_values()).map(choice).collect();
+    let choices: Vec<String> =
+        values.iter().filter(|_| argument.get_action().takes_values()).map(format_choice).collect();
     if !choices.is_empty() {
-        put(&mut meaning, format_args!("<br>{}", choices.join("<br>")));
+        append(&mut meaning, format_args!("<br>{}", choices.join("<br>")));
     }
     let heading = argument.get_help_heading().unwrap_or_default().to_owned();
-    Row { heading, name, meaning: cell(&meaning) }
+    OptionRow { heading, name, meaning: escape_cell(&meaning) }
 }
 
 /// `csv`, with its meaning if it has one.
-fn choice(value: &clap::builder::PossibleValue) -> String {
+fn format_choice(value: &clap::builder::PossibleValue) -> String {
     let name = value.get_name();
     value.get_help().map_or_else(|| format!("`{name}`"), |help| format!("`{name}`: {help}"))
 }
@@ -435,7 +445,7 @@ mod tests {
 
     #[test]
     fn an_option_of_several_commands_is_described_once() {
-        let page = page(&crate::cli::grammar());
+        let page = render_page(&crate::cli::grammar());
         for option in ["--bootstrap-server HOST:PORT", "--theme NAME", "--durability MODE", "--throttle SIZE/s"] {
             assert_eq!(page.matches(&format!("{option}` |")).count(), 1, "{option}");
         }

@@ -2,14 +2,14 @@
 //!
 //! Invariant: a default is the value in a new cluster of three brokers, for each preset of `--timing`.
 
-use super::reference::cell;
-use crate::cli::sections::wrapped;
+use super::reference::escape_cell;
+use crate::cli::sections::wrap_options;
 use crate::engine::config::{ClusterConfig, Timing};
-use crate::engine::controller::config_idle::IDLE;
+use crate::engine::controller::config_ignored::IGNORED_CONFIGS;
 use crate::engine::controller::config_table::{
-    BROKER, Check, ConfigDef, ConfigType, GROUP, Scope, TOPIC, Update, find,
+    BROKER_CONFIGS, ConfigDef, ConfigScope, ConfigType, ConfigValidator, GROUP_CONFIGS, TOPIC_CONFIGS, UpdateMode, find,
 };
-use crate::engine::controller::statics::{self, SetError};
+use crate::engine::controller::static_config::{self, StaticConfigError};
 use crate::protocol::api::ApiKey;
 use std::fmt::Write as _;
 
@@ -27,27 +27,27 @@ const TIMES: [(u64, &str); 3] = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "
 const SIZES: [(u64, &str); 3] = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
 
 /// The configurations of topics.
-pub(super) fn topics() -> String {
-    table(TOPIC, false)
+pub(super) fn topic_table() -> String {
+    settings_table(TOPIC_CONFIGS, false)
 }
 
 /// The configurations of consumer groups.
-pub(super) fn groups() -> String {
-    table(GROUP, false)
+pub(super) fn group_table() -> String {
+    settings_table(GROUP_CONFIGS, false)
 }
 
 /// The configurations of brokers, and when each may change.
-pub(super) fn brokers() -> String {
+pub(super) fn broker_table() -> String {
     let list = format!(
         "Kafka's {} other settings are shown with their defaults (`kafka-configs --describe --all`). Except those for \
          [listeners of your own](security.md#listeners-of-your-own), they have no effect here, and are refused at start.",
-        IDLE.len()
+        IGNORED_CONFIGS.len()
     );
-    format!("{}\n{}\n", table(BROKER, true), textwrap::fill(&list, wrapped(120)))
+    format!("{}\n{}\n", settings_table(BROKER_CONFIGS, true), textwrap::fill(&list, wrap_options(120)))
 }
 
 /// Every API that is served, with its versions.
-pub(super) fn apis() -> String {
+pub(super) fn api_table() -> String {
     let one = |api: &ApiKey| {
         let (first, last) = (api.min_version(), api.max_version());
         let versions = if first == last { first.to_string() } else { format!("{first} to {last}") };
@@ -64,110 +64,115 @@ pub(super) fn apis() -> String {
 /// The settings with an effect as a table, and the names of the others. Brokers' settings have a column for when they
 /// can change, other settings one with the brokers' settings for their default. Brokers' settings that do not differ
 /// from Kafka's are listed by name only.
-fn table(defs: &[ConfigDef], is_of_brokers: bool) -> String {
+fn settings_table(defs: &[ConfigDef], is_of_brokers: bool) -> String {
     let column = if is_of_brokers { "can change" } else { "brokers' default" };
     let mut text =
         format!("| setting | values | default | `kafka` | {column} | what it does |\n|---|---|---|---|---|---|\n");
-    let is_effective = |def: &ConfigDef| !is_idle(def) && !is_given(def) && !is_default_of_others(def);
-    let is_row = |def: &&ConfigDef| is_effective(def) && !(is_of_brokers && is_as_in_kafka(def));
+    let is_effective = |def: &ConfigDef| !has_no_effect(def) && !is_assigned(def) && !is_default_of_others(def);
+    let is_row = |def: &&ConfigDef| is_effective(def) && !(is_of_brokers && matches_kafka(def));
     for def in defs.iter().filter(is_row) {
         let [lab, kafka] = defaults(def);
         let kafka = if kafka == lab { "" } else { &kafka };
-        let column = if is_of_brokers { change(def).to_owned() } else { synonyms(def) };
-        let (name, values, what) = (def.name, values(def), marked(def.doc));
+        let column = if is_of_brokers { update_time(def).to_owned() } else { synonyms(def) };
+        let (name, values, what) = (def.name, allowed_values(def), mark_names(def.doc));
         let _ = writeln!(text, "| `{name}` | {values} | {lab} | {kafka} | {column} | {what} |");
     }
     let mut list = |title: &str, is_in: &dyn Fn(&ConfigDef) -> bool| {
         let names: Vec<String> = defs.iter().filter(|def| is_in(def)).map(|def| format!("`{}`", def.name)).collect();
         if !names.is_empty() {
             let list = format!("{title}: {}.", names.join(", "));
-            let _ = write!(text, "\n{}\n", textwrap::fill(&list, wrapped(120)));
+            let _ = write!(text, "\n{}\n", textwrap::fill(&list, wrap_options(120)));
         }
     };
     if is_of_brokers {
-        let is_listed = |def: &ConfigDef, update| is_effective(def) && is_as_in_kafka(def) && change(def) == update;
+        let is_listed = |def: &ConfigDef, update| is_effective(def) && matches_kafka(def) && update_time(def) == update;
         list("With Kafka's meaning and default, set at the start", &|def| is_listed(def, AT_START));
         list("With Kafka's meaning and default, changeable at any time", &|def| is_listed(def, ANY_TIME));
     }
-    list("Accepted and shown, but without effect", &|def| is_idle(def) && !is_given(def));
-    list("Set by the cluster for each broker, and read-only", &is_given);
+    list("Accepted and shown, but without effect", &|def| has_no_effect(def) && !is_assigned(def));
+    list("Set by the cluster for each broker, and read-only", &is_assigned);
     text
 }
 
 /// A line of the table with the names in it marked as such.
-fn marked(doc: &str) -> String {
+fn mark_names(doc: &str) -> String {
     let is_name = |word: &str| {
-        word.starts_with("__") || [Scope::Topic, Scope::Broker].iter().any(|scope| find(*scope, word).is_some())
+        word.starts_with("__")
+            || [ConfigScope::Topic, ConfigScope::Broker].iter().any(|scope| find(*scope, word).is_some())
     };
     let mark = |word: &str| {
         let bare = word.trim_end_matches(['.', ',', ';', ':']);
         if is_name(bare) { format!("`{bare}`{}", &word[bare.len()..]) } else { word.to_owned() }
     };
-    cell(&doc.split(' ').map(mark).collect::<Vec<_>>().join(" "))
+    escape_cell(&doc.split(' ').map(mark).collect::<Vec<_>>().join(" "))
 }
 
 /// Whether a setting has no effect, by its own text or by that of the topic setting whose default it is.
-fn is_idle(def: &ConfigDef) -> bool {
-    let says_so = |def: &ConfigDef| NO_EFFECT.iter().any(|phrase| def.doc.contains(phrase));
-    let of_topics = TOPIC.iter().filter(|topic| topic.synonyms.iter().any(|synonym| synonym.name == def.name));
-    says_so(def) || def.scope == Scope::Broker && of_topics.clone().count() > 0 && of_topics.clone().all(says_so)
+fn has_no_effect(def: &ConfigDef) -> bool {
+    let mentions_no_effect = |def: &ConfigDef| NO_EFFECT.iter().any(|phrase| def.doc.contains(phrase));
+    let of_topics = TOPIC_CONFIGS.iter().filter(|topic| topic.synonyms.iter().any(|synonym| synonym.name == def.name));
+    mentions_no_effect(def)
+        || def.scope == ConfigScope::Broker
+            && of_topics.clone().count() > 0
+            && of_topics.clone().all(mentions_no_effect)
 }
 
 /// Whether a broker's setting is only the default of a topic's or a group's, whose row names it.
 fn is_default_of_others(def: &ConfigDef) -> bool {
-    let mut others = TOPIC.iter().chain(GROUP);
-    def.scope == Scope::Broker && others.any(|other| other.synonyms.iter().any(|synonym| synonym.name == def.name))
+    let mut others = TOPIC_CONFIGS.iter().chain(GROUP_CONFIGS);
+    def.scope == ConfigScope::Broker
+        && others.any(|other| other.synonyms.iter().any(|synonym| synonym.name == def.name))
 }
 
 /// Whether a setting has Kafka's default with every `--timing`, and its text names no difference from Kafka.
-fn is_as_in_kafka(def: &ConfigDef) -> bool {
+fn matches_kafka(def: &ConfigDef) -> bool {
     let is_different = ["Kafka", "kafkarium", "here", "--"].iter().any(|word| def.doc.contains(word));
-    let default = def.default.map_or_else(|| "not set".to_owned(), |value| readable(def.name, value));
+    let default = def.default.map_or_else(|| "not set".to_owned(), |value| format_value(def.name, value));
     !is_different && defaults(def).iter().all(|value| *value == default)
 }
 
 /// The brokers' configurations with the default of a topic's or a group's, in the order in which they count.
 fn synonyms(def: &ConfigDef) -> String {
-    let of_broker = |name| find(Scope::Broker, name).filter(|def| def.update == Update::ReadOnly);
+    let of_broker = |name| find(ConfigScope::Broker, name).filter(|def| def.update == UpdateMode::ReadOnly);
     let one = |name| format!("`{name}`{}", if of_broker(name).is_some() { " (at start)" } else { "" });
     def.synonyms.iter().map(|synonym| one(synonym.name)).collect::<Vec<_>>().join(", ")
 }
 
 /// When a broker's configuration may change.
-fn change(def: &ConfigDef) -> &'static str {
-    if def.update == Update::ReadOnly { AT_START } else { ANY_TIME }
+fn update_time(def: &ConfigDef) -> &'static str {
+    if def.update == UpdateMode::ReadOnly { AT_START } else { ANY_TIME }
 }
 
 /// Whether the cluster assigns the value to each broker, so that users cannot set it.
-fn is_given(def: &ConfigDef) -> bool {
-    if def.scope != Scope::Broker {
+fn is_assigned(def: &ConfigDef) -> bool {
+    if def.scope != ConfigScope::Broker {
         return false;
     }
     let mut scratch = ClusterConfig::preset(Timing::Lab, "", BROKERS);
-    matches!(statics::set_static(&mut scratch, def.name, ""), Err(SetError::Given { .. }))
+    matches!(static_config::set_static(&mut scratch, def.name, ""), Err(StaticConfigError::Reserved { .. }))
 }
 
 /// The default with `--timing lab`, and with `--timing kafka`.
 fn defaults(def: &ConfigDef) -> [String; 2] {
     [Timing::Lab, Timing::Kafka].map(|timing| {
         let cluster = ClusterConfig::preset(timing, "", BROKERS);
-        let own = statics::static_value(&cluster, def.name).filter(|_| def.synonyms.is_empty());
+        let own = static_config::static_value(&cluster, def.name).filter(|_| def.synonyms.is_empty());
         // A topic or a group that has no value takes the brokers'.
         let inherited = || {
             let (value, factor) = def
                 .synonyms
                 .iter()
-                .find_map(|synonym| Some((statics::static_value(&cluster, synonym.name)?, synonym.factor)))?;
+                .find_map(|synonym| Some((static_config::static_value(&cluster, synonym.name)?, synonym.factor)))?;
             let scaled = value.parse::<i64>().ok().filter(|_| factor > 1).map(|number| (number * factor).to_string());
             Some(scaled.unwrap_or(value))
         };
         let value = own.or_else(inherited).or_else(|| def.default.map(str::to_owned));
-        value.map_or_else(|| "not set".to_owned(), |value| readable(def.name, &value))
+        value.map_or_else(|| "not set".to_owned(), |value| format_value(def.name, &value))
     })
 }
 
 /// A value as it is typed, and what it amounts to where that is hard to see.
-fn readable(name: &str, value: &str) -> String {
+fn format_value(name: &str, value: &str) -> String {
     if value.is_empty() {
         return "empty".to_owned();
     }
@@ -186,7 +191,7 @@ fn readable(name: &str, value: &str) -> String {
 }
 
 /// Which values are allowed, in a few words.
-fn values(def: &ConfigDef) -> String {
+fn allowed_values(def: &ConfigDef) -> String {
     let kind = match def.kind {
         ConfigType::Boolean => return "`true`, `false`".to_owned(),
         ConfigType::String | ConfigType::Class => "text",
@@ -197,19 +202,19 @@ fn values(def: &ConfigDef) -> String {
     };
     let word = |word: &&str| if word.is_empty() { "empty".to_owned() } else { format!("`{word}`") };
     let words = |words: &[&str]| words.iter().map(word).collect::<Vec<_>>().join(", ");
-    match def.check {
-        Check::Any => kind.to_owned(),
-        Check::AtLeast(least) => format!("{kind}, from {least}"),
-        Check::Between(least, most) => format!("{kind}, {least} to {most}"),
-        Check::Level(most) => format!("{kind}, -1 or 1 to {most}"),
-        Check::OneOf(allowed) => words(allowed),
-        Check::ListOf(allowed) => format!("some of {}", words(allowed)),
-        Check::AnyOf(allowed) => format!("some of {}, or empty", words(allowed)),
-        Check::Ratio => "0 to 1".to_owned(),
-        Check::Replicas => "`PARTITION:BROKER,…` or `*`".to_owned(),
-        Check::ShareReset => "`earliest`, `latest`, `by_duration:DURATION`".to_owned(),
-        Check::Principals => "`TYPE:NAME;…`".to_owned(),
-        Check::MappingRules => "`DEFAULT`, `RULE:PATTERN/REPLACEMENT/`, …".to_owned(),
+    match def.validator {
+        ConfigValidator::Any => kind.to_owned(),
+        ConfigValidator::AtLeast(least) => format!("{kind}, from {least}"),
+        ConfigValidator::Between(least, most) => format!("{kind}, {least} to {most}"),
+        ConfigValidator::Level(most) => format!("{kind}, -1 or 1 to {most}"),
+        ConfigValidator::OneOf(allowed) => words(allowed),
+        ConfigValidator::ListOf(allowed) => format!("some of {}", words(allowed)),
+        ConfigValidator::AnyOf(allowed) => format!("some of {}, or empty", words(allowed)),
+        ConfigValidator::Ratio => "0 to 1".to_owned(),
+        ConfigValidator::Replicas => "`PARTITION:BROKER,…` or `*`".to_owned(),
+        ConfigValidator::ShareReset => "`earliest`, `latest`, `by_duration:DURATION`".to_owned(),
+        ConfigValidator::Principals => "`TYPE:NAME;…`".to_owned(),
+        ConfigValidator::MappingRules => "`DEFAULT`, `RULE:PATTERN/REPLACEMENT/`, …".to_owned(),
     }
 }
 
@@ -220,22 +225,22 @@ mod tests {
     #[test]
     fn defaults_are_those_that_a_cluster_starts_with() {
         let of = |scope, name| defaults(find(scope, name).expect("it is in the table"));
-        assert_eq!(of(Scope::Broker, "broker.session.timeout.ms"), ["`600`", "`9000`"]);
-        assert_eq!(of(Scope::Topic, "min.insync.replicas"), ["`2`", "`2`"], "the brokers' value, not Kafka's");
-        assert_eq!(of(Scope::Group, "consumer.session.timeout.ms"), ["`10000`", "`45000`"]);
-        assert_eq!(of(Scope::Topic, "retention.ms")[0], "`604800000` (7 d)");
+        assert_eq!(of(ConfigScope::Broker, "broker.session.timeout.ms"), ["`600`", "`9000`"]);
+        assert_eq!(of(ConfigScope::Topic, "min.insync.replicas"), ["`2`", "`2`"], "the brokers' value, not Kafka's");
+        assert_eq!(of(ConfigScope::Group, "consumer.session.timeout.ms"), ["`10000`", "`45000`"]);
+        assert_eq!(of(ConfigScope::Topic, "retention.ms")[0], "`604800000` (7 d)");
     }
 
     #[test]
-    fn what_does_nothing_is_told_apart() {
-        let idle = |name| is_idle(find(Scope::Broker, name).expect("it is in the table"));
+    fn settings_without_effect_are_recognized() {
+        let idle = |name| has_no_effect(find(ConfigScope::Broker, name).expect("it is in the table"));
         assert!(idle("num.network.threads") && idle("log.index.interval.bytes"), "also as the default of a topic's");
         assert!(!idle("log.retention.ms") && !idle("min.insync.replicas") && !idle("num.partitions"));
     }
 
     #[test]
     fn only_differences_from_kafka_have_a_row() {
-        let is_listed = |name| is_as_in_kafka(find(Scope::Broker, name).expect("it is in the table"));
+        let is_listed = |name| matches_kafka(find(ConfigScope::Broker, name).expect("it is in the table"));
         assert!(is_listed("max.connections") && is_listed("connections.max.idle.ms"));
         assert!(!is_listed("broker.session.timeout.ms"), "its default is shorter than Kafka's");
         assert!(!is_listed("leader.imbalance.per.broker.percentage"), "its text names a difference");
@@ -243,13 +248,13 @@ mod tests {
 
     #[test]
     fn names_are_marked() {
-        assert_eq!(marked("Default of retention.ms, in hours."), "Default of `retention.ms`, in hours.");
-        assert_eq!(marked("Partitions of __consumer_offsets."), "Partitions of `__consumer_offsets`.");
+        assert_eq!(mark_names("Default of retention.ms, in hours."), "Default of `retention.ms`, in hours.");
+        assert_eq!(mark_names("Partitions of __consumer_offsets."), "Partitions of `__consumer_offsets`.");
     }
 
     #[test]
     fn what_the_cluster_gives_is_no_setting() {
-        assert!(BROKER.iter().any(|def| is_given(def) && def.name == "node.id"));
-        assert!(BROKER.iter().any(|def| !is_given(def) && def.name == "num.partitions"));
+        assert!(BROKER_CONFIGS.iter().any(|def| is_assigned(def) && def.name == "node.id"));
+        assert!(BROKER_CONFIGS.iter().any(|def| !is_assigned(def) && def.name == "num.partitions"));
     }
 }

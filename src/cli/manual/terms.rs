@@ -1,9 +1,9 @@
 //! Kafka's terms: `docs/terms.md`.
 //!
-//! Not here: the terms themselves (`common::lessons::TERMS`).
+//! Not here: the terms themselves (`common::lessons::GLOSSARY`).
 
-use super::reference::cell;
-use crate::common::lessons::TERMS;
+use super::reference::escape_cell;
+use crate::common::lessons::GLOSSARY;
 use std::fmt::Write as _;
 
 const HEAD: &str = "# Terms
@@ -16,10 +16,10 @@ prints this list.
 ";
 
 /// The whole page.
-pub(super) fn page() -> String {
+pub(super) fn render_page() -> String {
     let mut text = HEAD.to_owned();
-    for term in TERMS {
-        let (name, meaning, lesson) = (cell(term.name), cell(term.sentence), term.lesson);
+    for term in GLOSSARY {
+        let (name, meaning, lesson) = (escape_cell(term.name), escape_cell(term.sentence), term.lesson);
         // Writing into a string cannot fail.
         let _ = writeln!(text, "| {name} | {meaning} | [{lesson}](../demos/{lesson}.md) |");
     }

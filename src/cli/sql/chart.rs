@@ -1,11 +1,11 @@
 //! Draws the last column of a result as a chart.
 
-use super::print::{Out, written};
-use super::progress::Ticker;
+use super::print::{ResultOutput, print_written};
+use super::progress::ProgressTicker;
 use crate::cli::output;
-use crate::cluster::sql::cell::{number, shown};
-use crate::cluster::sql::{Rows, ValueRef};
-use crate::tui::widgets::chart::{Point, lines, place};
+use crate::cluster::sql::cell::{format_cell, to_number};
+use crate::cluster::sql::{RowSink, ValueRef};
+use crate::tui::widgets::chart::{ChartPoint, parse_position, render_chart};
 use std::io::{self, IsTerminal};
 
 /// The width of a chart without a terminal.
@@ -15,20 +15,20 @@ const HEIGHT: u16 = 17;
 /// Rows that are drawn; more would not be seen.
 const ROWS_MAX: usize = 100_000;
 
-/// See the module.
-pub(super) struct Chart<'a> {
-    out: Out<'a>,
+/// Collects the rows of a result, and draws its last column as a chart.
+pub(super) struct ChartPrinter<'a> {
+    out: ResultOutput<'a>,
     columns: Vec<String>,
-    points: Vec<Point>,
+    points: Vec<ChartPoint>,
 }
 
-impl<'a> Chart<'a> {
-    pub fn new(ticker: &'a Ticker) -> Chart<'a> {
-        Chart { out: Out::new(ticker), columns: Vec::new(), points: Vec::new() }
+impl<'a> ChartPrinter<'a> {
+    pub fn new(ticker: &'a ProgressTicker) -> ChartPrinter<'a> {
+        ChartPrinter { out: ResultOutput::new(ticker), columns: Vec::new(), points: Vec::new() }
     }
 }
 
-impl Rows for Chart<'_> {
+impl RowSink for ChartPrinter<'_> {
     fn begin(&mut self, columns: &[String]) -> io::Result<()> {
         (self.columns, self.points) = (columns.to_vec(), Vec::new());
         Ok(())
@@ -40,16 +40,16 @@ impl Rows for Chart<'_> {
             return Ok(());
         }
         let wrong = |reason| Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
-        let Some(value) = number(*last) else {
-            let (name, cell) = (self.columns.last().map_or("", String::as_str), shown(*last));
+        let Some(value) = to_number(*last) else {
+            let (name, cell) = (self.columns.last().map_or("", String::as_str), format_cell(*last));
             return wrong(format!("a chart draws the last column, {name}, and {cell} is no number"));
         };
         if self.points.len() == ROWS_MAX {
             return wrong(format!("a chart of more than {ROWS_MAX} rows: group them, or take fewer"));
         }
-        let label: Vec<String> = names.iter().map(|cell| shown(*cell)).collect();
-        let at = names.first().and_then(|cell| number(*cell).or_else(|| place(&shown(*cell))));
-        self.points.push(Point { label: label.join(" "), at, value });
+        let label: Vec<String> = names.iter().map(|cell| format_cell(*cell)).collect();
+        let at = names.first().and_then(|cell| to_number(*cell).or_else(|| parse_position(&format_cell(*cell))));
+        self.points.push(ChartPoint { label: label.join(" "), at, value });
         Ok(())
     }
 
@@ -57,17 +57,17 @@ impl Rows for Chart<'_> {
         let width = if io::stdout().is_terminal() { crossterm::terminal::size().ok() } else { None };
         let width = width.map_or(WIDTH, |(columns, _)| columns).clamp(40, 400);
         if self.points.is_empty() {
-            output::narrate("There is nothing to draw.");
+            output::print_notice("There is nothing to draw.");
         }
         let title = self.columns.last().map_or("", String::as_str);
-        for line in lines(&self.points, title, width, HEIGHT) {
+        for line in render_chart(&self.points, title, width, HEIGHT) {
             self.out.write(line.as_bytes())?;
             self.out.write(b"\n")?;
         }
         self.out.flush()
     }
 
-    fn written(&mut self, records: u64) {
-        written(records);
+    fn on_written(&mut self, records: u64) {
+        print_written(records);
     }
 }

@@ -9,33 +9,33 @@ mod chart;
 mod print;
 mod progress;
 
-use super::exit::{Exit, Failure, Outcome};
+use super::connection::ConnectionArgs;
+use super::exit::{CliError, CliResult, ExitStatus};
 use super::formulas::{EXACT_CELLS_HELP, Formulas};
-use super::input::Decoded;
+use super::input::DecodingReader;
 use super::output;
-use super::remote::Bootstrap;
 use super::schemas::SchemaArgs;
-use super::signals::ending_signal;
-use crate::client::consumer::Reset;
+use super::signals::shutdown_flag;
+use crate::client::consumer::OffsetReset;
 use crate::cluster::hosts::control_socket::ControlClient;
 use crate::cluster::hosts::data_dir;
-use crate::cluster::sql::follow::Followed;
-use crate::cluster::sql::{Rows, Session, Sight, Trouble, decoding};
-use crate::common::files::queries;
-use crate::common::language::ResetTo;
-use crate::common::language::values::count;
-use chart::Chart;
+use crate::cluster::sql::follow::FollowProgress;
+use crate::cluster::sql::{QueryError, QueryMonitor, RowSink, SqlSession, decoding};
+use crate::common::files::saved_queries;
+use crate::common::language::AutoOffsetReset;
+use crate::common::language::values::pluralize;
+use chart::ChartPrinter;
 use clap::{Args, ValueEnum};
-use print::{Csv, Json, Table};
-use progress::{ELSEWHERE, ON_TERMINAL, Ticker};
+use print::{CsvPrinter, JsonPrinter, TablePrinter};
+use progress::{LOG_INTERVAL, ProgressTicker, TERMINAL_INTERVAL};
 use serde_json::Value;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// What there is to know beyond the options.
-const MORE: &str = "\
+/// The text below the options in `--help`.
+const LONG_HELP: &str = "\
 The SQL is SQLite's. A topic is a table with the columns partition, offset, timestamp (milliseconds since 1970), key, value, headers and topic. Put names \
 with dots or dashes in double quotes, and text in single quotes. value->>'city' is a field of a JSON value, and ago('5 min') is a time. A CSV file \
 ('cities.csv') is a table too, and so are kafkarium_topics, kafkarium_partitions, kafkarium_groups, kafkarium_settings and kafkarium_facts.
@@ -46,7 +46,7 @@ with dots or dashes in double quotes, and text in single quotes. value->>'city' 
 
 /// How results are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
-pub enum Form {
+pub enum ResultFormat {
     /// A table for people
     #[default]
     Text,
@@ -59,8 +59,8 @@ pub enum Form {
 /// Arguments of `sql`.
 #[derive(Debug, Args)]
 #[group(skip)]
-#[command(after_long_help = MORE)]
-pub struct Sql {
+#[command(after_long_help = LONG_HELP)]
+pub struct SqlArgs {
     /// SQL statements, separated by semicolons [default: read from standard input]
     #[arg(value_name = "QUERY")]
     query: Option<String>,
@@ -77,15 +77,15 @@ pub struct Sql {
     #[arg(long, value_name = "NAME", requires = "follow", help_heading = "Continuous queries")]
     group: Option<String>,
     /// Where a new group starts
-    #[arg(long, value_enum, value_name = "WHERE", default_value_t = ResetTo::Earliest, requires = "follow", help_heading = "Continuous queries")]
-    reset: ResetTo,
+    #[arg(long, value_enum, value_name = "WHERE", default_value_t = AutoOffsetReset::Earliest, requires = "follow", help_heading = "Continuous queries")]
+    reset: AutoOffsetReset,
     #[command(flatten)]
-    cluster: Bootstrap,
+    cluster: ConnectionArgs,
     #[command(flatten)]
     schemas: SchemaArgs,
     /// The format of the result
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = Form::Text, help_heading = "Output")]
-    output: Form,
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = ResultFormat::Text, help_heading = "Output")]
+    output: ResultFormat,
     #[arg(long, help = EXACT_CELLS_HELP, help_heading = "Output")]
     exact_cells: bool,
     /// Draw the last column as a chart: bars, or a line if the first column is a time or a growing number
@@ -93,125 +93,129 @@ pub struct Sql {
     chart: bool,
 }
 
-impl Sql {
+impl SqlArgs {
     /// Runs the statements.
-    pub fn run(&self) -> Outcome {
+    pub fn run(&self) -> CliResult {
         let sql = self.statements()?;
-        let internal = |error: io::Error| Failure::new(Exit::Internal, error.to_string());
-        let sight = Arc::new(Sight::new(ending_signal().map_err(internal)?));
-        let access = self.cluster.access()?;
-        let decoding = decoding::by(self.schemas.lexicon(&self.cluster)?);
-        let opened = Session::open(access, self.db.as_deref(), Arc::clone(&decoding), Arc::clone(&sight));
-        let mut session = opened.map_err(|reason| Failure::new(Exit::Failed, reason))?;
-        session.set_witness(Arc::new(witness));
+        let internal = |error: io::Error| CliError::new(ExitStatus::Internal, error.to_string());
+        let monitor = Arc::new(QueryMonitor::new(shutdown_flag().map_err(internal)?));
+        let access = self.cluster.connection_config()?;
+        let decoder = decoding::decoder_for(self.schemas.schema_cache(&self.cluster)?);
+        let opened = SqlSession::open(access, self.db.as_deref(), Arc::clone(&decoder), Arc::clone(&monitor));
+        let mut session = opened.map_err(|reason| CliError::new(ExitStatus::Failed, reason))?;
+        session.set_event_source(Arc::new(fetch_events));
         if self.follow {
-            return self.go_on(&mut session, &sql);
+            return self.run_follow(&mut session, &sql);
         }
-        let ticker = Ticker::begin(Arc::clone(&sight)).map_err(internal)?;
+        let ticker = ProgressTicker::start(Arc::clone(&monitor)).map_err(internal)?;
         let mut formulas = Formulas::new(self.exact_cells);
-        let mut rows = self.rows(&ticker, &mut formulas);
-        let told = session.run(&sql, &mut *rows).map_err(|trouble| self.failed(trouble));
+        let mut rows = self.row_sink(&ticker, &mut formulas);
+        let result = session.run(&sql, &mut *rows).map_err(|failure| self.to_cli_error(failure));
         drop(rows);
-        ticker.end();
+        ticker.stop();
         formulas.report();
-        tell(&sight);
-        if let Some((misfits, why)) = decoding.misfits() {
-            let some = count(usize::try_from(misfits).unwrap_or(usize::MAX), "value");
-            output::narrate(&format!("{some} could not be decoded, and stays in bytes; the first: {why}"));
+        print_notes(&monitor);
+        if let Some((errors, message)) = decoder.schema_errors() {
+            let some = pluralize(usize::try_from(errors).unwrap_or(usize::MAX), "value");
+            output::print_notice(&format!("{some} could not be decoded, and stays in bytes; the first: {message}"));
         }
-        told
+        result
     }
 
-    fn go_on(&self, session: &mut Session, sql: &str) -> Outcome {
-        self.cluster.may_change()?;
+    fn run_follow(&self, session: &mut SqlSession, sql: &str) -> CliResult {
+        self.cluster.check_writable()?;
         let reset = match self.reset {
-            ResetTo::Earliest => Reset::Earliest,
-            ResetTo::Latest => Reset::Latest,
-            ResetTo::None => Reset::Fail,
+            AutoOffsetReset::Earliest => OffsetReset::Earliest,
+            AutoOffsetReset::Latest => OffsetReset::Latest,
+            AutoOffsetReset::None => OffsetReset::Fail,
         };
         let group =
             self.group.clone().unwrap_or_else(|| format!("kafkarium-sql-{:08x}", crc32c::crc32c(sql.as_bytes())));
-        let pause = if io::stderr().is_terminal() { ON_TERMINAL } else { ELSEWHERE };
-        let mut told = (Followed::default(), Instant::now());
-        let sentence = |seen: Followed| format!("{group}: {} records read, {} written", seen.read, seen.written);
-        let mut see = |seen: Followed, trouble: Option<&str>| {
-            if let Some(reason) = trouble {
-                output::narrate(&format!("{group}: {reason}; beginning again from what is committed."));
-            } else if seen != told.0 && told.1.elapsed() > pause {
-                told = (seen, Instant::now());
-                output::narrate(&sentence(seen));
+        let pause = if io::stderr().is_terminal() { TERMINAL_INTERVAL } else { LOG_INTERVAL };
+        let mut last_report = (FollowProgress::default(), Instant::now());
+        let describe =
+            |progress: FollowProgress| format!("{group}: {} records read, {} written", progress.read, progress.written);
+        let mut on_progress = |progress: FollowProgress, error: Option<&str>| {
+            if let Some(reason) = error {
+                output::print_notice(&format!("{group}: {reason}; beginning again from what is committed."));
+            } else if progress != last_report.0 && last_report.1.elapsed() > pause {
+                last_report = (progress, Instant::now());
+                output::print_notice(&describe(progress));
             }
         };
-        let ended = session.follow(sql, &group, reset, &mut see).map_err(|trouble| self.failed(trouble))?;
-        output::narrate(&sentence(ended));
+        let ended = session.follow(sql, &group, reset, &mut on_progress).map_err(|error| self.to_cli_error(error))?;
+        output::print_notice(&describe(ended));
         Ok(())
     }
 
-    fn failed(&self, trouble: Trouble) -> Failure {
-        match trouble {
-            Trouble::Query(reason) => Failure::new(Exit::Failed, reason),
+    fn to_cli_error(&self, cause: QueryError) -> CliError {
+        match cause {
+            QueryError::Query(reason) => CliError::new(ExitStatus::Failed, reason),
             // The same text as in every other command.
-            Trouble::Unreached(reason) => {
-                self.cluster.reach().map_or_else(|failure| failure, |_| Failure::new(Exit::Failed, reason))
+            QueryError::Unreachable(reason) => {
+                self.cluster.connect().map_or_else(|failure| failure, |_| CliError::new(ExitStatus::Failed, reason))
             }
             // Rows that a chart cannot draw.
-            Trouble::Output(error) if error.kind() == io::ErrorKind::InvalidInput => {
-                Failure::new(Exit::Failed, error.to_string())
+            QueryError::Output(error) if error.kind() == io::ErrorKind::InvalidInput => {
+                CliError::new(ExitStatus::Failed, error.to_string())
             }
-            Trouble::Output(error) => Failure::from(error),
+            QueryError::Output(error) => CliError::from(error),
         }
     }
 
-    fn statements(&self) -> Result<String, Failure> {
+    fn statements(&self) -> Result<String, CliError> {
         if let Some(name) = &self.saved {
-            return queries::read(name).map_err(|reason| Failure::new(Exit::Failed, reason));
+            return saved_queries::read(name).map_err(|reason| CliError::new(ExitStatus::Failed, reason));
         }
         let sql = match &self.query {
             Some(query) if query != "-" => query.clone(),
             _ if io::stdin().is_terminal() => String::new(),
-            _ => io::read_to_string(Decoded::new(io::stdin()))?,
+            _ => io::read_to_string(DecodingReader::new(io::stdin()))?,
         };
         match sql.trim() {
-            "" => Err(Failure::new(Exit::Usage, "no query: kafkarium sql \"select * from orders limit 10\"")),
+            "" => Err(CliError::new(ExitStatus::Usage, "no query: kafkarium sql \"select * from orders limit 10\"")),
             _ => Ok(sql),
         }
     }
 
-    fn rows<'a>(&self, ticker: &'a Ticker, formulas: &'a mut Formulas) -> Box<dyn Rows + 'a> {
+    fn row_sink<'a>(&self, ticker: &'a ProgressTicker, formulas: &'a mut Formulas) -> Box<dyn RowSink + 'a> {
         match self.output {
-            _ if self.chart => Box::new(Chart::new(ticker)),
-            Form::Text => Box::new(Table::new(ticker)),
-            Form::Json => Box::new(Json::new(ticker)),
-            Form::Csv => Box::new(Csv::new(ticker, formulas)),
+            _ if self.chart => Box::new(ChartPrinter::new(ticker)),
+            ResultFormat::Text => Box::new(TablePrinter::new(ticker)),
+            ResultFormat::Json => Box::new(JsonPrinter::new(ticker)),
+            ResultFormat::Csv => Box::new(CsvPrinter::new(ticker, formulas)),
         }
     }
 }
 
 /// The events of a cluster, from the kafkarium on this machine that runs it.
-fn witness(cluster_id: Option<&str>) -> Result<Vec<Value>, String> {
-    let socket = cluster_id.and_then(data_dir::socket_of).ok_or(
+fn fetch_events(cluster_id: Option<&str>) -> Result<Vec<Value>, String> {
+    let socket = cluster_id.and_then(data_dir::socket_of_cluster).ok_or(
         "kafkarium_facts: only a cluster that kafkarium hosts reports its history; \
          the console of `kafkarium attach` has what it sees (`S`)",
     )?;
-    let told = ControlClient::connect(&socket).and_then(|mut host| host.facts());
-    told.unwrap_or_else(|error| Err(error.to_string())).map_err(|reason| format!("kafkarium_facts: {reason}"))
+    let response = ControlClient::connect(&socket).and_then(|mut host| host.events());
+    response.unwrap_or_else(|error| Err(error.to_string())).map_err(|reason| format!("kafkarium_facts: {reason}"))
 }
 
 /// Prints notes about a result.
-fn tell(sight: &Sight) {
-    if let (values, not_json @ 1..) = sight.json() {
+fn print_notes(monitor: &QueryMonitor) {
+    if let (values, not_json @ 1..) = monitor.json_counts() {
         let (is, them) = if not_json == 1 { ("is", "it") } else { ("are", "them") };
-        let some = count(usize::try_from(not_json).unwrap_or(usize::MAX), "value");
-        output::narrate(&format!(
+        let some = pluralize(usize::try_from(not_json).unwrap_or(usize::MAX), "value");
+        output::print_notice(&format!(
             "{some} of {values} {is} no JSON: -> and ->> give null for {them}, and json_each no rows."
         ));
-        if sight.wants_schemas() {
-            output::narrate("Some values have a schema: use --schema-registry to decode them.");
+        if monitor.needs_schemas() {
+            output::print_notice("Some values have a schema: use --schema-registry to decode them.");
         }
     }
-    if sight.is_partial() {
-        let seen = sight.progress();
-        let percent = seen.done.min(seen.total) * 100 / seen.total.max(1);
-        output::narrate(&format!("Interrupted: the result is of {} records, {percent} % of what there is.", seen.read));
+    if monitor.is_partial() {
+        let progress = monitor.progress();
+        let percent = progress.done.min(progress.total) * 100 / progress.total.max(1);
+        output::print_notice(&format!(
+            "Interrupted: the result is of {} records, {percent} % of what there is.",
+            progress.read
+        ));
     }
 }

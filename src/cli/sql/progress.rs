@@ -1,8 +1,8 @@
 //! The progress of a query: one line that is updated in a terminal, and a line now and then elsewhere.
 
-use crate::cli::copy::span;
+use crate::cli::copy::format_eta;
 use crate::cli::output;
-use crate::cluster::sql::{Progress, Sight};
+use crate::cluster::sql::{QueryMonitor, QueryProgress};
 use crate::common::escape;
 use std::io::{self, IsTerminal};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,27 +11,27 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// Between two lines on a terminal, and elsewhere.
-pub const ON_TERMINAL: Duration = Duration::from_secs(1);
-pub const ELSEWHERE: Duration = Duration::from_secs(10);
+pub const TERMINAL_INTERVAL: Duration = Duration::from_secs(1);
+pub const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// A thread that prints the progress of a query to standard error.
 #[derive(Debug)]
-pub struct Ticker {
-    screen: Arc<Screen>,
+pub struct ProgressTicker {
+    screen: Arc<LineState>,
     /// Dropped when it is over.
-    end: mpsc::Sender<()>,
+    stop: mpsc::Sender<()>,
     thread: JoinHandle<()>,
 }
 
 #[derive(Debug, Default)]
-struct Screen {
+struct LineState {
     /// Whether the progress line is visible.
     is_shown: Mutex<bool>,
     /// Rows are printed to the same screen, so no progress line follows.
-    is_taken: AtomicBool,
+    is_suppressed: AtomicBool,
 }
 
-impl Screen {
+impl LineState {
     fn line(&self) -> MutexGuard<'_, bool> {
         self.is_shown.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -44,55 +44,58 @@ impl Screen {
 }
 
 /// How far it has come after so many seconds.
-fn sentence(seen: Progress, seconds: f64) -> String {
-    let rate = seen.done as f64 / seconds.max(0.001);
-    let left = seen.total.saturating_sub(seen.done);
-    let percent = seen.done.min(seen.total) * 100 / seen.total.max(1);
-    let when = if rate > 0.0 { format!("about {} left", span(left as f64 / rate)) } else { "waiting".to_owned() };
-    format!("{percent} %, {} records read, {}, {when}", seen.read, crate::cli::version::rate(rate))
+fn format_progress(progress: QueryProgress, seconds: f64) -> String {
+    let rate = progress.done as f64 / seconds.max(0.001);
+    let left = progress.total.saturating_sub(progress.done);
+    let percent = progress.done.min(progress.total) * 100 / progress.total.max(1);
+    let when = if rate > 0.0 { format!("about {} left", format_eta(left as f64 / rate)) } else { "waiting".to_owned() };
+    format!("{percent} %, {} records read, {}, {when}", progress.read, crate::cli::version::format_rate(rate))
 }
 
-impl Ticker {
+impl ProgressTicker {
     /// Tells from now on how a query goes.
     ///
     /// # Errors
     /// If there is no thread for it.
-    pub fn begin(sight: Arc<Sight>) -> io::Result<Ticker> {
-        let (end, ended) = mpsc::channel();
-        let screen = Arc::new(Screen::default());
+    pub fn start(monitor: Arc<QueryMonitor>) -> io::Result<ProgressTicker> {
+        let (stop, ended) = mpsc::channel();
+        let screen = Arc::new(LineState::default());
         let (shared, began) = (Arc::clone(&screen), Instant::now());
         let is_terminal = io::stderr().is_terminal();
-        let pause = if is_terminal { ON_TERMINAL } else { ELSEWHERE };
+        let pause = if is_terminal { TERMINAL_INTERVAL } else { LOG_INTERVAL };
         let thread = std::thread::Builder::new().name("progress".to_owned()).spawn(move || {
             while ended.recv_timeout(pause) == Err(mpsc::RecvTimeoutError::Timeout) {
-                let seen = sight.progress();
-                if seen.total == 0 || seen.done >= seen.total || shared.is_taken.load(Ordering::Acquire) {
+                let progress = monitor.progress();
+                if progress.total == 0
+                    || progress.done >= progress.total
+                    || shared.is_suppressed.load(Ordering::Acquire)
+                {
                     continue;
                 }
-                let line = sentence(seen, began.elapsed().as_secs_f64());
+                let line = format_progress(progress, began.elapsed().as_secs_f64());
                 if is_terminal {
                     let mut is_shown = shared.line();
                     escape::progress(&line);
                     *is_shown = true;
                 } else {
-                    output::narrate(&line);
+                    output::print_notice(&line);
                 }
             }
         })?;
-        Ok(Ticker { screen, end, thread })
+        Ok(ProgressTicker { screen, stop, thread })
     }
 
     /// Rows are about to be written.
-    pub fn make_way(&self) {
+    pub fn clear_for_output(&self) {
         if io::stdout().is_terminal() {
-            self.screen.is_taken.store(true, Ordering::Release);
+            self.screen.is_suppressed.store(true, Ordering::Release);
         }
         self.screen.clear();
     }
 
     /// The query is over.
-    pub fn end(self) {
-        drop(self.end);
+    pub fn stop(self) {
+        drop(self.stop);
         // This module only prints the progress line.
         let _ = self.thread.join();
         self.screen.clear();
@@ -104,15 +107,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_says_how_long_it_takes() {
-        let seen = Progress { read: 90, done: 100, total: 400 };
+    fn the_line_estimates_the_remaining_time() {
+        let progress = QueryProgress { read: 90, done: 100, total: 400 };
         assert_eq!(
-            sentence(seen, 2.0),
-            format!("25 %, 90 records read, {}, about 6 s left", crate::cli::version::rate(50.0))
+            format_progress(progress, 2.0),
+            format!("25 %, 90 records read, {}, about 6 s left", crate::cli::version::format_rate(50.0))
         );
         assert_eq!(
-            sentence(Progress { read: 0, done: 0, total: 400 }, 2.0),
-            format!("0 %, 0 records read, {}, waiting", crate::cli::version::rate(0.0))
+            format_progress(QueryProgress { read: 0, done: 0, total: 400 }, 2.0),
+            format!("0 %, 0 records read, {}, waiting", crate::cli::version::format_rate(0.0))
         );
     }
 }

@@ -8,14 +8,14 @@
 //!
 //! Unlike a complete client it has no group (`client::group`), no fetch session, and one fetch in flight per broker.
 
-mod nearest;
-mod pace;
+mod fetch_size;
+mod preferred_replica;
 pub mod validation;
 
-use crate::client::metadata::{Metadata, TopicPartition, topic_name};
+use crate::client::metadata::{MetadataCache, TopicPartition, topic_name};
 use crate::client::producer::is_retriable;
-use crate::client::throttled::Throttled;
-use crate::client::{Answer, Call, Machine, Target, Turn};
+use crate::client::throttle::BrokerThrottles;
+use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use crate::protocol::batch::Batch;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
@@ -23,17 +23,17 @@ use crate::protocol::fetch::{FetchReply, FetchReplyPartition};
 use crate::protocol::ids::BrokerId;
 use crate::protocol::records::{self, Record};
 use crate::sorted::{SortedMap, SortedSet};
+use fetch_size::FetchSizer;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest};
 use kafka_protocol::protocol::StrBytes;
-use nearest::Nearest;
-use pace::Pace;
+use preferred_replica::PreferredReplica;
 use std::ops::Bound;
 
 /// The start position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Start {
+pub enum StartOffset {
     /// At the first available record.
     Earliest,
     /// After the last record.
@@ -48,7 +48,7 @@ pub enum Start {
 
 /// What to do without a committed offset, or if the offset does not exist (`auto.offset.reset`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Reset {
+pub enum OffsetReset {
     /// Start at the first available record.
     #[default]
     Earliest,
@@ -62,11 +62,11 @@ pub enum Reset {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerOptions {
     /// The start position.
-    pub start: Start,
+    pub start: StartOffset,
     /// The partitions of each topic to read; all if empty.
     pub partitions: Vec<i32>,
     /// What to do when an offset is out of range.
-    pub reset: Reset,
+    pub reset: OffsetReset,
     /// Whether records of aborted and open transactions are left out.
     pub read_committed: bool,
     /// How long a broker may delay a response, in milliseconds (`fetch.max.wait.ms`).
@@ -74,7 +74,7 @@ pub struct ConsumerOptions {
     /// The maximum size of a response, in bytes (`fetch.max.bytes`); over a slow connection it is less.
     pub max_bytes: u32,
     /// Whether it returns unchanged batches ([`Consumer::take_batches`]) instead of records.
-    pub whole_batches: bool,
+    pub raw_batches: bool,
     /// How long to wait for a response, in milliseconds (`request.timeout.ms`).
     pub request_timeout_ms: u64,
     /// How often to request metadata, in milliseconds (`metadata.max.age.ms`): topics may have more partitions.
@@ -86,13 +86,13 @@ pub struct ConsumerOptions {
 impl Default for ConsumerOptions {
     fn default() -> ConsumerOptions {
         ConsumerOptions {
-            start: Start::Latest,
+            start: StartOffset::Latest,
             partitions: Vec::new(),
-            reset: Reset::Earliest,
+            reset: OffsetReset::Earliest,
             read_committed: false,
             max_wait_ms: 250,
             max_bytes: 8 * 1024 * 1024,
-            whole_batches: false,
+            raw_batches: false,
             request_timeout_ms: 10_000,
             metadata_max_age_ms: 300_000,
             rack: None,
@@ -119,12 +119,12 @@ pub struct ConsumerBatch {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Pending {
+enum PendingRequest {
     Metadata,
     /// The start offsets of partitions, for the assignment with this number.
     Offsets(Vec<TopicPartition>, u64),
     /// Whether positions are in another leader's log.
-    Validation(SortedMap<TopicPartition, validation::Asked>),
+    Validation(SortedMap<TopicPartition, validation::PendingValidation>),
     /// With the requested offsets, and the time in milliseconds: a response counts only if the position has not changed
     /// since.
     Fetch(BrokerId, SortedMap<TopicPartition, i64>, u64),
@@ -132,7 +132,7 @@ enum Pending {
 
 /// The position in an assigned partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Position {
+struct FetchPosition {
     /// The next offset; `None` while it is being looked up.
     next: Option<i64>,
     /// The last known high watermark.
@@ -141,10 +141,10 @@ struct Position {
     settled_at_ms: Option<u64>,
     not_before_ms: u64,
     /// A request for the start offset, or for the validation of the position, is in flight.
-    is_asked: bool,
+    is_in_flight: bool,
     /// The leader whose log has the position, and its epoch.
-    validated_with: Option<validation::Leadership>,
-    start: Start,
+    validated_with: Option<validation::LeaderAndEpoch>,
+    start: StartOffset,
     /// The leader epoch of the record before the position; −1 if it is not known.
     leader_epoch: i32,
     /// Leaders of an older epoch are ignored: they lack records already read, and return OFFSET_OUT_OF_RANGE.
@@ -152,60 +152,60 @@ struct Position {
     /// The number of its assignment.
     assignment: u64,
     /// The replica that it reads instead of the leader.
-    nearest: Option<Nearest>,
+    preferred_replica: Option<PreferredReplica>,
     /// The number of consecutive responses without records of any partition, although this one has some.
-    dry_answers: u32,
+    empty_responses: u32,
 }
 
-impl Position {
-    fn fresh(start: Start, assignment: u64) -> Position {
-        let next = if let Start::Offset(offset) = start { Some(offset) } else { None };
-        Position {
+impl FetchPosition {
+    fn new(start: StartOffset, assignment: u64) -> FetchPosition {
+        let next = if let StartOffset::Offset(offset) = start { Some(offset) } else { None };
+        FetchPosition {
             next,
             high_watermark: -1,
             settled_at_ms: None,
             not_before_ms: 0,
-            is_asked: false,
+            is_in_flight: false,
             validated_with: None,
             start,
             leader_epoch: -1,
             newest_epoch: -1,
             assignment,
-            nearest: None,
-            dry_answers: 0,
+            preferred_replica: None,
+            empty_responses: 0,
         }
     }
 
     /// Looks up a new position, as `auto.offset.reset` says.
-    fn look_anew(&mut self, reset: Reset) {
-        self.start = if reset == Reset::Latest { Start::Latest } else { Start::Earliest };
+    fn reset(&mut self, reset: OffsetReset) {
+        self.start = if reset == OffsetReset::Latest { StartOffset::Latest } else { StartOffset::Earliest };
         (self.next, self.leader_epoch) = (None, -1);
     }
 }
 
-/// See the module.
+/// A consumer that fetches the records of its assigned partitions.
 #[derive(Debug, Clone)]
 pub struct Consumer {
     options: ConsumerOptions,
     topics: Vec<String>,
-    metadata: Metadata,
+    metadata: MetadataCache,
     /// The partitions are assigned one by one, not by topic.
-    is_assigned: bool,
+    is_manually_assigned: bool,
     assignments: u64,
-    positions: SortedMap<TopicPartition, Position>,
-    calls: SortedMap<u64, Pending>,
-    busy: SortedSet<BrokerId>,
-    throttled: Throttled,
-    pace: Pace,
+    positions: SortedMap<TopicPartition, FetchPosition>,
+    calls: SortedMap<u64, PendingRequest>,
+    fetching_from: SortedSet<BrokerId>,
+    throttled: BrokerThrottles,
+    sizer: FetchSizer,
     last_call: u64,
-    wants_metadata: bool,
+    needs_metadata: bool,
     /// When the metadata expires.
     metadata_until_ms: u64,
     /// The broker that returned the leader has old metadata: the next request goes to another one.
-    is_misled: bool,
+    has_stale_metadata: bool,
     brokers: SortedSet<BrokerId>,
     /// The last broker that got such a request.
-    second_opinion: Option<BrokerId>,
+    last_metadata_broker: Option<BrokerId>,
     not_before_ms: u64,
     records: Vec<ConsumerRecord>,
     batches: Vec<ConsumerBatch>,
@@ -214,7 +214,7 @@ pub struct Consumer {
 }
 
 /// After this many responses without a record there are none up to the end.
-const DRY_ANSWERS_MAX: u32 = 3;
+const EMPTY_RESPONSES_MAX: u32 = 3;
 /// The pause before a retry, in milliseconds.
 const RETRY_BACKOFF_MS: u64 = 100;
 
@@ -222,22 +222,22 @@ impl Consumer {
     /// A consumer of topics.
     pub fn new(topics: &[String], options: ConsumerOptions) -> Consumer {
         Consumer {
-            pace: Pace::new(options.max_bytes),
+            sizer: FetchSizer::new(options.max_bytes),
             options,
             topics: topics.to_vec(),
-            metadata: Metadata::default(),
-            is_assigned: false,
+            metadata: MetadataCache::default(),
+            is_manually_assigned: false,
             assignments: 0,
             positions: SortedMap::new(),
             calls: SortedMap::new(),
-            busy: SortedSet::new(),
-            throttled: Throttled::default(),
+            fetching_from: SortedSet::new(),
+            throttled: BrokerThrottles::default(),
             last_call: 0,
-            wants_metadata: true,
+            needs_metadata: true,
             metadata_until_ms: u64::MAX,
-            is_misled: false,
+            has_stale_metadata: false,
             brokers: SortedSet::new(),
-            second_opinion: None,
+            last_metadata_broker: None,
             not_before_ms: 0,
             records: Vec::new(),
             batches: Vec::new(),
@@ -248,20 +248,20 @@ impl Consumer {
 
     /// A consumer without assigned partitions.
     pub fn unassigned(options: ConsumerOptions) -> Consumer {
-        Consumer { is_assigned: true, wants_metadata: false, ..Consumer::new(&[], options) }
+        Consumer { is_manually_assigned: true, needs_metadata: false, ..Consumer::new(&[], options) }
     }
 
     /// Assigns a partition, with a start position and the leader epoch of the record before it (−1 if that is unknown):
     /// older leaders are ignored. Only for a consumer that was created [`unassigned`](Consumer::unassigned).
-    pub fn assign(&mut self, partition: TopicPartition, start: Start, leader_epoch: i32) {
-        assert!(self.is_assigned, "partitions come with their topics");
+    pub fn assign(&mut self, partition: TopicPartition, start: StartOffset, leader_epoch: i32) {
+        assert!(self.is_manually_assigned, "partitions come with their topics");
         if !self.topics.contains(&partition.topic) {
             self.topics.push(partition.topic.clone());
         }
-        self.wants_metadata |= self.metadata.leader(&partition).is_none();
+        self.needs_metadata |= self.metadata.leader(&partition).is_none();
         self.assignments += 1;
-        let fresh = Position::fresh(start, self.assignments);
-        self.positions.insert(partition, Position { leader_epoch, newest_epoch: leader_epoch, ..fresh });
+        let fresh = FetchPosition::new(start, self.assignments);
+        self.positions.insert(partition, FetchPosition { leader_epoch, newest_epoch: leader_epoch, ..fresh });
     }
 
     /// Revokes a partition. Drops its records that were fetched but not taken.
@@ -277,7 +277,7 @@ impl Consumer {
     }
 
     /// Sets what to do when an offset is out of range.
-    pub fn set_reset(&mut self, reset: Reset) {
+    pub fn set_reset(&mut self, reset: OffsetReset) {
         self.options.reset = reset;
     }
 
@@ -292,7 +292,7 @@ impl Consumer {
         std::mem::take(&mut self.records)
     }
 
-    /// The batches since the last call, in order within each partition, for `whole_batches`.
+    /// The batches since the last call, in order within each partition, for `raw_batches`.
     pub fn take_batches(&mut self) -> Vec<ConsumerBatch> {
         std::mem::take(&mut self.batches)
     }
@@ -304,7 +304,7 @@ impl Consumer {
 
     /// Whether every partition was read up to its last known high watermark.
     pub fn is_at_end(&self) -> bool {
-        let at_end = |position: &Position| position.next.is_some_and(|next| next >= position.high_watermark);
+        let at_end = |position: &FetchPosition| position.next.is_some_and(|next| next >= position.high_watermark);
         !self.positions.is_empty()
             && self.positions.values().all(|position| at_end(position) && position.high_watermark >= 0)
     }
@@ -320,18 +320,18 @@ impl Consumer {
         self.positions.iter().map(|(partition, position)| (partition, position.next, position.high_watermark))
     }
 
-    fn call(&mut self, turn: &mut Turn, to: Target, request: Request, pending: Pending) {
+    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
         self.last_call += 1;
         self.calls.insert(self.last_call, pending);
         let timeout_ms = self.options.request_timeout_ms;
-        turn.calls.push(Call { id: self.last_call, to, request, timeout_ms, expects_answer: true });
+        output.requests.push(OutgoingRequest { id: self.last_call, to, request, timeout_ms, expects_response: true });
     }
 
     /// The next broker in turn.
-    fn another(&mut self) -> Target {
-        let later = |broker: &&BrokerId| self.second_opinion.is_none_or(|last| **broker > last);
-        self.second_opinion = self.brokers.iter().find(later).or(self.brokers.first()).copied();
-        self.second_opinion.map_or(Target::Any, Target::Broker)
+    fn next_metadata_target(&mut self) -> RequestTarget {
+        let later = |broker: &&BrokerId| self.last_metadata_broker.is_none_or(|last| **broker > last);
+        self.last_metadata_broker = self.brokers.iter().find(later).or(self.brokers.first()).copied();
+        self.last_metadata_broker.map_or(RequestTarget::Any, RequestTarget::Broker)
     }
 
     fn on_metadata(&mut self, now_ms: u64, response: &Response) {
@@ -353,7 +353,7 @@ impl Consumer {
             let is_known = self.positions.keys().any(|partition| partition.topic == *topic);
             let found = self.metadata.partitions(topic);
             if found.is_empty() {
-                self.wants_metadata = true;
+                self.needs_metadata = true;
                 let error = self.metadata.error(topic).unwrap_or(ErrorCode::None);
                 if !error.is_none() && !is_retriable(error) {
                     self.errors.push(format!("{topic}: {error}"));
@@ -364,45 +364,45 @@ impl Consumer {
                 self.errors.push(format!("{topic} has {} partitions: there is no {number}", found.len()));
             }
             for partition in found {
-                let is_wanted =
+                let is_selected =
                     self.options.partitions.is_empty() || self.options.partitions.contains(&partition.partition);
-                if is_wanted && !self.is_assigned {
+                if is_selected && !self.is_manually_assigned {
                     // A new partition of a known topic is read from its start, because all its records are new.
-                    let start = if is_known { Start::Earliest } else { self.options.start };
-                    self.positions.entry(partition).or_insert(Position::fresh(start, 0));
+                    let start = if is_known { StartOffset::Earliest } else { self.options.start };
+                    self.positions.entry(partition).or_insert(FetchPosition::new(start, 0));
                 }
             }
         }
     }
 
     /// Asks the leaders for the start offsets.
-    fn ask_offsets(&mut self, now_ms: u64, turn: &mut Turn) {
+    fn request_offsets(&mut self, now_ms: u64, output: &mut Output) {
         let mut by_leader: SortedMap<BrokerId, Vec<(TopicPartition, i64, i32)>> = SortedMap::new();
         for (partition, position) in &mut self.positions {
-            if position.next.is_some() || position.is_asked {
+            if position.next.is_some() || position.is_in_flight {
                 continue;
             }
             if now_ms < position.not_before_ms {
-                turn.wake(position.not_before_ms);
+                output.wake_at(position.not_before_ms);
                 continue;
             }
             let timestamp = match position.start {
-                Start::Earliest => -2,
-                Start::Latest | Start::BeforeEnd(_) | Start::Offset(_) => -1,
-                Start::Timestamp(at_ms) => at_ms,
+                StartOffset::Earliest => -2,
+                StartOffset::Latest | StartOffset::BeforeEnd(_) | StartOffset::Offset(_) => -1,
+                StartOffset::Timestamp(at_ms) => at_ms,
             };
             match self.metadata.leader(partition) {
                 Some(leader) => {
-                    position.is_asked = true;
+                    position.is_in_flight = true;
                     let epoch = self.metadata.leader_epoch(partition).max(position.newest_epoch);
                     by_leader.entry(leader).or_default().push((partition.clone(), timestamp, epoch));
                 }
-                None => self.wants_metadata = true,
+                None => self.needs_metadata = true,
             }
         }
-        for (leader, wanted) in by_leader {
+        for (leader, requested) in by_leader {
             let mut topics: SortedMap<String, Vec<ListOffsetsPartition>> = SortedMap::new();
-            for (partition, timestamp, epoch) in &wanted {
+            for (partition, timestamp, epoch) in &requested {
                 let part = ListOffsetsPartition::default()
                     .with_partition_index(partition.partition)
                     .with_current_leader_epoch(*epoch)
@@ -416,9 +416,9 @@ impl Consumer {
                 .with_replica_id(WireBrokerId(-1))
                 .with_isolation_level(i8::from(self.options.read_committed))
                 .with_topics(topics.into_iter().map(topic).collect());
-            let partitions = wanted.into_iter().map(|(partition, _, _)| partition).collect();
-            let pending = Pending::Offsets(partitions, self.assignments);
-            self.call(turn, Target::Broker(leader), Request::ListOffsets(request), pending);
+            let partitions = requested.into_iter().map(|(partition, _, _)| partition).collect();
+            let pending = PendingRequest::Offsets(partitions, self.assignments);
+            self.send_request(output, RequestTarget::Broker(leader), Request::ListOffsets(request), pending);
         }
     }
 
@@ -433,20 +433,20 @@ impl Consumer {
             for topic in &response.topics {
                 for part in &topic.partitions {
                     let partition = TopicPartition::new(&topic.name.0, part.partition_index);
-                    self.suspect_metadata(&partition, ErrorCode::from_code(part.error_code));
+                    self.check_stale_metadata(&partition, ErrorCode::from_code(part.error_code));
                     let Some(position) = self.positions.get_mut(&partition) else { continue };
                     if part.error_code == 0 && position.assignment <= assignments {
                         let offset = part.offset.max(0);
                         position.next = Some(match position.start {
-                            Start::BeforeEnd(records) => (offset - records).max(0),
+                            StartOffset::BeforeEnd(records) => (offset - records).max(0),
                             // No record is that new: starts at the end.
-                            Start::Timestamp(_) if part.offset < 0 => {
-                                position.start = Start::Latest;
+                            StartOffset::Timestamp(_) if part.offset < 0 => {
+                                position.start = StartOffset::Latest;
                                 continue;
                             }
                             // The offset was out of range, but not beyond the end: it is older than the first record.
-                            Start::Offset(wanted) if wanted < offset => {
-                                position.start = Start::Earliest;
+                            StartOffset::Offset(requested) if requested < offset => {
+                                position.start = StartOffset::Earliest;
                                 continue;
                             }
                             _ => offset,
@@ -458,35 +458,35 @@ impl Consumer {
         for partition in partitions {
             let position = self.positions.get_mut(partition).filter(|position| position.assignment <= assignments);
             let Some(position) = position else { continue };
-            position.is_asked = false;
+            position.is_in_flight = false;
             if position.next.is_none() {
                 position.not_before_ms = now_ms + RETRY_BACKOFF_MS;
-                self.wants_metadata = true;
+                self.needs_metadata = true;
             }
         }
     }
 
-    fn fetch(&mut self, now_ms: u64, turn: &mut Turn) {
+    fn send_fetches(&mut self, now_ms: u64, output: &mut Output) {
         let mut by_leader: SortedMap<BrokerId, Vec<FetchTopic>> = SortedMap::new();
-        let mut asked: SortedMap<BrokerId, SortedMap<TopicPartition, i64>> = SortedMap::new();
-        let (first, max_bytes) = (self.pace.first(), i32::try_from(self.pace.bytes()).unwrap_or(i32::MAX));
+        let mut requested: SortedMap<BrokerId, SortedMap<TopicPartition, i64>> = SortedMap::new();
+        let (first, max_bytes) = (self.sizer.first_partition(), i32::try_from(self.sizer.bytes()).unwrap_or(i32::MAX));
         let later = self.positions.range::<TopicPartition, _>((Bound::Included(first), Bound::Unbounded));
         for (partition, position) in later.chain(self.positions.range::<TopicPartition, _>(..first)) {
             let Some(next) = position.next else { continue };
-            if self.metadata.leader(partition).is_some() && !self.is_valid(partition, position) {
+            if self.metadata.leader(partition).is_some() && !self.is_position_valid(partition, position) {
                 continue;
             }
             if now_ms < position.not_before_ms {
-                turn.wake(position.not_before_ms);
+                output.wake_at(position.not_before_ms);
                 continue;
             }
-            let leader = self.source(now_ms, partition, position);
+            let leader = self.fetch_source(now_ms, partition, position);
             if let Some(until_ms) = leader.and_then(|leader| self.throttled.until(now_ms, leader)) {
-                turn.wake(until_ms);
+                output.wake_at(until_ms);
                 continue;
             }
             match leader {
-                Some(leader) if !self.busy.contains(&leader) => {
+                Some(leader) if !self.fetching_from.contains(&leader) => {
                     let part = FetchPartition::default()
                         .with_partition(partition.partition)
                         .with_current_leader_epoch(self.metadata.leader_epoch(partition).max(position.newest_epoch))
@@ -500,10 +500,10 @@ impl Consumer {
                             FetchTopic::default().with_topic(topic_name(&partition.topic)).with_partitions(vec![part]),
                         ),
                     }
-                    asked.entry(leader).or_default().insert(partition.clone(), next);
+                    requested.entry(leader).or_default().insert(partition.clone(), next);
                 }
                 Some(_) => {}
-                None => self.wants_metadata = true,
+                None => self.needs_metadata = true,
             }
         }
         for (leader, topics) in by_leader {
@@ -516,13 +516,13 @@ impl Consumer {
                 .with_session_epoch(-1)
                 .with_rack_id(StrBytes::from_string(self.options.rack.clone().unwrap_or_default()))
                 .with_topics(topics);
-            self.busy.insert(leader);
-            let pending = Pending::Fetch(leader, asked.remove(&leader).unwrap_or_default(), now_ms);
-            self.call(turn, Target::Broker(leader), Request::Fetch(request), pending);
+            self.fetching_from.insert(leader);
+            let pending = PendingRequest::Fetch(leader, requested.remove(&leader).unwrap_or_default(), now_ms);
+            self.send_request(output, RequestTarget::Broker(leader), Request::Fetch(request), pending);
         }
     }
 
-    fn keep_pace(&mut self, after_ms: u64, reply: &FetchReply) {
+    fn adapt_fetch_size(&mut self, after_ms: u64, reply: &FetchReply) {
         let parts = reply.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |part| (topic, part)));
         let size = |part: &FetchReplyPartition| part.records.iter().map(Batch::size).sum::<usize>();
         let (mut bytes, mut served) = (0, None);
@@ -530,18 +530,24 @@ impl Consumer {
             bytes += size(part);
             served.get_or_insert_with(|| TopicPartition::new(&topic.name, part.partition));
         }
-        self.pace.answered(after_ms, bytes, served.as_ref());
+        self.sizer.on_response(after_ms, bytes, served.as_ref());
     }
 
-    fn on_fetched(&mut self, now_ms: u64, from: BrokerId, asked: &SortedMap<TopicPartition, i64>, reply: FetchReply) {
+    fn on_fetched(
+        &mut self,
+        now_ms: u64,
+        from: BrokerId,
+        requested: &SortedMap<TopicPartition, i64>,
+        reply: FetchReply,
+    ) {
         // The records of a throttled response are returned later.
-        let is_dry = reply.throttle_time_ms == 0
+        let is_empty = reply.throttle_time_ms == 0
             && reply.topics.iter().flat_map(|topic| &topic.partitions).all(|part| part.records.is_empty());
         for topic in reply.topics {
             for part in topic.partitions {
                 let partition = TopicPartition::new(&topic.name, part.partition);
                 let next = self.positions.get(&partition).and_then(|position| position.next);
-                if next.is_none() || asked.get(&partition).copied() != next {
+                if next.is_none() || requested.get(&partition).copied() != next {
                     // There is another leader since the request, or the position is being looked up
                     // (`FetchCollector.handleInitializeErrors`).
                     continue;
@@ -550,20 +556,20 @@ impl Consumer {
                 let nearest = part.preferred_read_replica;
                 match part.error {
                     ErrorCode::None => {
-                        self.take(now_ms, &partition, part, is_follower);
+                        self.collect_records(now_ms, &partition, part, is_follower);
                         if nearest.is_some() {
-                            self.prefer(now_ms, &partition, nearest);
+                            self.set_preferred_replica(now_ms, &partition, nearest);
                             continue;
                         }
-                        self.pass_gap(&partition, is_dry);
+                        self.skip_trailing_gap(&partition, is_empty);
                     }
                     // Only the leader can confirm that.
                     ErrorCode::OffsetOutOfRange if is_follower => {
-                        self.prefer(now_ms, &partition, None);
-                        self.rest(now_ms, &partition);
+                        self.set_preferred_replica(now_ms, &partition, None);
+                        self.back_off(now_ms, &partition);
                     }
                     error => {
-                        self.prefer(now_ms, &partition, None);
+                        self.set_preferred_replica(now_ms, &partition, None);
                         self.on_fetch_error(now_ms, &partition, &part, error);
                     }
                 }
@@ -573,11 +579,11 @@ impl Consumer {
 
     /// For callers that read whole batches: the offset up to which a partition was read. If compaction has removed its
     /// last records, no batch arrives for them.
-    fn pass_gap(&mut self, partition: &TopicPartition, is_dry: bool) {
-        let Some(position) = self.positions.get_mut(partition).filter(|_| self.options.whole_batches) else { return };
+    fn skip_trailing_gap(&mut self, partition: &TopicPartition, is_empty: bool) {
+        let Some(position) = self.positions.get_mut(partition).filter(|_| self.options.raw_batches) else { return };
         let is_before_end = position.next.is_some_and(|next| next < position.high_watermark);
-        position.dry_answers = if is_dry && is_before_end { position.dry_answers + 1 } else { 0 };
-        if position.dry_answers >= DRY_ANSWERS_MAX {
+        position.empty_responses = if is_empty && is_before_end { position.empty_responses + 1 } else { 0 };
+        if position.empty_responses >= EMPTY_RESPONSES_MAX {
             position.next = Some(position.high_watermark);
         }
     }
@@ -590,18 +596,18 @@ impl Consumer {
         error: ErrorCode,
     ) {
         let hinted = part.current_leader.and_then(|hint| Some((hint.broker?, hint.epoch)));
-        let is_known = hinted.is_some_and(|(leader, epoch)| self.metadata.hint(partition, leader, epoch));
-        self.wants_metadata |= !is_known;
-        self.suspect_metadata(partition, error);
+        let is_known = hinted.is_some_and(|(leader, epoch)| self.metadata.apply_leader_hint(partition, leader, epoch));
+        self.needs_metadata |= !is_known;
+        self.check_stale_metadata(partition, error);
         let Some(position) = self.positions.get_mut(partition) else { return };
         if error == ErrorCode::OffsetOutOfRange {
             // The requested offset was deleted, or does not exist yet.
             match self.options.reset {
-                Reset::Fail => self.errors.push(format!("{partition}: {error}")),
+                OffsetReset::Fail => self.errors.push(format!("{partition}: {error}")),
                 reset => {
-                    let is_first = position.next.map(Start::Offset) == Some(self.options.start);
-                    position.look_anew(reset);
-                    if reset == Reset::Earliest && is_first {
+                    let is_first = position.next.map(StartOffset::Offset) == Some(self.options.start);
+                    position.reset(reset);
+                    if reset == OffsetReset::Earliest && is_first {
                         // A start position beyond the end returns new records.
                         position.start = self.options.start;
                     }
@@ -614,26 +620,33 @@ impl Consumer {
     }
 
     /// The leader does not know the epoch of the last record, so the metadata is old.
-    fn suspect_metadata(&mut self, partition: &TopicPartition, error: ErrorCode) {
+    fn check_stale_metadata(&mut self, partition: &TopicPartition, error: ErrorCode) {
         let newest = self.positions.get(partition).map_or(-1, |position| position.newest_epoch);
-        self.is_misled |= error == ErrorCode::UnknownLeaderEpoch && newest > self.metadata.leader_epoch(partition);
+        self.has_stale_metadata |=
+            error == ErrorCode::UnknownLeaderEpoch && newest > self.metadata.leader_epoch(partition);
     }
 
     /// Delays the next request for a partition.
-    fn rest(&mut self, now_ms: u64, partition: &TopicPartition) {
+    fn back_off(&mut self, now_ms: u64, partition: &TopicPartition) {
         if let Some(position) = self.positions.get_mut(partition) {
             position.not_before_ms = now_ms + RETRY_BACKOFF_MS;
         }
     }
 
-    fn take(&mut self, now_ms: u64, partition: &TopicPartition, part: FetchReplyPartition, is_follower: bool) {
+    fn collect_records(
+        &mut self,
+        now_ms: u64,
+        partition: &TopicPartition,
+        part: FetchReplyPartition,
+        is_follower: bool,
+    ) {
         let Some(position) = self.positions.get_mut(partition) else { return };
         let Some(mut next) = position.next else { return };
-        let told = if self.options.read_committed { part.last_stable_offset } else { part.high_watermark };
+        let end = if self.options.read_committed { part.last_stable_offset } else { part.high_watermark };
         if is_follower {
-            position.high_watermark = position.high_watermark.max(told);
+            position.high_watermark = position.high_watermark.max(end);
         } else {
-            position.high_watermark = told;
+            position.high_watermark = end;
             position.settled_at_ms = (part.last_stable_offset == part.high_watermark).then_some(now_ms);
         }
         let mut aborted = part.aborted.unwrap_or_default();
@@ -648,16 +661,16 @@ impl Consumer {
                 self.options.read_committed && header.is_transactional() && hidden.contains(&header.producer_id);
             if header.is_control() {
                 hidden.remove(&header.producer_id);
-            } else if !is_aborted && self.options.whole_batches {
+            } else if !is_aborted && self.options.raw_batches {
                 let (partition, batch) = (partition.clone(), batch.clone());
                 self.batches.push(ConsumerBatch { partition, batch, from: next });
             } else if !is_aborted {
                 match records::decode(batch) {
                     Ok(decoded) => {
-                        let wanted = decoded.into_iter().filter(|record| record.offset >= next);
+                        let requested = decoded.into_iter().filter(|record| record.offset >= next);
                         let leader_epoch = header.leader_epoch;
                         let known = |record| ConsumerRecord { partition: partition.clone(), record, leader_epoch };
-                        self.records.extend(wanted.map(known));
+                        self.records.extend(requested.map(known));
                     }
                     Err(error) => self.errors.push(format!("{partition} at {}: {error}", header.base_offset)),
                 }
@@ -670,57 +683,61 @@ impl Consumer {
     }
 }
 
-impl Machine for Consumer {
-    fn turn(&mut self, now_ms: u64) -> Turn {
-        let mut turn = Turn { addresses: std::mem::take(&mut self.addresses), ..Turn::default() };
-        self.ask_offsets(now_ms, &mut turn);
-        self.validate_positions(now_ms, &mut turn);
-        self.fetch(now_ms, &mut turn);
-        let is_asked = self.calls.values().any(|pending| *pending == Pending::Metadata);
-        self.wants_metadata |= now_ms >= self.metadata_until_ms;
-        if self.wants_metadata && !is_asked {
+impl Client for Consumer {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+        self.request_offsets(now_ms, &mut output);
+        self.validate_positions(now_ms, &mut output);
+        self.send_fetches(now_ms, &mut output);
+        let is_in_flight = self.calls.values().any(|pending| *pending == PendingRequest::Metadata);
+        self.needs_metadata |= now_ms >= self.metadata_until_ms;
+        if self.needs_metadata && !is_in_flight {
             if now_ms >= self.not_before_ms {
-                self.wants_metadata = false;
-                let request = Metadata::request(Some(&self.topics), false);
-                let to = if std::mem::take(&mut self.is_misled) { self.another() } else { Target::Any };
-                self.call(&mut turn, to, request, Pending::Metadata);
+                self.needs_metadata = false;
+                let request = MetadataCache::request(Some(&self.topics), false);
+                let to = if std::mem::take(&mut self.has_stale_metadata) {
+                    self.next_metadata_target()
+                } else {
+                    RequestTarget::Any
+                };
+                self.send_request(&mut output, to, request, PendingRequest::Metadata);
             } else {
-                turn.wake(self.not_before_ms);
+                output.wake_at(self.not_before_ms);
             }
         }
-        turn
+        output
     }
 
-    fn answer(&mut self, now_ms: u64, call: u64, answer: Answer) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
         let Some(pending) = self.calls.remove(&call) else { return };
-        match (pending, answer) {
-            (Pending::Metadata, Answer::Response(response)) => self.on_metadata(now_ms, &response),
-            (Pending::Metadata, Answer::Failed(_)) => {
-                self.wants_metadata = true;
+        match (pending, result) {
+            (PendingRequest::Metadata, RequestResult::Response(response)) => self.on_metadata(now_ms, &response),
+            (PendingRequest::Metadata, RequestResult::Failed(_)) => {
+                self.needs_metadata = true;
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             }
-            (Pending::Offsets(partitions, assignments), answer) => {
-                let response = if let Answer::Response(response) = &answer { Some(&**response) } else { None };
+            (PendingRequest::Offsets(partitions, assignments), result) => {
+                let response = if let RequestResult::Response(response) = &result { Some(&**response) } else { None };
                 self.on_offsets(now_ms, &partitions, assignments, response);
             }
-            (Pending::Validation(asked), answer) => {
-                let response = if let Answer::Response(response) = &answer { Some(&**response) } else { None };
-                self.on_epoch_ends(now_ms, &asked, response);
+            (PendingRequest::Validation(requested), result) => {
+                let response = if let RequestResult::Response(response) = &result { Some(&**response) } else { None };
+                self.on_epoch_ends(now_ms, &requested, response);
             }
-            (Pending::Fetch(leader, asked, asked_ms), Answer::Response(response)) => {
-                self.busy.remove(&leader);
-                self.throttled.note(now_ms, leader, &response);
+            (PendingRequest::Fetch(leader, requested, sent_ms), RequestResult::Response(response)) => {
+                self.fetching_from.remove(&leader);
+                self.throttled.record(now_ms, leader, &response);
                 if let Response::Fetch(reply) = *response {
-                    self.keep_pace(now_ms.saturating_sub(asked_ms), &reply);
-                    self.on_fetched(now_ms, leader, &asked, reply);
+                    self.adapt_fetch_size(now_ms.saturating_sub(sent_ms), &reply);
+                    self.on_fetched(now_ms, leader, &requested, reply);
                 }
             }
-            (Pending::Fetch(leader, ..), Answer::Failed(_)) => {
-                self.busy.remove(&leader);
-                self.leave(leader);
-                self.pace.missed();
+            (PendingRequest::Fetch(leader, ..), RequestResult::Failed(_)) => {
+                self.fetching_from.remove(&leader);
+                self.clear_preferred_replica(leader);
+                self.sizer.on_timeout();
                 // Leaders that fail in turn do not delay a request that already waits.
-                if !std::mem::replace(&mut self.wants_metadata, true) {
+                if !std::mem::replace(&mut self.needs_metadata, true) {
                     self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
                 }
                 for (partition, position) in &mut self.positions {

@@ -22,10 +22,10 @@ fn metadata(leader: i32, epoch: i32) -> Response {
     Response::Metadata(MetadataResponse::default().with_topics(vec![topic]))
 }
 
-fn fetched(part: FetchReplyPartition) -> Response {
+fn fetch_response(part: FetchReplyPartition) -> Response {
     let topic = FetchReplyTopic { name: "t".to_owned(), id: TopicId(uuid::Uuid::nil()), partitions: vec![part] };
     let (error, topics) = (ErrorCode::None, vec![topic]);
-    Response::Fetch(FetchReply { topics, ..FetchReply::failed(error) })
+    Response::Fetch(FetchReply { topics, ..FetchReply::from_error(error) })
 }
 
 fn epoch_end(error: ErrorCode, epoch: i32, end_offset: i64) -> Response {
@@ -35,65 +35,65 @@ fn epoch_end(error: ErrorCode, epoch: i32, end_offset: i64) -> Response {
     Response::OffsetForLeaderEpoch(OffsetForLeaderEpochResponse::default().with_topics(vec![topic]))
 }
 
-fn answer(consumer: &mut Consumer, now_ms: u64, call: &Call, response: Response) {
-    consumer.answer(now_ms, call.id, Answer::Response(Box::new(response)));
+fn respond(consumer: &mut Consumer, now_ms: u64, call: &OutgoingRequest, response: Response) {
+    consumer.on_result(now_ms, call.id, RequestResult::Response(Box::new(response)));
 }
 
 /// The only request of a turn.
-fn only_call(consumer: &mut Consumer, now_ms: u64) -> Call {
-    let mut calls = consumer.turn(now_ms).calls;
+fn only_call(consumer: &mut Consumer, now_ms: u64) -> OutgoingRequest {
+    let mut calls = consumer.poll(now_ms).requests;
     assert_eq!(calls.len(), 1, "{calls:?}");
     calls.remove(0)
 }
 
 /// The receiver of a request for the end of an epoch: the leader, its epoch, and the epoch in question.
-fn asked_epoch(call: &Call) -> (Target, i32, i32) {
+fn requested_epoch(call: &OutgoingRequest) -> (RequestTarget, i32, i32) {
     let Request::OffsetForLeaderEpoch(request) = &call.request else { panic!("{call:?}") };
     let part = &request.topics[0].partitions[0];
     (call.to, part.current_leader_epoch, part.leader_epoch)
 }
 
-fn fetch_offset(call: &Call) -> i64 {
+fn fetch_offset(call: &OutgoingRequest) -> i64 {
     let Request::Fetch(request) = &call.request else { panic!("{call:?}") };
     request.topics[0].partitions[0].fetch_offset
 }
 
 /// A consumer that has read offsets 0 to 4 from broker 1 in epoch 1, and now knows that broker 2 leads in epoch 3, with
 /// its request to that broker.
-fn after_an_election(reset: Reset) -> (Consumer, Call) {
-    let options = ConsumerOptions { start: Start::Offset(0), reset, ..ConsumerOptions::default() };
+fn after_an_election(reset: OffsetReset) -> (Consumer, OutgoingRequest) {
+    let options = ConsumerOptions { start: StartOffset::Offset(0), reset, ..ConsumerOptions::default() };
     let mut consumer = Consumer::new(&["t".to_owned()], options);
     let call = only_call(&mut consumer, 0);
-    answer(&mut consumer, 0, &call, metadata(1, 1));
+    respond(&mut consumer, 0, &call, metadata(1, 1));
     let call = only_call(&mut consumer, 0);
     assert_eq!(fetch_offset(&call), 0, "nothing is known of the record before: nothing to compare");
     let five = (0..5).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.value(7, b"v"));
     let records = vec![five.build().expect("a batch")];
-    let part = FetchReplyPartition::failed(0, ErrorCode::None);
-    answer(&mut consumer, 0, &call, fetched(FetchReplyPartition { high_watermark: 5, records, ..part }));
+    let part = FetchReplyPartition::from_error(0, ErrorCode::None);
+    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { high_watermark: 5, records, ..part }));
     assert_eq!((consumer.take_records().len(), consumer.position(&partition())), (5, Some((5, 1))));
     let call = only_call(&mut consumer, 0);
     assert_eq!(fetch_offset(&call), 5);
-    let part = FetchReplyPartition::failed(0, ErrorCode::NotLeaderOrFollower);
+    let part = FetchReplyPartition::from_error(0, ErrorCode::NotLeaderOrFollower);
     let current_leader = Some(LeaderHint { broker: Some(BrokerId(2)), epoch: 3 });
-    answer(&mut consumer, 0, &call, fetched(FetchReplyPartition { current_leader, ..part }));
+    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { current_leader, ..part }));
     let call = only_call(&mut consumer, RETRY_BACKOFF_MS);
-    assert_eq!(asked_epoch(&call), (Target::Broker(BrokerId(2)), 3, 1));
+    assert_eq!(requested_epoch(&call), (RequestTarget::Broker(BrokerId(2)), 3, 1));
     (consumer, call)
 }
 
 #[test]
 fn a_new_leader_that_has_all_that_was_read_is_fetched_from() {
-    let (mut consumer, call) = after_an_election(Reset::Earliest);
-    answer(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 5));
+    let (mut consumer, call) = after_an_election(OffsetReset::Earliest);
+    respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 5));
     assert_eq!(fetch_offset(&only_call(&mut consumer, 100)), 5);
 }
 
 #[test]
-fn after_a_cut_it_goes_on_where_the_logs_part_whatever_the_reset() {
-    for reset in [Reset::Earliest, Reset::Latest] {
+fn after_a_truncation_it_continues_where_the_logs_diverge() {
+    for reset in [OffsetReset::Earliest, OffsetReset::Latest] {
         let (mut consumer, call) = after_an_election(reset);
-        answer(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 0, 2));
+        respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 0, 2));
         assert_eq!(consumer.position(&partition()), Some((2, 0)));
         assert!(!consumer.is_at_end(), "what the former leader told of its log does not count");
         assert_eq!(fetch_offset(&only_call(&mut consumer, 100)), 2);
@@ -102,10 +102,10 @@ fn after_a_cut_it_goes_on_where_the_logs_part_whatever_the_reset() {
 }
 
 #[test]
-fn a_leader_that_knows_no_such_epoch_has_it_begin_anew() {
-    for (reset, timestamp) in [(Reset::Earliest, -2), (Reset::Latest, -1)] {
+fn an_unknown_epoch_resets_the_position() {
+    for (reset, timestamp) in [(OffsetReset::Earliest, -2), (OffsetReset::Latest, -1)] {
         let (mut consumer, call) = after_an_election(reset);
-        answer(&mut consumer, 100, &call, epoch_end(ErrorCode::None, -1, -1));
+        respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, -1, -1));
         let call = only_call(&mut consumer, 100);
         let Request::ListOffsets(request) = &call.request else { panic!("{call:?}") };
         let part = &request.topics[0].partitions[0];
@@ -114,134 +114,143 @@ fn a_leader_that_knows_no_such_epoch_has_it_begin_anew() {
 }
 
 #[test]
-fn who_is_not_to_begin_anew_is_told_of_the_cut_and_stays() {
-    let (mut consumer, call) = after_an_election(Reset::Fail);
-    answer(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 2));
+fn without_a_reset_policy_a_truncation_is_an_error_and_the_position_stays() {
+    let (mut consumer, call) = after_an_election(OffsetReset::Fail);
+    respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 2));
     assert_eq!(consumer.take_errors(), ["t-0: the log was cut from 2 on, and 5 was to be read next"]);
-    assert_eq!(consumer.turn(100).calls, []);
-    assert_eq!(asked_epoch(&only_call(&mut consumer, 100 + RETRY_BACKOFF_MS)).2, 1);
+    assert_eq!(consumer.poll(100).requests, []);
+    assert_eq!(requested_epoch(&only_call(&mut consumer, 100 + RETRY_BACKOFF_MS)).2, 1);
     assert_eq!(consumer.position(&partition()), Some((5, 1)));
 }
 
 #[test]
-fn a_leader_that_does_not_know_its_epoch_yet_is_asked_again() {
-    let (mut consumer, call) = after_an_election(Reset::Earliest);
-    answer(&mut consumer, 100, &call, epoch_end(ErrorCode::UnknownLeaderEpoch, -1, -1));
+fn validation_is_retried_if_the_leader_does_not_know_its_epoch_yet() {
+    let (mut consumer, call) = after_an_election(OffsetReset::Earliest);
+    respond(&mut consumer, 100, &call, epoch_end(ErrorCode::UnknownLeaderEpoch, -1, -1));
     let later_ms = 100 + RETRY_BACKOFF_MS;
-    let mut calls = consumer.turn(later_ms).calls;
+    let mut calls = consumer.poll(later_ms).requests;
     assert_eq!(calls.len(), 2, "who leads, and whether the place is there: {calls:?}");
     assert!(matches!(calls.remove(1).request, Request::Metadata(_)));
-    consumer.answer(later_ms, calls[0].id, Answer::Failed("connection reset".to_owned()));
+    consumer.on_result(later_ms, calls[0].id, RequestResult::Failed("connection reset".to_owned()));
     assert_eq!(consumer.position(&partition()), Some((5, 1)));
 }
 
 #[test]
-fn a_cluster_that_cannot_compare_is_believed() {
-    let (mut consumer, call) = after_an_election(Reset::Earliest);
+fn validation_is_skipped_if_the_cluster_does_not_support_it() {
+    let (mut consumer, call) = after_an_election(OffsetReset::Earliest);
     let Request::OffsetForLeaderEpoch(request) = &call.request else { panic!("{call:?}") };
-    answer(&mut consumer, 100, &call, validation::refusal(request));
+    respond(&mut consumer, 100, &call, validation::unsupported_response(request));
     assert_eq!(fetch_offset(&only_call(&mut consumer, 100)), 5);
 }
 
 #[test]
-fn a_topic_that_was_made_anew_has_epochs_of_its_own() {
-    let (mut consumer, call) = after_an_election(Reset::Earliest);
-    answer(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 5));
+fn a_recreated_topic_has_its_own_epochs() {
+    let (mut consumer, call) = after_an_election(OffsetReset::Earliest);
+    respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 5));
     let call = only_call(&mut consumer, 100);
-    answer(&mut consumer, 100, &call, fetched(FetchReplyPartition::failed(0, ErrorCode::UnknownTopicOrPartition)));
+    respond(
+        &mut consumer,
+        100,
+        &call,
+        fetch_response(FetchReplyPartition::from_error(0, ErrorCode::UnknownTopicOrPartition)),
+    );
     let later_ms = 100 + RETRY_BACKOFF_MS;
-    let calls = consumer.turn(later_ms).calls;
+    let calls = consumer.poll(later_ms).requests;
     let call = calls.iter().find(|call| matches!(call.request, Request::Metadata(_))).expect("who leads now?");
-    let Response::Metadata(mut anew) = metadata(1, 0) else { unreachable!("it is an answer about metadata") };
-    anew.topics[0].topic_id = uuid::Uuid::from_u128(8);
-    answer(&mut consumer, later_ms, call, Response::Metadata(anew));
-    assert_eq!(asked_epoch(&only_call(&mut consumer, later_ms)), (Target::Broker(BrokerId(1)), 0, 1));
+    let Response::Metadata(mut recreated) = metadata(1, 0) else { unreachable!("it is an answer about metadata") };
+    recreated.topics[0].topic_id = uuid::Uuid::from_u128(8);
+    respond(&mut consumer, later_ms, call, Response::Metadata(recreated));
+    assert_eq!(requested_epoch(&only_call(&mut consumer, later_ms)), (RequestTarget::Broker(BrokerId(1)), 0, 1));
 }
 
 #[test]
-fn who_wants_whole_batches_gets_past_what_compaction_took_at_the_end() {
-    let options = ConsumerOptions { whole_batches: true, ..ConsumerOptions::default() };
+fn a_consumer_of_raw_batches_skips_a_compacted_gap_at_the_end() {
+    let options = ConsumerOptions { raw_batches: true, ..ConsumerOptions::default() };
     let mut consumer = Consumer::unassigned(options);
-    consumer.assign(partition(), Start::Offset(3), -1);
+    consumer.assign(partition(), StartOffset::Offset(3), -1);
     let call = only_call(&mut consumer, 0);
-    answer(&mut consumer, 0, &call, metadata(1, 1));
+    respond(&mut consumer, 0, &call, metadata(1, 1));
     let five = (0..5).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.value(7, b"v"));
-    let part = FetchReplyPartition { high_watermark: 9, ..FetchReplyPartition::failed(0, ErrorCode::None) };
+    let part = FetchReplyPartition { high_watermark: 9, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
     let call = only_call(&mut consumer, 0);
     let records = vec![five.build().expect("a batch")];
-    answer(&mut consumer, 0, &call, fetched(FetchReplyPartition { records, ..part.clone() }));
+    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { records, ..part.clone() }));
     let batches = consumer.take_batches();
     assert_eq!((batches.len(), batches[0].from, batches[0].batch.header.record_count), (1, 3, 5));
-    for place in [5, 5, 9] {
+    for expected in [5, 5, 9] {
         let call = only_call(&mut consumer, 0);
         assert_eq!(fetch_offset(&call), 5, "it may only have been slow");
-        answer(&mut consumer, 0, &call, fetched(part.clone()));
-        assert_eq!(consumer.position(&partition()), Some((place, 1)));
+        respond(&mut consumer, 0, &call, fetch_response(part.clone()));
+        assert_eq!(consumer.position(&partition()), Some((expected, 1)));
     }
 }
 
 /// A consumer in a rack that is to read offset 0 from broker 2, although broker 1 leads.
-fn near_a_follower(reset: Reset) -> (Consumer, Call) {
+fn near_a_follower(reset: OffsetReset) -> (Consumer, OutgoingRequest) {
     let rack = Some("b".to_owned());
-    let options = ConsumerOptions { start: Start::Offset(0), rack, reset, ..ConsumerOptions::default() };
+    let options = ConsumerOptions { start: StartOffset::Offset(0), rack, reset, ..ConsumerOptions::default() };
     let mut consumer = Consumer::new(&["t".to_owned()], options);
     let call = only_call(&mut consumer, 0);
-    let Response::Metadata(answered) = metadata(1, 1) else { unreachable!("it is an answer about metadata") };
+    let Response::Metadata(response) = metadata(1, 1) else { unreachable!("it is an answer about metadata") };
     let broker = |id| MetadataResponseBroker::default().with_node_id(WireBrokerId(id));
-    answer(&mut consumer, 0, &call, Response::Metadata(answered.with_brokers(vec![broker(1), broker(2)])));
+    respond(&mut consumer, 0, &call, Response::Metadata(response.with_brokers(vec![broker(1), broker(2)])));
     let call = only_call(&mut consumer, 0);
     let Request::Fetch(request) = &call.request else { panic!("{call:?}") };
-    assert_eq!((call.to, request.rack_id.as_str()), (Target::Broker(BrokerId(1)), "b"));
-    let part = FetchReplyPartition { high_watermark: 5, ..FetchReplyPartition::failed(0, ErrorCode::None) };
+    assert_eq!((call.to, request.rack_id.as_str()), (RequestTarget::Broker(BrokerId(1)), "b"));
+    let part = FetchReplyPartition { high_watermark: 5, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
     let preferred_read_replica = Some(BrokerId(2));
-    answer(&mut consumer, 0, &call, fetched(FetchReplyPartition { preferred_read_replica, ..part }));
+    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { preferred_read_replica, ..part }));
     let call = only_call(&mut consumer, 0);
-    assert_eq!(call.to, Target::Broker(BrokerId(2)));
+    assert_eq!(call.to, RequestTarget::Broker(BrokerId(2)));
     (consumer, call)
 }
 
 #[test]
 fn a_follower_nearby_is_read_until_the_leader_is_due_again() {
-    let (mut consumer, call) = near_a_follower(Reset::Earliest);
+    let (mut consumer, call) = near_a_follower(OffsetReset::Earliest);
     let three = (0..3).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.value(7, b"v"));
     let records = vec![three.build().expect("a batch")];
-    let part = FetchReplyPartition { high_watermark: 3, ..FetchReplyPartition::failed(0, ErrorCode::None) };
-    answer(&mut consumer, 0, &call, fetched(FetchReplyPartition { records, ..part.clone() }));
+    let part = FetchReplyPartition { high_watermark: 3, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
+    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { records, ..part.clone() }));
     assert_eq!(consumer.take_records().len(), 3);
     assert!(!consumer.is_at_end(), "the leader has told of more than the follower knows");
     let call = only_call(&mut consumer, 299_000);
-    assert_eq!((call.to, fetch_offset(&call)), (Target::Broker(BrokerId(2)), 3));
-    answer(&mut consumer, 299_000, &call, fetched(part));
-    let calls = consumer.turn(300_000).calls;
+    assert_eq!((call.to, fetch_offset(&call)), (RequestTarget::Broker(BrokerId(2)), 3));
+    respond(&mut consumer, 299_000, &call, fetch_response(part));
+    let calls = consumer.poll(300_000).requests;
     assert!(
-        calls.iter().any(|call| matches!(call.request, Request::Fetch(_)) && call.to == Target::Broker(BrokerId(1)))
+        calls
+            .iter()
+            .any(|call| matches!(call.request, Request::Fetch(_)) && call.to == RequestTarget::Broker(BrokerId(1)))
     );
 }
 
 #[test]
-fn what_a_follower_lacks_the_leader_is_asked_for() {
-    let (mut consumer, call) = near_a_follower(Reset::Fail);
-    answer(&mut consumer, 0, &call, fetched(FetchReplyPartition::failed(0, ErrorCode::OffsetOutOfRange)));
+fn an_offset_that_a_follower_lacks_is_fetched_from_the_leader() {
+    let (mut consumer, call) = near_a_follower(OffsetReset::Fail);
+    respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange)));
     assert_eq!((consumer.take_errors(), consumer.position(&partition())), (Vec::new(), Some((0, -1))));
     let call = only_call(&mut consumer, RETRY_BACKOFF_MS);
-    assert_eq!((call.to, fetch_offset(&call)), (Target::Broker(BrokerId(1)), 0));
-    answer(&mut consumer, 100, &call, fetched(FetchReplyPartition::failed(0, ErrorCode::OffsetOutOfRange)));
+    assert_eq!((call.to, fetch_offset(&call)), (RequestTarget::Broker(BrokerId(1)), 0));
+    respond(&mut consumer, 100, &call, fetch_response(FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange)));
     assert_eq!(consumer.take_errors().len(), 1, "now it is so");
 }
 
 #[test]
 fn a_follower_that_dies_is_left_for_the_leader() {
-    let (mut consumer, call) = near_a_follower(Reset::Earliest);
-    consumer.answer(0, call.id, Answer::Failed("connection reset".to_owned()));
-    let calls = consumer.turn(RETRY_BACKOFF_MS).calls;
+    let (mut consumer, call) = near_a_follower(OffsetReset::Earliest);
+    consumer.on_result(0, call.id, RequestResult::Failed("connection reset".to_owned()));
+    let calls = consumer.poll(RETRY_BACKOFF_MS).requests;
     assert!(
-        calls.iter().any(|call| matches!(call.request, Request::Fetch(_)) && call.to == Target::Broker(BrokerId(1)))
+        calls
+            .iter()
+            .any(|call| matches!(call.request, Request::Fetch(_)) && call.to == RequestTarget::Broker(BrokerId(1)))
     );
 }
 
 #[test]
 fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
-    let options = ConsumerOptions { start: Start::Offset(0), ..ConsumerOptions::default() };
+    let options = ConsumerOptions { start: StartOffset::Offset(0), ..ConsumerOptions::default() };
     let mut consumer = Consumer::new(&["t".to_owned()], options);
     let call = only_call(&mut consumer, 0);
     let led_by = |partition: i32, leader: i32| {
@@ -250,15 +259,15 @@ fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
     };
     let topic = MetadataResponseTopic::default().with_name(Some(topic_name("t")));
     let topic = topic.with_partitions(vec![led_by(0, 2), led_by(1, 3)]);
-    answer(&mut consumer, 0, &call, Response::Metadata(MetadataResponse::default().with_topics(vec![topic])));
+    respond(&mut consumer, 0, &call, Response::Metadata(MetadataResponse::default().with_topics(vec![topic])));
     for now_ms in (0..=2 * RETRY_BACKOFF_MS).step_by(RETRY_BACKOFF_MS as usize / 2) {
-        for call in consumer.turn(now_ms).calls {
+        for call in consumer.poll(now_ms).requests {
             if matches!(call.request, Request::Metadata(_)) {
                 return;
             }
             // Broker 3 fails half a backoff after broker 2, every time.
-            let late_ms = if call.to == Target::Broker(BrokerId(3)) { RETRY_BACKOFF_MS / 2 } else { 0 };
-            consumer.answer(now_ms + late_ms, call.id, Answer::Failed("connection refused".to_owned()));
+            let late_ms = if call.to == RequestTarget::Broker(BrokerId(3)) { RETRY_BACKOFF_MS / 2 } else { 0 };
+            consumer.on_result(now_ms + late_ms, call.id, RequestResult::Failed("connection refused".to_owned()));
         }
     }
     panic!("it never requests metadata: {consumer:?}");

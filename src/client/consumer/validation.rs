@@ -8,10 +8,10 @@
 //! Invariant: a consumer fetches from a leader only after the leader has returned the end offset of the last record's
 //! epoch, unless that epoch is unknown.
 
-use super::{Consumer, Pending, Position, RETRY_BACKOFF_MS, Reset};
+use super::{Consumer, FetchPosition, OffsetReset, PendingRequest, RETRY_BACKOFF_MS};
 use crate::client::metadata::{TopicPartition, topic_name};
 use crate::client::producer::is_retriable;
-use crate::client::{Target, Turn};
+use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, EpochEnd};
@@ -21,12 +21,12 @@ use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset,
 use kafka_protocol::messages::{BrokerId as WireBrokerId, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
 /// The leader of a partition, and its epoch.
-pub(super) type Leadership = (BrokerId, i32);
+pub(super) type LeaderAndEpoch = (BrokerId, i32);
 
 /// A position that is being validated by a leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Asked {
-    leadership: Leadership,
+pub(super) struct PendingValidation {
+    leadership: LeaderAndEpoch,
     next: i64,
     leader_epoch: i32,
     /// A leader with an older epoch is ignored.
@@ -34,9 +34,9 @@ pub(super) struct Asked {
     assignment: u64,
 }
 
-impl Asked {
+impl PendingValidation {
     /// Whether the position and its assignment are unchanged.
-    fn is_about(&self, position: &Position) -> bool {
+    fn matches(&self, position: &FetchPosition) -> bool {
         position.assignment == self.assignment
             && position.next == Some(self.next)
             && position.leader_epoch == self.leader_epoch
@@ -45,50 +45,51 @@ impl Asked {
 
 impl Consumer {
     /// Whether the known leader of a partition has the position in its log.
-    pub(super) fn is_valid(&self, partition: &TopicPartition, position: &Position) -> bool {
-        position.validated_with.is_some() && position.validated_with == self.leadership(partition)
+    pub(super) fn is_position_valid(&self, partition: &TopicPartition, position: &FetchPosition) -> bool {
+        position.validated_with.is_some() && position.validated_with == self.current_leader(partition)
     }
 
-    fn leadership(&self, partition: &TopicPartition) -> Option<Leadership> {
+    fn current_leader(&self, partition: &TopicPartition) -> Option<LeaderAndEpoch> {
         Some((self.metadata.leader(partition)?, self.metadata.leader_epoch(partition)))
     }
 
     /// Asks new leaders whether their logs contain the positions.
-    pub(super) fn validate_positions(&mut self, now_ms: u64, turn: &mut Turn) {
-        let mut by_leader: SortedMap<BrokerId, SortedMap<TopicPartition, Asked>> = SortedMap::new();
-        let is_new = |(partition, position): &(&TopicPartition, &Position)| !self.is_valid(partition, position);
+    pub(super) fn validate_positions(&mut self, now_ms: u64, output: &mut Output) {
+        let mut by_leader: SortedMap<BrokerId, SortedMap<TopicPartition, PendingValidation>> = SortedMap::new();
+        let is_new =
+            |(partition, position): &(&TopicPartition, &FetchPosition)| !self.is_position_valid(partition, position);
         let due: Vec<TopicPartition> = self.positions.iter().filter(is_new).map(|(one, _)| one.clone()).collect();
         for partition in due {
-            let Some(leadership) = self.leadership(&partition) else { continue };
+            let Some(leadership) = self.current_leader(&partition) else { continue };
             let position = self.positions.get_mut(&partition).expect("just listed");
             // The new leader names the nearest replica.
-            position.nearest = None;
+            position.preferred_replica = None;
             let Some(next) = position.next else { continue };
             if position.leader_epoch < 0 || leadership.1 < 0 {
                 // Nothing to compare.
                 position.validated_with = Some(leadership);
                 continue;
             }
-            if position.is_asked {
+            if position.is_in_flight {
                 continue;
             }
             if now_ms < position.not_before_ms {
-                turn.wake(position.not_before_ms);
+                output.wake_at(position.not_before_ms);
                 continue;
             }
-            position.is_asked = true;
-            let asked = Asked {
+            position.is_in_flight = true;
+            let pending = PendingValidation {
                 leadership,
                 next,
                 leader_epoch: position.leader_epoch,
                 current_epoch: leadership.1.max(position.newest_epoch),
                 assignment: position.assignment,
             };
-            by_leader.entry(leadership.0).or_default().insert(partition, asked);
+            by_leader.entry(leadership.0).or_default().insert(partition, pending);
         }
-        for (leader, asked) in by_leader {
-            let request = Request::OffsetForLeaderEpoch(request(&asked));
-            self.call(turn, Target::Broker(leader), request, Pending::Validation(asked));
+        for (leader, pending) in by_leader {
+            let request = Request::OffsetForLeaderEpoch(build_request(&pending));
+            self.send_request(output, RequestTarget::Broker(leader), request, PendingRequest::Validation(pending));
         }
     }
 
@@ -96,68 +97,74 @@ impl Consumer {
     pub(super) fn on_epoch_ends(
         &mut self,
         now_ms: u64,
-        asked: &SortedMap<TopicPartition, Asked>,
+        pending: &SortedMap<TopicPartition, PendingValidation>,
         response: Option<&Response>,
     ) {
-        let mut answers: SortedMap<TopicPartition, Result<EpochEnd, ErrorCode>> = SortedMap::new();
+        let mut results: SortedMap<TopicPartition, Result<EpochEnd, ErrorCode>> = SortedMap::new();
         if let Some(Response::OffsetForLeaderEpoch(response)) = response {
             for topic in &response.topics {
                 for part in &topic.partitions {
                     let end = EpochEnd { epoch: part.leader_epoch, end_offset: part.end_offset };
                     let error = ErrorCode::from_code(part.error_code);
-                    let answer = if error.is_none() { Ok(end) } else { Err(error) };
-                    answers.insert(TopicPartition::new(&topic.topic.0, part.partition), answer);
+                    let result = if error.is_none() { Ok(end) } else { Err(error) };
+                    results.insert(TopicPartition::new(&topic.topic.0, part.partition), result);
                 }
             }
         }
-        for (partition, asked) in asked {
+        for (partition, pending) in pending {
             let Some(position) = self.positions.get_mut(partition) else { continue };
-            if position.assignment != asked.assignment {
+            if position.assignment != pending.assignment {
                 continue;
             }
-            position.is_asked = false;
-            if !asked.is_about(position) {
+            position.is_in_flight = false;
+            if !pending.matches(position) {
                 continue;
             }
-            match answers.get(partition) {
-                Some(Ok(end)) => self.compare(now_ms, partition, asked, *end),
+            match results.get(partition) {
+                Some(Ok(end)) => self.complete_validation(now_ms, partition, pending, *end),
                 // A cluster without this request is trusted, as by Kafka's own client.
-                Some(Err(ErrorCode::UnsupportedVersion)) => position.validated_with = Some(asked.leadership),
+                Some(Err(ErrorCode::UnsupportedVersion)) => position.validated_with = Some(pending.leadership),
                 Some(Err(error)) => self.on_validation_error(now_ms, partition, *error),
                 None => self.on_validation_error(now_ms, partition, ErrorCode::NotLeaderOrFollower),
             }
         }
     }
 
-    fn compare(&mut self, now_ms: u64, partition: &TopicPartition, asked: &Asked, end: EpochEnd) {
+    fn complete_validation(
+        &mut self,
+        now_ms: u64,
+        partition: &TopicPartition,
+        pending: &PendingValidation,
+        end: EpochEnd,
+    ) {
         let position = self.positions.get_mut(partition).expect("just found");
         let is_known = end.epoch >= 0 && end.end_offset >= 0;
-        if is_known && end.end_offset >= asked.next {
-            position.validated_with = Some(asked.leadership);
+        if is_known && end.end_offset >= pending.next {
+            position.validated_with = Some(pending.leadership);
             return;
         }
         // What the former leader reported does not apply to this one.
         position.high_watermark = -1;
         match self.options.reset {
-            Reset::Fail => {
+            OffsetReset::Fail => {
                 let until = if is_known { format!(" from {} on", end.end_offset) } else { String::new() };
                 self.errors
-                    .push(format!("{partition}: the log was cut{until}, and {} was to be read next", asked.next));
+                    .push(format!("{partition}: the log was cut{until}, and {} was to be read next", pending.next));
                 position.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             }
             _ if is_known => {
                 position.next = Some(end.end_offset);
                 position.leader_epoch = end.epoch;
-                position.validated_with = Some(asked.leadership);
+                position.validated_with = Some(pending.leadership);
             }
-            reset => position.look_anew(reset),
+            reset => position.reset(reset),
         }
     }
 
     /// The broker is not the leader, or does not know yet that it is.
     fn on_validation_error(&mut self, now_ms: u64, partition: &TopicPartition, error: ErrorCode) {
-        self.wants_metadata = true;
-        self.suspect_metadata(partition, error);
+        self.needs_metadata = true;
+        self.check_stale_metadata(partition, error);
         if !is_retriable(error) {
             self.errors.push(format!("{partition}: {error}"));
         }
@@ -166,13 +173,13 @@ impl Consumer {
     }
 }
 
-fn request(asked: &SortedMap<TopicPartition, Asked>) -> OffsetForLeaderEpochRequest {
+fn build_request(pending: &SortedMap<TopicPartition, PendingValidation>) -> OffsetForLeaderEpochRequest {
     let mut topics: SortedMap<&str, Vec<OffsetForLeaderPartition>> = SortedMap::new();
-    for (partition, asked) in asked {
+    for (partition, pending) in pending {
         let part = OffsetForLeaderPartition::default()
             .with_partition(partition.partition)
-            .with_current_leader_epoch(asked.current_epoch)
-            .with_leader_epoch(asked.leader_epoch);
+            .with_current_leader_epoch(pending.current_epoch)
+            .with_leader_epoch(pending.leader_epoch);
         topics.entry(&partition.topic).or_default().push(part);
     }
     let topic = |(name, parts): (&str, Vec<OffsetForLeaderPartition>)| {
@@ -184,7 +191,7 @@ fn request(asked: &SortedMap<TopicPartition, Asked>) -> OffsetForLeaderEpochRequ
 }
 
 /// The response for a cluster that does not support the request.
-pub fn refusal(request: &OffsetForLeaderEpochRequest) -> Response {
+pub fn unsupported_response(request: &OffsetForLeaderEpochRequest) -> Response {
     let part = |part: &OffsetForLeaderPartition| {
         let code = ErrorCode::UnsupportedVersion.code();
         EpochEndOffset::default().with_partition(part.partition).with_error_code(code)

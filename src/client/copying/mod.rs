@@ -9,33 +9,33 @@
 //!
 //! Not here: fetching and producing (`consumer`, `transaction`), connections, and the list of partitions.
 
+pub mod offset_map;
 pub mod packing;
-pub mod places;
 
 use crate::client::consumer::ConsumerBatch;
-use crate::client::member::Position;
+use crate::client::member::OffsetAndEpoch;
 use crate::client::metadata::TopicPartition;
 use crate::protocol::batch::Batch;
 use crate::sorted::SortedMap;
-use packing::{Packed, Packer, Wish};
-use places::Places;
+use offset_map::OffsetMap;
+use packing::{BatchPacker, PackedBatch, RecordFilter};
 use std::collections::VecDeque;
 use std::fmt;
 use std::str::FromStr;
 use uuid::Uuid;
 
 /// The maximum length of the metadata in a commit, in characters (`offset.metadata.max.bytes` is 4096).
-const NOTE_CHARS_MAX: usize = 4_000;
+const METADATA_CHARS_MAX: usize = 4_000;
 /// The maximum number of ranges that are remembered for a partition.
 const RUNS_MAX: usize = 50_000;
 /// The minimum share of a partition in a transaction, in bytes, however many partitions there are.
 const SHARE_BYTES_MIN: usize = 64 * 1024;
-/// The prefix of a note, which can be old, and written by another version of the program.
-const NOTE: &str = "kafkarium-copy-1";
+/// The prefix of the commit metadata, which can be old, and written by another version of the program.
+const METADATA_PREFIX: &str = "kafkarium-copy-1";
 
 /// The progress of a partition's copy: the metadata of the group's committed offset.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Progress {
+pub struct CopyProgress {
     /// The id of the source topic, because another topic may get its name.
     pub source: Uuid,
     /// The next offset to read.
@@ -43,220 +43,220 @@ pub struct Progress {
     /// The number of written records.
     pub copied: u64,
     /// Their offsets in the copy.
-    pub places: Places,
+    pub offset_map: OffsetMap,
 }
 
-impl Progress {
+impl CopyProgress {
     /// The progress as a text for a commit. If it is too long, it loses ranges; those that `marks` (ascending) need go last.
-    fn note(&self, marks: &[i64]) -> String {
+    fn to_metadata(&self, marks: &[i64]) -> String {
         let mut short = self.clone();
         loop {
-            let note = short.to_string();
-            if note.len() <= NOTE_CHARS_MAX || short.places.len() <= 2 {
-                return note;
+            let metadata = short.to_string();
+            if metadata.len() <= METADATA_CHARS_MAX || short.offset_map.len() <= 2 {
+                return metadata;
             }
-            short.places.thin(marks, short.places.len() * NOTE_CHARS_MAX / note.len());
+            short.offset_map.shrink_to(marks, short.offset_map.len() * METADATA_CHARS_MAX / metadata.len());
         }
     }
 }
 
-impl fmt::Display for Progress {
+impl fmt::Display for CopyProgress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{NOTE} {} {} {} {}", self.source.simple(), self.next, self.copied, self.places)
+        write!(f, "{METADATA_PREFIX} {} {} {} {}", self.source.simple(), self.next, self.copied, self.offset_map)
     }
 }
 
-impl FromStr for Progress {
+impl FromStr for CopyProgress {
     type Err = ();
 
-    fn from_str(text: &str) -> Result<Progress, ()> {
-        let mut words = text.splitn(5, ' ');
-        let mut word = || words.next().ok_or(());
-        if word()? != NOTE {
+    fn from_str(text: &str) -> Result<CopyProgress, ()> {
+        let mut fields = text.splitn(5, ' ');
+        let mut field = || fields.next().ok_or(());
+        if field()? != METADATA_PREFIX {
             return Err(());
         }
-        let source = Uuid::parse_str(word()?).map_err(|_| ())?;
-        let next = word()?.parse().ok().filter(|next: &i64| *next >= 0).ok_or(())?;
-        let copied = word()?.parse().map_err(|_| ())?;
-        Ok(Progress { source, next, copied, places: word()?.parse()? })
+        let source = Uuid::parse_str(field()?).map_err(|_| ())?;
+        let next = field()?.parse().ok().filter(|next: &i64| *next >= 0).ok_or(())?;
+        let copied = field()?.parse().map_err(|_| ())?;
+        Ok(CopyProgress { source, next, copied, offset_map: field()?.parse()? })
     }
 }
 
 /// A partition to copy.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Lane {
+pub struct PartitionCopy {
     /// The partition of the copy.
     pub to: TopicPartition,
     /// The copy ends before this offset; `None`: it never ends.
     pub end: Option<i64>,
     /// The maximum number of records.
-    pub most: u64,
+    pub max_records: u64,
     /// The largest batch that the target topic accepts, in bytes.
     pub bytes_max: usize,
     /// Offsets that will be looked up later, in ascending order.
     pub marks: Vec<i64>,
-    pub progress: Progress,
+    pub progress: CopyProgress,
 }
 
-impl Lane {
+impl PartitionCopy {
     /// Whether the copy is complete.
     pub fn is_done(&self) -> bool {
-        self.end.is_some_and(|end| self.progress.next >= end) || self.progress.copied >= self.most
+        self.end.is_some_and(|end| self.progress.next >= end) || self.progress.copied >= self.max_records
     }
 }
 
-/// A partition with its records in progress.
+/// The copy of a partition, with its buffered batches and its part of the current transaction.
 #[derive(Debug, Clone)]
-struct Work {
-    lane: Lane,
+struct PartitionCopyState {
+    copy: PartitionCopy,
     /// Fetched batches that are not written yet.
-    held: VecDeque<ConsumerBatch>,
+    buffered: VecDeque<ConsumerBatch>,
     /// The offset up to which everything was fetched.
     read_to: i64,
-    under_way: Option<UnderWay>,
+    in_flight: Option<InFlightCopy>,
 }
 
 /// A partition's part of a transaction.
 #[derive(Debug, Clone)]
-struct UnderWay {
+struct InFlightCopy {
     sources: Vec<Vec<(i64, i64)>>,
-    after: Progress,
+    after: CopyProgress,
 }
 
-/// See the module.
+/// Copies partitions to another cluster in transactions, and tracks the progress of each.
 #[derive(Debug, Clone)]
-pub struct Copying {
+pub struct Copier {
     /// By source partition.
-    works: SortedMap<TopicPartition, Work>,
-    held_bytes: usize,
+    partitions: SortedMap<TopicPartition, PartitionCopyState>,
+    buffered_bytes: usize,
 }
 
-impl Copying {
+impl Copier {
     /// Copies these partitions. The keys are the source partitions.
-    pub fn new(lanes: SortedMap<TopicPartition, Lane>) -> Copying {
-        let work = |(from, lane): (TopicPartition, Lane)| {
-            let read_to = lane.progress.next;
-            (from, Work { lane, held: VecDeque::new(), read_to, under_way: None })
+    pub fn new(copies: SortedMap<TopicPartition, PartitionCopy>) -> Copier {
+        let to_state = |(from, copy): (TopicPartition, PartitionCopy)| {
+            let read_to = copy.progress.next;
+            (from, PartitionCopyState { copy, buffered: VecDeque::new(), read_to, in_flight: None })
         };
-        Copying { works: lanes.into_iter().map(work).collect(), held_bytes: 0 }
+        Copier { partitions: copies.into_iter().map(to_state).collect(), buffered_bytes: 0 }
     }
 
     /// Adds fetched batches; `position` returns the offset up to which a partition was read.
-    pub fn take(&mut self, batches: Vec<ConsumerBatch>, position: impl Fn(&TopicPartition) -> Option<i64>) {
+    pub fn add_fetched(&mut self, batches: Vec<ConsumerBatch>, position: impl Fn(&TopicPartition) -> Option<i64>) {
         for read in batches {
-            if let Some(work) = self.works.get_mut(&read.partition) {
-                self.held_bytes += read.batch.size();
-                work.held.push_back(read);
+            if let Some(state) = self.partitions.get_mut(&read.partition) {
+                self.buffered_bytes += read.batch.size();
+                state.buffered.push_back(read);
             }
         }
-        for (from, work) in &mut self.works {
-            work.read_to = position(from).unwrap_or(work.read_to).max(work.read_to);
+        for (from, state) in &mut self.partitions {
+            state.read_to = position(from).unwrap_or(state.read_to).max(state.read_to);
         }
     }
 
     /// The size of fetched batches that are not written yet.
-    pub fn held_bytes(&self) -> usize {
-        self.held_bytes
+    pub fn buffered_bytes(&self) -> usize {
+        self.buffered_bytes
     }
 
     /// Partitions that need no more fetches.
-    pub fn read(&self) -> impl Iterator<Item = &TopicPartition> {
-        self.works.iter().filter(|(_, work)| work.is_read()).map(|(from, _)| from)
+    pub fn fully_fetched(&self) -> impl Iterator<Item = &TopicPartition> {
+        self.partitions.iter().filter(|(_, state)| state.is_fully_fetched()).map(|(from, _)| from)
     }
 
     /// Whether no partition needs more fetches.
-    pub fn is_read(&self) -> bool {
-        self.works.values().all(Work::is_read)
+    pub fn is_fully_fetched(&self) -> bool {
+        self.partitions.values().all(PartitionCopyState::is_fully_fetched)
     }
 
     /// The next transaction, with about this many bytes. `None` if there is nothing to write or commit.
     ///
     /// # Errors
     /// If a batch cannot be read: its partition and the reason.
-    pub fn begin(
+    pub fn next_transaction(
         &mut self,
         bytes: usize,
-        wish: Option<Wish>,
+        filter: Option<RecordFilter>,
     ) -> Result<Option<SortedMap<TopicPartition, Vec<Batch>>>, String> {
-        let waiting = self.works.values().filter(|work| !work.held.is_empty()).count();
+        let waiting = self.partitions.values().filter(|state| !state.buffered.is_empty()).count();
         let share = (bytes / waiting.max(1)).max(SHARE_BYTES_MIN);
         let mut batches = SortedMap::new();
-        for work in self.works.values_mut().filter(|work| !work.lane.is_done()) {
-            let (packed, released) = work.begin(share, wish)?;
-            self.held_bytes -= released;
+        for state in self.partitions.values_mut().filter(|state| !state.copy.is_done()) {
+            let (packed, released) = state.prepare_batches(share, filter)?;
+            self.buffered_bytes -= released;
             if !packed.is_empty() {
-                batches.insert(work.lane.to.clone(), packed);
+                batches.insert(state.copy.to.clone(), packed);
             }
         }
-        Ok(self.works.values().any(|work| work.under_way.is_some()).then_some(batches))
+        Ok(self.partitions.values().any(|state| state.in_flight.is_some()).then_some(batches))
     }
 
     /// Takes the offsets of the transaction's written batches. Returns the group's new offsets, and the metadata for
     /// them.
-    pub fn written(
+    pub fn on_written(
         &mut self,
         at: &SortedMap<TopicPartition, Vec<i64>>,
-    ) -> (SortedMap<TopicPartition, Position>, SortedMap<TopicPartition, String>) {
-        let (mut positions, mut notes) = (SortedMap::new(), SortedMap::new());
-        for work in self.works.values_mut() {
-            let Some(under_way) = &mut work.under_way else { continue };
-            let places = &mut under_way.after.places;
-            let offsets = at.get(&work.lane.to).into_iter().flatten();
-            for (sources, base_offset) in under_way.sources.iter().zip(offsets) {
+    ) -> (SortedMap<TopicPartition, OffsetAndEpoch>, SortedMap<TopicPartition, String>) {
+        let (mut positions, mut metadata) = (SortedMap::new(), SortedMap::new());
+        for state in self.partitions.values_mut() {
+            let Some(in_flight) = &mut state.in_flight else { continue };
+            let offset_map = &mut in_flight.after.offset_map;
+            let offsets = at.get(&state.copy.to).into_iter().flatten();
+            for (sources, base_offset) in in_flight.sources.iter().zip(offsets) {
                 let mut target = *base_offset;
                 for (source, count) in sources {
-                    places.add(*source, target, *count);
+                    offset_map.add(*source, target, *count);
                     target += count;
                 }
             }
             // The lag of the group then shows the progress of the copy.
-            let position = Position { offset: places.end().unwrap_or(0), leader_epoch: -1 };
-            positions.insert(work.lane.to.clone(), position);
-            notes.insert(work.lane.to.clone(), under_way.after.note(&work.lane.marks));
+            let position = OffsetAndEpoch { offset: offset_map.end().unwrap_or(0), leader_epoch: -1 };
+            positions.insert(state.copy.to.clone(), position);
+            metadata.insert(state.copy.to.clone(), in_flight.after.to_metadata(&state.copy.marks));
         }
-        (positions, notes)
+        (positions, metadata)
     }
 
     /// The transaction is committed.
-    pub fn committed(&mut self) {
-        for work in self.works.values_mut() {
-            let Some(under_way) = work.under_way.take() else { continue };
-            work.lane.progress = under_way.after;
-            if work.lane.progress.places.len() > 2 * RUNS_MAX {
-                work.lane.progress.places.thin(&work.lane.marks, RUNS_MAX);
+    pub fn on_committed(&mut self) {
+        for state in self.partitions.values_mut() {
+            let Some(in_flight) = state.in_flight.take() else { continue };
+            state.copy.progress = in_flight.after;
+            if state.copy.progress.offset_map.len() > 2 * RUNS_MAX {
+                state.copy.progress.offset_map.shrink_to(&state.copy.marks, RUNS_MAX);
             }
         }
     }
 
     /// Whether all copies are complete.
     pub fn is_done(&self) -> bool {
-        self.works.values().all(|work| work.lane.is_done())
+        self.partitions.values().all(|state| state.copy.is_done())
     }
 
     /// The copy of a partition, with its progress.
-    pub fn lane(&self, from: &TopicPartition) -> Option<&Lane> {
-        self.works.get(from).map(|work| &work.lane)
+    pub fn copy(&self, from: &TopicPartition) -> Option<&PartitionCopy> {
+        self.partitions.get(from).map(|state| &state.copy)
     }
 
     /// All source partitions, each with its copy and progress.
-    pub fn lanes(&self) -> impl Iterator<Item = (&TopicPartition, &Lane)> {
-        self.works.iter().map(|(from, work)| (from, &work.lane))
+    pub fn copies(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionCopy)> {
+        self.partitions.iter().map(|(from, state)| (from, &state.copy))
     }
 }
 
-impl Work {
-    fn is_read(&self) -> bool {
-        self.lane.is_done() || self.lane.end.is_some_and(|end| self.read_to >= end)
+impl PartitionCopyState {
+    fn is_fully_fetched(&self) -> bool {
+        self.copy.is_done() || self.copy.end.is_some_and(|end| self.read_to >= end)
     }
 
     /// Prepares about this many bytes for a transaction. Returns the batches, and how many bytes were released.
-    fn begin(&mut self, bytes: usize, wish: Option<Wish>) -> Result<(Vec<Batch>, usize), String> {
-        let Lane { end, most, bytes_max, progress, .. } = &self.lane;
+    fn prepare_batches(&mut self, bytes: usize, filter: Option<RecordFilter>) -> Result<(Vec<Batch>, usize), String> {
+        let PartitionCopy { end, max_records, bytes_max, progress, .. } = &self.copy;
         let end = end.unwrap_or(i64::MAX);
-        let mut packer = Packer::new(wish, most - progress.copied, *bytes_max);
+        let mut packer = BatchPacker::new(filter, max_records - progress.copied, *bytes_max);
         let (mut next, mut released) = (progress.next, 0);
         while released < bytes && !packer.is_full() {
-            let Some(mut read) = self.held.pop_front() else { break };
+            let Some(mut read) = self.buffered.pop_front() else { break };
             released += read.batch.size();
             // A group whose offset was deleted in the source may read copied records again.
             read.from = read.from.max(next);
@@ -265,18 +265,19 @@ impl Work {
             }
         }
         if packer.is_full() {
-            released += self.held.drain(..).map(|read| read.batch.size()).sum::<usize>();
-        } else if self.held.is_empty() {
+            released += self.buffered.drain(..).map(|read| read.batch.size()).sum::<usize>();
+        } else if self.buffered.is_empty() {
             // After the last record there may be markers, aborted records and gaps.
             next = next.max(self.read_to.min(end));
         }
         if next == progress.next {
             return Ok((Vec::new(), released));
         }
-        let copied = progress.copied + packer.taken();
-        let after = Progress { next, copied, ..progress.clone() };
-        let (batches, sources) = packer.finish()?.into_iter().map(|Packed { batch, sources }| (batch, sources)).unzip();
-        self.under_way = Some(UnderWay { sources, after });
+        let copied = progress.copied + packer.record_count();
+        let after = CopyProgress { next, copied, ..progress.clone() };
+        let (batches, sources) =
+            packer.finish()?.into_iter().map(|PackedBatch { batch, sources }| (batch, sources)).unzip();
+        self.in_flight = Some(InFlightCopy { sources, after });
         Ok((batches, released))
     }
 }

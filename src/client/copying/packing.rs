@@ -15,42 +15,42 @@ const SMALL_BYTES: usize = 8 * 1024;
 /// The size of joined batches before compression, in bytes, if the topic allows it.
 const JOINED_BYTES: usize = 256 * 1024;
 /// The approximate maximum overhead of a batch and a record, in bytes.
-const AROUND_BYTES: usize = 128;
+const OVERHEAD_BYTES: usize = 128;
 
 /// The filter for records.
-pub type Wish<'a> = &'a dyn Fn(&ConsumerRecord) -> bool;
+pub type RecordFilter<'a> = &'a dyn Fn(&ConsumerRecord) -> bool;
 
 /// A batch to write, with the source of its records: first offset and count of each run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Packed {
+pub struct PackedBatch {
     pub batch: Batch,
     /// The runs.
     pub sources: Vec<(i64, i64)>,
 }
 
-/// Records that are packed.
-struct Open {
+/// A batch that records are still added to.
+struct OpenBatch {
     compression: Compression,
     builder: BatchBuilder,
     sources: Vec<(i64, i64)>,
 }
 
 /// Prepares the fetched records of a partition for writing.
-pub struct Packer<'a> {
-    wish: Option<Wish<'a>>,
+pub struct BatchPacker<'a> {
+    filter: Option<RecordFilter<'a>>,
     /// The largest batch that the topic accepts, in bytes.
     bytes_max: usize,
     /// How many more records may be added.
     left: u64,
-    taken: u64,
-    open: Option<Open>,
-    packed: Vec<Packed>,
+    record_count: u64,
+    open: Option<OpenBatch>,
+    packed: Vec<PackedBatch>,
 }
 
-impl<'a> Packer<'a> {
+impl<'a> BatchPacker<'a> {
     /// A packer for all records, or for those that match a filter, up to `left`; batches have at most `bytes_max` bytes.
-    pub fn new(wish: Option<Wish<'a>>, left: u64, bytes_max: usize) -> Packer<'a> {
-        Packer { wish, bytes_max, left, taken: 0, open: None, packed: Vec::new() }
+    pub fn new(filter: Option<RecordFilter<'a>>, left: u64, bytes_max: usize) -> BatchPacker<'a> {
+        BatchPacker { filter, bytes_max, left, record_count: 0, open: None, packed: Vec::new() }
     }
 
     /// Adds the records of a batch before an offset. Returns the next offset.
@@ -64,10 +64,15 @@ impl<'a> Packer<'a> {
             return Err(wrong("the batch's CRC is wrong".to_owned()));
         }
         let count = i64::from(header.record_count);
-        if self.wish.is_none() && is_whole(read, end) && count.unsigned_abs() <= self.left && self.takes(&read.batch) {
-            self.close().map_err(|error| wrong(error.to_string()))?;
-            self.packed.push(Packed { batch: read.batch.clone(), sources: vec![(header.base_offset, count)] });
-            (self.left, self.taken) = (self.left - count.unsigned_abs(), self.taken + count.unsigned_abs());
+        if self.filter.is_none()
+            && is_reusable(read, end)
+            && count.unsigned_abs() <= self.left
+            && self.can_pass_through(&read.batch)
+        {
+            self.close_batch().map_err(|error| wrong(error.to_string()))?;
+            self.packed.push(PackedBatch { batch: read.batch.clone(), sources: vec![(header.base_offset, count)] });
+            (self.left, self.record_count) =
+                (self.left - count.unsigned_abs(), self.record_count + count.unsigned_abs());
             return Ok(header.next_offset());
         }
         let compression = Compression::from_number(header.compression()).unwrap_or(Compression::None);
@@ -78,11 +83,12 @@ impl<'a> Packer<'a> {
             if record.offset < read.from {
                 continue;
             }
-            let whole = ConsumerRecord { partition: read.partition.clone(), record, leader_epoch: header.leader_epoch };
-            if self.wish.is_none_or(|is_wanted| is_wanted(&whole)) {
-                self.push(compression, &whole.record).map_err(|error| wrong(error.to_string()))?;
+            let fetched =
+                ConsumerRecord { partition: read.partition.clone(), record, leader_epoch: header.leader_epoch };
+            if self.filter.is_none_or(|matches| matches(&fetched)) {
+                self.push(compression, &fetched.record).map_err(|error| wrong(error.to_string()))?;
                 if self.left == 0 {
-                    return Ok(whole.record.offset + 1);
+                    return Ok(fetched.record.offset + 1);
                 }
             }
         }
@@ -90,21 +96,21 @@ impl<'a> Packer<'a> {
     }
 
     /// Whether a batch is worth a request of its own, and not too large for the topic.
-    fn takes(&self, batch: &Batch) -> bool {
+    fn can_pass_through(&self, batch: &Batch) -> bool {
         (SMALL_BYTES..=self.bytes_max).contains(&batch.size())
     }
 
     fn push(&mut self, compression: Compression, record: &Record) -> Result<(), records::RecordError> {
         let bytes = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
         let headers = record.headers.iter().map(|(name, value)| name.len() + bytes(value) + 10).sum::<usize>();
-        let size = bytes(&record.key) + bytes(&record.value) + headers + AROUND_BYTES;
+        let size = bytes(&record.key) + bytes(&record.value) + headers + OVERHEAD_BYTES;
         let is_full = self.open.as_ref().is_some_and(|open| {
             open.compression != compression || open.builder.size() + size > JOINED_BYTES.min(self.bytes_max)
         });
         if is_full {
-            self.close()?;
+            self.close_batch()?;
         }
-        let open = self.open.get_or_insert_with(|| Open {
+        let open = self.open.get_or_insert_with(|| OpenBatch {
             compression,
             builder: BatchBuilder::new().compression(compression),
             sources: Vec::new(),
@@ -114,20 +120,20 @@ impl<'a> Packer<'a> {
             Some((first, count)) if *first + *count == record.offset => *count += 1,
             _ => open.sources.push((record.offset, 1)),
         }
-        (self.left, self.taken) = (self.left - 1, self.taken + 1);
+        (self.left, self.record_count) = (self.left - 1, self.record_count + 1);
         Ok(())
     }
 
-    fn close(&mut self) -> Result<(), records::RecordError> {
-        if let Some(Open { builder, sources, .. }) = self.open.take() {
-            self.packed.push(Packed { batch: builder.build()?, sources });
+    fn close_batch(&mut self) -> Result<(), records::RecordError> {
+        if let Some(OpenBatch { builder, sources, .. }) = self.open.take() {
+            self.packed.push(PackedBatch { batch: builder.build()?, sources });
         }
         Ok(())
     }
 
     /// The number of added records.
-    pub fn taken(&self) -> u64 {
-        self.taken
+    pub fn record_count(&self) -> u64 {
+        self.record_count
     }
 
     /// Whether the limit is reached.
@@ -139,14 +145,14 @@ impl<'a> Packer<'a> {
     ///
     /// # Errors
     /// If a codec refuses.
-    pub fn finish(mut self) -> Result<Vec<Packed>, String> {
-        self.close().map_err(|error| error.to_string())?;
+    pub fn finish(mut self) -> Result<Vec<PackedBatch>, String> {
+        self.close_batch().map_err(|error| error.to_string())?;
         Ok(self.packed)
     }
 }
 
 /// Whether a batch can be written unchanged: all of its records are needed, and brokers accept it from a producer.
-fn is_whole(read: &ConsumerBatch, end: i64) -> bool {
+fn is_reusable(read: &ConsumerBatch, end: i64) -> bool {
     let header = &read.batch.header;
     header.base_offset >= read.from
         && header.next_offset() <= end
@@ -170,8 +176,8 @@ mod tests {
         ConsumerBatch { partition: TopicPartition::new("orders", 0), batch, from }
     }
 
-    fn offsets(packed: &[Packed]) -> Vec<i64> {
-        let decode = |one: &Packed| records::decode(&one.batch).expect("records");
+    fn offsets(packed: &[PackedBatch]) -> Vec<i64> {
+        let decode = |one: &PackedBatch| records::decode(&one.batch).expect("records");
         let records: Vec<Record> = packed.iter().flat_map(decode).collect();
         let named = |record: &Record| {
             let offset = std::str::from_utf8(record.key.as_deref().expect("a key")).expect("text").parse::<i64>();
@@ -179,19 +185,19 @@ mod tests {
             offset.expect("a number")
         };
         let named: Vec<i64> = records.iter().map(named).collect();
-        let told = packed.iter().flat_map(|one| &one.sources).flat_map(|(first, count)| *first..*first + *count);
-        assert_eq!(told.collect::<Vec<_>>(), named, "where they come from");
+        let sources = packed.iter().flat_map(|one| &one.sources).flat_map(|(first, count)| *first..*first + *count);
+        assert_eq!(sources.collect::<Vec<_>>(), named, "where they come from");
         named
     }
 
     #[test]
-    fn a_large_batch_goes_on_as_it_is_and_small_ones_are_joined() {
+    fn a_large_batch_is_passed_through_and_small_ones_are_joined() {
         let large = read(10, 20, 1_000, Compression::None, 0);
-        let mut packer = Packer::new(None, u64::MAX, 1 << 20);
+        let mut packer = BatchPacker::new(None, u64::MAX, 1 << 20);
         assert_eq!(packer.add(&read(0, 3, 10, Compression::Lz4, 0), 100), Ok(3));
         assert_eq!(packer.add(&read(5, 5, 10, Compression::Lz4, 0), 100), Ok(10));
         assert_eq!(packer.add(&large, 100), Ok(30));
-        assert_eq!(packer.taken(), 28);
+        assert_eq!(packer.record_count(), 28);
         let packed = packer.finish().expect("packs");
         assert_eq!(packed.len(), 2);
         assert_eq!(packed[0].batch.header.compression(), Compression::Lz4.number());
@@ -200,39 +206,40 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_wanted_is_left_out() {
+    fn ranges_limits_and_filters_leave_records_out() {
         let batch = read(100, 50, 1_000, Compression::None, 110);
         let is_even = |read: &ConsumerRecord| read.record.offset % 2 == 0;
-        type Case<'a> = (Option<Wish<'a>>, u64, i64, i64, Vec<i64>);
+        type Case<'a> = (Option<RecordFilter<'a>>, u64, i64, i64, Vec<i64>);
         let cases: [Case<'_>; 4] = [
             (None, u64::MAX, 1_000, 150, (110..150).collect()),
             (None, u64::MAX, 120, 120, (110..120).collect()),
             (None, 3, 1_000, 113, vec![110, 111, 112]),
             (Some(&is_even), 3, 1_000, 115, vec![110, 112, 114]),
         ];
-        for (wish, left, end, next, wanted) in cases {
-            let mut packer = Packer::new(wish, left, 1 << 20);
+        for (filter, left, end, next, expected) in cases {
+            let mut packer = BatchPacker::new(filter, left, 1 << 20);
             assert_eq!(packer.add(&batch, end), Ok(next));
             assert_eq!(packer.is_full(), left == 3);
-            assert_eq!(offsets(&packer.finish().expect("packs")), wanted);
+            assert_eq!(offsets(&packer.finish().expect("packs")), expected);
         }
     }
 
     #[test]
-    fn what_a_broker_refuses_from_a_producer_is_packed_anew() {
+    fn batches_that_a_broker_would_reject_are_repacked() {
         let batch = read(0, 20, 1_000, Compression::None, 0).batch;
         let keeps = |record: &Record| record.offset % 3 != 0;
-        let records::Filtered::Some(compacted) = records::filter(&batch, Some(77), keeps).expect("filters") else {
+        let records::FilterResult::Partial(compacted) = records::filter(&batch, Some(77), keeps).expect("filters")
+        else {
             panic!("some stay");
         };
         let appended = batch.clone().with_log_append_time(5_000);
         for (batch, count) in [(compacted, 13), (appended, 20)] {
             let read = ConsumerBatch { partition: TopicPartition::new("orders", 0), batch, from: 0 };
-            let mut packer = Packer::new(None, u64::MAX, 4_000);
+            let mut packer = BatchPacker::new(None, u64::MAX, 4_000);
             assert_eq!(packer.add(&read, 100), Ok(20));
             let packed = packer.finish().expect("packs");
             assert!(packed.len() > 3 && packed.iter().all(|one| one.batch.size() <= 4_000), "as the topic takes them");
-            for Packed { batch, .. } in &packed {
+            for PackedBatch { batch, .. } in &packed {
                 let header = batch.header;
                 assert_eq!(header.record_count, header.last_offset_delta + 1);
                 assert!(!header.is_log_append_time() && header.delete_horizon_ms().is_none());
@@ -242,8 +249,8 @@ mod tests {
                 .flat_map(|one| records::decode(&one.batch).expect("records"))
                 .map(|r| r.timestamp)
                 .collect();
-            let told = records::decode(&read.batch).expect("records");
-            assert_eq!(times, told.iter().map(|record| record.timestamp).collect::<Vec<_>>());
+            let original = records::decode(&read.batch).expect("records");
+            assert_eq!(times, original.iter().map(|record| record.timestamp).collect::<Vec<_>>());
             assert_eq!(times.len(), count);
         }
     }
@@ -254,7 +261,7 @@ mod tests {
         let mut bytes = read.batch.to_bytes().to_vec();
         *bytes.last_mut().expect("a byte") ^= 1;
         read.batch = Batch::parse(&bytes.into(), 0).expect("a batch");
-        let error = Packer::new(None, u64::MAX, 1 << 20).add(&read, 100).expect_err("it is damaged");
+        let error = BatchPacker::new(None, u64::MAX, 1 << 20).add(&read, 100).expect_err("it is damaged");
         assert_eq!(error, "orders-0 at 0: the batch's CRC is wrong");
     }
 }

@@ -47,9 +47,9 @@ impl Assignor {
     }
 
     /// Assigns the partitions of topics (with their numbers) to members. The result contains every member.
-    pub fn assign(self, members: &[Candidate], partitions: &SortedMap<String, i32>) -> Assignments {
-        let mut members: Vec<&Candidate> = members.iter().collect();
-        members.sort_by(|a, b| a.order().cmp(&b.order()));
+    pub fn assign(self, members: &[MemberSubscription], partitions: &SortedMap<String, i32>) -> Assignments {
+        let mut members: Vec<&MemberSubscription> = members.iter().collect();
+        members.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
         match self {
             Assignor::Range => range(&members, partitions),
             Assignor::RoundRobin => round_robin(&members, partitions),
@@ -58,9 +58,9 @@ impl Assignor {
     }
 }
 
-/// A member that is to get something.
+/// A member of a group with its subscription, as the input of an assignor.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Candidate {
+pub struct MemberSubscription {
     /// Its id.
     pub member: String,
     /// Its `group.instance.id`, if it is static.
@@ -69,83 +69,84 @@ pub struct Candidate {
     pub subscription: Subscription,
 }
 
-impl Candidate {
+impl MemberSubscription {
     /// Kafka's order of members: static ones first, by instance; others by id.
-    fn order(&self) -> (bool, &str) {
+    fn sort_key(&self) -> (bool, &str) {
         (self.instance.is_none(), self.instance.as_deref().unwrap_or(&self.member))
     }
 
-    fn wants(&self, topic: &str) -> bool {
-        self.subscription.topics.iter().any(|wanted| wanted == topic)
+    fn subscribes_to(&self, topic: &str) -> bool {
+        self.subscription.topics.iter().any(|subscribed| subscribed == topic)
     }
 }
 
 /// The assignment of each member, by its id.
 pub type Assignments = SortedMap<String, Vec<TopicPartition>>;
 
-fn nothing(members: &[&Candidate]) -> Assignments {
-    members.iter().map(|candidate| (candidate.member.clone(), Vec::new())).collect()
+fn empty_assignments(members: &[&MemberSubscription]) -> Assignments {
+    members.iter().map(|subscriber| (subscriber.member.clone(), Vec::new())).collect()
 }
 
-fn give(assignments: &mut Assignments, member: &str, partition: TopicPartition) {
+fn assign_to(assignments: &mut Assignments, member: &str, partition: TopicPartition) {
     assignments.get_mut(member).expect("every member is there").push(partition);
 }
 
-fn range(members: &[&Candidate], partitions: &SortedMap<String, i32>) -> Assignments {
-    let mut assignments = nothing(members);
+fn range(members: &[&MemberSubscription], partitions: &SortedMap<String, i32>) -> Assignments {
+    let mut assignments = empty_assignments(members);
     for (topic, count) in partitions {
-        let takers: Vec<_> = members.iter().filter(|candidate| candidate.wants(topic)).collect();
+        let takers: Vec<_> = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).collect();
         let Ok(takers_count) = i32::try_from(takers.len()) else { continue };
         if takers_count == 0 {
             continue;
         }
         let (each, more) = (count / takers_count, count % takers_count);
         let mut next = 0;
-        for (place, taker) in (0..).zip(takers) {
-            let end = next + each + i32::from(place < more);
-            (next..end).for_each(|number| give(&mut assignments, &taker.member, TopicPartition::new(topic, number)));
+        for (index, taker) in (0..).zip(takers) {
+            let end = next + each + i32::from(index < more);
+            (next..end)
+                .for_each(|number| assign_to(&mut assignments, &taker.member, TopicPartition::new(topic, number)));
             next = end;
         }
     }
     assignments
 }
 
-fn round_robin(members: &[&Candidate], partitions: &SortedMap<String, i32>) -> Assignments {
-    let mut assignments = nothing(members);
-    let mut turn = members.iter().cycle();
+fn round_robin(members: &[&MemberSubscription], partitions: &SortedMap<String, i32>) -> Assignments {
+    let mut assignments = empty_assignments(members);
+    let mut cycle = members.iter().cycle();
     for (topic, count) in partitions {
-        if !members.iter().any(|candidate| candidate.wants(topic)) {
+        if !members.iter().any(|subscriber| subscriber.subscribes_to(topic)) {
             continue;
         }
         for number in 0..*count {
-            let taker = turn.find(|candidate| candidate.wants(topic)).expect("somebody wants the topic");
-            give(&mut assignments, &taker.member, TopicPartition::new(topic, number));
+            let taker = cycle.find(|subscriber| subscriber.subscribes_to(topic)).expect("somebody wants the topic");
+            assign_to(&mut assignments, &taker.member, TopicPartition::new(topic, number));
         }
     }
     assignments
 }
 
 /// The partitions of each member, by its index in Kafka's order.
-type Loads = Vec<SortedSet<TopicPartition>>;
+type PartitionsByMember = Vec<SortedSet<TopicPartition>>;
 
-fn cooperative_sticky(members: &[&Candidate], partitions: &SortedMap<String, i32>) -> Assignments {
-    let owned = owned_now(members, partitions);
-    let mut loads: Loads = vec![SortedSet::new(); members.len()];
+fn cooperative_sticky(members: &[&MemberSubscription], partitions: &SortedMap<String, i32>) -> Assignments {
+    let owned = current_owners(members, partitions);
+    let mut loads: PartitionsByMember = vec![SortedSet::new(); members.len()];
     for (partition, owner) in &owned {
-        if let Owner::One { place, .. } = owner {
-            loads[*place].insert(partition.clone());
+        if let OwnerClaim::One { index, .. } = owner {
+            loads[*index].insert(partition.clone());
         }
     }
-    give_the_rest(members, partitions, &owned, &mut loads);
+    assign_unowned(members, partitions, &owned, &mut loads);
     balance(members, &mut loads);
-    let mut assignments = nothing(members);
-    for (candidate, load) in members.iter().zip(loads) {
+    let mut assignments = empty_assignments(members);
+    for (subscriber, load) in members.iter().zip(loads) {
         for partition in load {
             // The present owner has to revoke it first; then there is another rebalance.
-            let is_held = matches!(owned.get(&partition), Some(Owner::One { place, .. })
-                if members[*place].member != candidate.member);
+            let is_held = matches!(owned.get(&partition), Some(OwnerClaim::One { index, .. })
+                if members[*index].member != subscriber.member);
             if !is_held {
-                give(&mut assignments, &candidate.member, partition);
+                assign_to(&mut assignments, &subscriber.member, partition);
             }
         }
     }
@@ -154,9 +155,9 @@ fn cooperative_sticky(members: &[&Candidate], partitions: &SortedMap<String, i32
 
 /// The present owner of a partition, as members report it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Owner {
+enum OwnerClaim {
     One {
-        place: usize,
+        index: usize,
         generation: i32,
     },
     /// Two members claim it in the same generation: neither claim counts.
@@ -166,22 +167,25 @@ enum Owner {
 }
 
 /// Claims to existing partitions whose topics their owners still subscribe to; the latest generation counts.
-fn owned_now(members: &[&Candidate], partitions: &SortedMap<String, i32>) -> SortedMap<TopicPartition, Owner> {
-    let mut owned: SortedMap<TopicPartition, Owner> = SortedMap::new();
-    for (place, candidate) in members.iter().enumerate() {
-        let generation = candidate.subscription.generation;
-        for (topic, number) in &candidate.subscription.owned {
+fn current_owners(
+    members: &[&MemberSubscription],
+    partitions: &SortedMap<String, i32>,
+) -> SortedMap<TopicPartition, OwnerClaim> {
+    let mut owned: SortedMap<TopicPartition, OwnerClaim> = SortedMap::new();
+    for (index, subscriber) in members.iter().enumerate() {
+        let generation = subscriber.subscription.generation;
+        for (topic, number) in &subscriber.subscription.owned {
             let is_there = partitions.get(topic).is_some_and(|count| (0..*count).contains(number));
-            if !is_there || !candidate.wants(topic) {
+            if !is_there || !subscriber.subscribes_to(topic) {
                 continue;
             }
-            let mine = Owner::One { place, generation };
+            let mine = OwnerClaim::One { index, generation };
             let known = owned.entry(TopicPartition::new(topic, *number)).or_insert(mine);
-            let (Owner::One { generation: theirs, .. } | Owner::Disputed { generation: theirs }) = *known;
+            let (OwnerClaim::One { generation: theirs, .. } | OwnerClaim::Disputed { generation: theirs }) = *known;
             if generation > theirs {
                 *known = mine;
             } else if generation == theirs && *known != mine {
-                *known = Owner::Disputed { generation };
+                *known = OwnerClaim::Disputed { generation };
             }
         }
     }
@@ -189,48 +193,50 @@ fn owned_now(members: &[&Candidate], partitions: &SortedMap<String, i32>) -> Sor
 }
 
 /// Partitions without an owner go to the member with the fewest, those with the fewest subscribers first.
-fn give_the_rest(
-    members: &[&Candidate],
+fn assign_unowned(
+    members: &[&MemberSubscription],
     partitions: &SortedMap<String, i32>,
-    owned: &SortedMap<TopicPartition, Owner>,
-    loads: &mut Loads,
+    owned: &SortedMap<TopicPartition, OwnerClaim>,
+    loads: &mut PartitionsByMember,
 ) {
     let mut free: Vec<(usize, TopicPartition)> = Vec::new();
     for (topic, count) in partitions {
-        let takers = members.iter().filter(|candidate| candidate.wants(topic)).count();
+        let takers = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).count();
         for partition in (0..*count).map(|number| TopicPartition::new(topic, number)) {
-            if takers > 0 && !matches!(owned.get(&partition), Some(Owner::One { .. })) {
+            if takers > 0 && !matches!(owned.get(&partition), Some(OwnerClaim::One { .. })) {
                 free.push((takers, partition));
             }
         }
     }
     free.sort_unstable();
     for (_, partition) in free {
-        let takers = (0..members.len()).filter(|place| members[*place].wants(&partition.topic));
-        let taker = takers.min_by_key(|place| loads[*place].len()).expect("somebody wants the topic");
+        let takers = (0..members.len()).filter(|index| members[*index].subscribes_to(&partition.topic));
+        let taker = takers.min_by_key(|index| loads[*index].len()).expect("somebody wants the topic");
         loads[taker].insert(partition);
     }
 }
 
 /// Moves partitions from a member to one that has at least two fewer, until there is none. It ends, because each move
 /// reduces the sum of the squares of the loads.
-fn balance(members: &[&Candidate], loads: &mut Loads) {
+fn balance(members: &[&MemberSubscription], loads: &mut PartitionsByMember) {
     while let Some((from, to, partition)) = next_move(members, loads) {
         loads[from].remove(&partition);
         loads[to].insert(partition);
     }
 }
 
-fn next_move(members: &[&Candidate], loads: &Loads) -> Option<(usize, usize, TopicPartition)> {
+fn next_move(members: &[&MemberSubscription], loads: &PartitionsByMember) -> Option<(usize, usize, TopicPartition)> {
     let mut givers: Vec<usize> = (0..members.len()).collect();
-    givers.sort_by_key(|place| std::cmp::Reverse(loads[*place].len()));
+    givers.sort_by_key(|index| std::cmp::Reverse(loads[*index].len()));
     for from in givers {
         let mut takers: Vec<usize> =
             (0..members.len()).filter(|to| loads[*to].len() + 2 <= loads[from].len()).collect();
-        takers.sort_by_key(|place| loads[*place].len());
+        takers.sort_by_key(|index| loads[*index].len());
         for to in takers {
             // The last one, so that a member keeps its first partitions.
-            if let Some(partition) = loads[from].iter().rev().find(|partition| members[to].wants(&partition.topic)) {
+            if let Some(partition) =
+                loads[from].iter().rev().find(|partition| members[to].subscribes_to(&partition.topic))
+            {
                 return Some((from, to, partition.clone()));
             }
         }
@@ -243,13 +249,13 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn candidate(member: &str, topics: &[&str], owned: &[(&str, i32)], generation: i32) -> Candidate {
+    fn subscriber(member: &str, topics: &[&str], owned: &[(&str, i32)], generation: i32) -> MemberSubscription {
         let subscription = Subscription {
             topics: topics.iter().map(|topic| (*topic).to_owned()).collect(),
             owned: owned.iter().map(|(topic, number)| ((*topic).to_owned(), *number)).collect(),
             generation,
         };
-        Candidate { member: member.to_owned(), instance: None, subscription }
+        MemberSubscription { member: member.to_owned(), instance: None, subscription }
     }
 
     fn counts(topics: &[(&str, i32)]) -> SortedMap<String, i32> {
@@ -262,7 +268,7 @@ mod tests {
 
     #[test]
     fn range_gives_the_first_members_one_more_of_every_topic() {
-        let members = [candidate("b", &["t", "u"], &[], -1), candidate("a", &["t", "u"], &[], -1)];
+        let members = [subscriber("b", &["t", "u"], &[], -1), subscriber("a", &["t", "u"], &[], -1)];
         let shared = Assignor::Range.assign(&members, &counts(&[("t", 3), ("u", 3)]));
         assert_eq!(names(&shared, "a"), ["t-0", "t-1", "u-0", "u-1"]);
         assert_eq!(names(&shared, "b"), ["t-2", "u-2"]);
@@ -270,19 +276,19 @@ mod tests {
 
     #[test]
     fn static_members_come_first_by_their_instance() {
-        let mut members = [candidate("a", &["t"], &[], -1), candidate("z", &["t"], &[], -1)];
+        let mut members = [subscriber("a", &["t"], &[], -1), subscriber("z", &["t"], &[], -1)];
         members[1].instance = Some("one".to_owned());
         let shared = Assignor::Range.assign(&members, &counts(&[("t", 1)]));
         assert_eq!((names(&shared, "a").len(), names(&shared, "z").len()), (0, 1));
     }
 
     #[test]
-    fn round_robin_goes_on_where_it_was_and_passes_over_who_does_not_subscribe() {
+    fn round_robin_continues_across_topics_and_skips_members_without_the_topic() {
         // The third example of Kafka's RoundRobinAssignor.
         let members = [
-            candidate("c0", &["t0"], &[], -1),
-            candidate("c1", &["t0", "t1"], &[], -1),
-            candidate("c2", &["t0", "t1", "t2"], &[], -1),
+            subscriber("c0", &["t0"], &[], -1),
+            subscriber("c1", &["t0", "t1"], &[], -1),
+            subscriber("c2", &["t0", "t1", "t2"], &[], -1),
         ];
         let shared = Assignor::RoundRobin.assign(&members, &counts(&[("t0", 1), ("t1", 2), ("t2", 3)]));
         assert_eq!(names(&shared, "c0"), ["t0-0"]);
@@ -293,17 +299,17 @@ mod tests {
     #[test]
     fn sticky_gives_a_newcomer_nothing_that_is_still_owned() {
         let owned = [("t", 0), ("t", 1), ("t", 2), ("t", 3)];
-        let first = [candidate("a", &["t"], &owned, 4), candidate("b", &["t"], &[], -1)];
+        let first = [subscriber("a", &["t"], &owned, 4), subscriber("b", &["t"], &[], -1)];
         let shared = Assignor::CooperativeSticky.assign(&first, &counts(&[("t", 4)]));
         assert_eq!((names(&shared, "a"), names(&shared, "b").len()), (vec!["t-0".to_owned(), "t-1".to_owned()], 0));
-        let then = [candidate("a", &["t"], &owned[..2], 5), candidate("b", &["t"], &[], 5)];
+        let then = [subscriber("a", &["t"], &owned[..2], 5), subscriber("b", &["t"], &[], 5)];
         let shared = Assignor::CooperativeSticky.assign(&then, &counts(&[("t", 4)]));
         assert_eq!(names(&shared, "b"), ["t-2", "t-3"]);
     }
 
     #[test]
     fn the_newest_generation_is_right_about_what_it_owns() {
-        let members = [candidate("old", &["t"], &[("t", 0), ("t", 1)], 3), candidate("new", &["t"], &[("t", 0)], 4)];
+        let members = [subscriber("old", &["t"], &[("t", 0), ("t", 1)], 3), subscriber("new", &["t"], &[("t", 0)], 4)];
         let shared = Assignor::CooperativeSticky.assign(&members, &counts(&[("t", 2)]));
         assert_eq!((names(&shared, "old"), names(&shared, "new")), (vec!["t-1".to_owned()], vec!["t-0".to_owned()]));
     }
@@ -315,17 +321,17 @@ mod tests {
     proptest! {
         #[test]
         fn sticky_settles_balanced_and_with_one_owner_each(
-            wants in proptest::collection::vec(proptest::collection::btree_set(0..3_usize, 1..=3), 1..7),
+            subscribed in proptest::collection::vec(proptest::collection::btree_set(0..3_usize, 1..=3), 1..7),
             had in proptest::collection::vec((0..7_usize, 0..3_usize, 0..8_i32), 0..24),
         ) {
             let topics = ["t0", "t1", "t2"];
             let partitions = counts(&[("t0", 5), ("t1", 8), ("t2", 3)]);
-            let mut members: Vec<Candidate> = wants
+            let mut members: Vec<MemberSubscription> = subscribed
                 .iter()
                 .enumerate()
-                .map(|(place, wants)| {
-                    let wants: Vec<&str> = wants.iter().map(|topic| topics[*topic]).collect();
-                    candidate(&format!("m{place}"), &wants, &[], 1)
+                .map(|(index, subscribed)| {
+                    let subscribed: Vec<&str> = subscribed.iter().map(|topic| topics[*topic]).collect();
+                    subscriber(&format!("m{index}"), &subscribed, &[], 1)
                 })
                 .collect();
             let mut taken = SortedSet::new();
@@ -335,16 +341,16 @@ mod tests {
                     members[member].subscription.owned.push((topics[topic].to_owned(), number));
                 }
             }
-            let wanted: i32 = partitions
+            let expected: i32 = partitions
                 .iter()
-                .filter(|(topic, _)| members.iter().any(|candidate| candidate.wants(topic)))
+                .filter(|(topic, _)| members.iter().any(|subscriber| subscriber.subscribes_to(topic)))
                 .map(|(_, count)| count)
                 .sum();
-            let wanted = usize::try_from(wanted).expect("positive");
+            let expected = usize::try_from(expected).expect("positive");
             let given = |shared: &Assignments| shared.values().map(Vec::len).sum::<usize>();
             let mut last = SortedMap::new();
             for round in 0..ROUNDS_MAX {
-                if given(&last) == wanted {
+                if given(&last) == expected {
                     break;
                 }
                 let shared = Assignor::CooperativeSticky.assign(&members, &partitions);
@@ -353,23 +359,23 @@ mod tests {
                     for partition in given {
                         prop_assert!(owners.insert(partition, member).is_none(), "{partition} has two owners");
                         let owned_by_other = members.iter().any(|other| other.member != *member
-                            && other.wants(&partition.topic)
+                            && other.subscribes_to(&partition.topic)
                             && other.subscription.owned.contains(&(partition.topic.clone(), partition.partition)));
                         prop_assert!(!owned_by_other, "{partition} was not given up in round {round}");
                     }
                 }
-                for candidate in &mut members {
-                    let given = &shared[&candidate.member];
-                    candidate.subscription.owned =
+                for subscriber in &mut members {
+                    let given = &shared[&subscriber.member];
+                    subscriber.subscription.owned =
                         given.iter().map(|partition| (partition.topic.clone(), partition.partition)).collect();
-                    candidate.subscription.generation += 1;
+                    subscriber.subscription.generation += 1;
                 }
                 last = shared;
             }
-            prop_assert_eq!(given(&last), wanted);
+            prop_assert_eq!(given(&last), expected);
             for (member, more) in &last {
                 for other in &members {
-                    let could_move = more.iter().any(|partition| other.wants(&partition.topic));
+                    let could_move = more.iter().any(|partition| other.subscribes_to(&partition.topic));
                     prop_assert!(!could_move || last[&other.member].len() + 2 > more.len(), "{} has too many", member);
                 }
             }

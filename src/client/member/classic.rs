@@ -8,11 +8,11 @@
 //!
 //! Not here: changes of the subscription.
 
-use super::assignor::{Assignments, Assignor, Candidate};
-use super::coordinator::CoordinatorVerdict;
-use super::{Event, Member, Pending, RETRY_BACKOFF_MS};
-use crate::client::metadata::{Metadata, TopicPartition};
-use crate::client::{Target, Turn};
+use super::assignor::{Assignments, Assignor, MemberSubscription};
+use super::coordinator::CoordinatorOutcome;
+use super::{GroupMember, MemberEvent, PendingRequest, RETRY_BACKOFF_MS};
+use crate::client::metadata::{MetadataCache, TopicPartition};
+use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::consumer_protocol::{
     Subscription, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
@@ -37,12 +37,12 @@ pub(super) const MISSING_TOPIC_MS: u64 = 1_000;
 
 /// Where a member is between two generations.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-enum Phase {
+enum ClassicPhase {
     /// It has to send a JoinGroup, or waits for the response.
     #[default]
     Joining,
     /// It is the leader, and needs the topics' partitions.
-    Assigning(Vec<Candidate>),
+    Assigning(Vec<MemberSubscription>),
     /// It has to send a SyncGroup, or waits for the response.
     Syncing(Assignments),
     /// It is a member.
@@ -53,22 +53,22 @@ enum Phase {
 
 /// The basis of the leader's assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Watched {
+struct WatchedTopics {
     topics: Vec<String>,
     /// The partitions of existing topics; `None` as long as they are unknown, because the assignment is from before a
     /// restart.
     partitions: Option<SortedMap<String, i32>>,
-    look_at_ms: u64,
+    check_at_ms: u64,
 }
 
 /// A member's state in the classic protocol.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Classic {
-    phase: Phase,
+pub(super) struct ClassicState {
+    phase: ClassicPhase,
     assignor: Option<Assignor>,
     heartbeat_at_ms: u64,
-    watched: Option<Watched>,
-    why: &'static str,
+    watched: Option<WatchedTopics>,
+    rejoin_reason: &'static str,
     /// It took over an assignment that may be half of a move.
     must_assign: bool,
 }
@@ -77,45 +77,55 @@ pub(super) fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
-impl Member {
+impl GroupMember {
     /// Sends the next request of the group protocol, if one is due.
-    pub(super) fn take_part(&mut self, now_ms: u64, turn: &mut Turn) {
-        if let Phase::Releasing { until_ms } = self.classic.phase
-            && self.has_released(now_ms, until_ms, turn)
+    pub(super) fn poll_classic(&mut self, now_ms: u64, output: &mut Output) {
+        if let ClassicPhase::Releasing { until_ms } = self.classic.phase
+            && self.commit_before_revocation(now_ms, until_ms, output)
         {
-            self.let_go();
+            self.finish_revocation();
         }
         if now_ms < self.not_before_ms {
-            return turn.wake(self.not_before_ms);
+            return output.wake_at(self.not_before_ms);
         }
         match &self.classic.phase {
-            Phase::Joining => self.ask_once(turn, Pending::Join, Member::join_request),
-            Phase::Assigning(candidates) => {
-                let topics: Vec<String> = wanted_topics(candidates);
-                if !self.is_asking(|pending| *pending == Pending::Topics) {
-                    self.call(turn, Target::Any, Metadata::request(Some(&topics), false), Pending::Topics);
+            ClassicPhase::Joining => self.send_once(output, PendingRequest::Join, GroupMember::join_request),
+            ClassicPhase::Assigning(candidates) => {
+                let topics: Vec<String> = subscribed_topics(candidates);
+                if !self.has_in_flight(|pending| *pending == PendingRequest::Topics) {
+                    self.send_request(
+                        output,
+                        RequestTarget::Any,
+                        MetadataCache::request(Some(&topics), false),
+                        PendingRequest::Topics,
+                    );
                 }
             }
-            Phase::Syncing(_) => self.ask_once(turn, Pending::Sync, Member::sync_request),
-            Phase::Stable => {
-                self.heartbeat(now_ms, turn);
-                self.watch_topics(now_ms, turn);
+            ClassicPhase::Syncing(_) => self.send_once(output, PendingRequest::Sync, GroupMember::sync_request),
+            ClassicPhase::Stable => {
+                self.heartbeat(now_ms, output);
+                self.watch_topics(now_ms, output);
             }
-            Phase::Releasing { .. } => self.heartbeat(now_ms, turn),
+            ClassicPhase::Releasing { .. } => self.heartbeat(now_ms, output),
         }
     }
 
     /// Whether the coordinator accepts its commits and heartbeats.
     pub(super) fn is_in_classic_generation(&self) -> bool {
-        matches!(self.classic.phase, Phase::Stable | Phase::Releasing { .. })
+        matches!(self.classic.phase, ClassicPhase::Stable | ClassicPhase::Releasing { .. })
     }
 
-    pub(super) fn ask_once(&mut self, turn: &mut Turn, pending: Pending, request: impl Fn(&Member) -> Request) {
+    pub(super) fn send_once(
+        &mut self,
+        output: &mut Output,
+        pending: PendingRequest,
+        request: impl Fn(&GroupMember) -> Request,
+    ) {
         if let Some(coordinator) = self.coordinator
-            && !self.is_asking(|asked| *asked == pending)
+            && !self.has_in_flight(|other| *other == pending)
         {
             let request = request(self);
-            self.call(turn, Target::Coordinator(coordinator), request, pending);
+            self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
         }
     }
 
@@ -140,7 +150,7 @@ impl Member {
             JoinGroupRequestProtocol::default().with_name(text(assignor.name())).with_metadata(metadata.clone())
         };
         let milliseconds = |value: u32| i32::try_from(value).unwrap_or(i32::MAX);
-        let reason = (!self.classic.why.is_empty()).then(|| text(self.classic.why));
+        let reason = (!self.classic.rejoin_reason.is_empty()).then(|| text(self.classic.rejoin_reason));
         Request::JoinGroup(
             JoinGroupRequest::default()
                 .with_group_id(self.group_id())
@@ -154,9 +164,9 @@ impl Member {
         )
     }
 
-    pub(super) fn on_joined(&mut self, now_ms: u64, response: Option<Response>) {
+    pub(super) fn on_join_response(&mut self, now_ms: u64, response: Option<Response>) {
         let Some(Response::JoinGroup(response)) = response else { return };
-        if self.classic.phase != Phase::Joining {
+        if self.classic.phase != ClassicPhase::Joining {
             return;
         }
         if ErrorCode::from_code(response.error_code) == ErrorCode::MemberIdRequired {
@@ -164,7 +174,7 @@ impl Member {
             self.member_id = response.member_id.to_string();
             return;
         }
-        if self.takes_well(now_ms, CoordinatorVerdict::of(response.error_code)) {
+        if self.handle_outcome(now_ms, CoordinatorOutcome::from_code(response.error_code)) {
             self.member_id = response.member_id.to_string();
             self.generation = response.generation_id;
             self.begin_sync(&response);
@@ -181,7 +191,7 @@ impl Member {
         self.classic.must_assign = false;
         let leads = response.leader.as_str() == self.member_id;
         if !leads {
-            self.classic.phase = Phase::Syncing(Assignments::new());
+            self.classic.phase = ClassicPhase::Syncing(Assignments::new());
             return;
         }
         let mut candidates = Vec::new();
@@ -189,39 +199,39 @@ impl Member {
             // A member with an unreadable subscription gets no partitions.
             let subscription = decode_subscription(member.metadata.clone()).unwrap_or_default();
             let instance = member.group_instance_id.as_ref().map(ToString::to_string);
-            candidates.push(Candidate { member: member.member_id.to_string(), instance, subscription });
+            candidates.push(MemberSubscription { member: member.member_id.to_string(), instance, subscription });
         }
         if response.skip_assignment {
             // A static leader that has restarted: the group keeps its assignment, but a member has to watch the topics
             // (KIP-814).
-            self.classic.phase = Phase::Syncing(Assignments::new());
+            self.classic.phase = ClassicPhase::Syncing(Assignments::new());
             self.classic.watched =
-                Some(Watched { topics: wanted_topics(&candidates), partitions: None, look_at_ms: 0 });
+                Some(WatchedTopics { topics: subscribed_topics(&candidates), partitions: None, check_at_ms: 0 });
             // Before its restart it may have lost partitions of this generation without reporting it: then no member
             // has them, and no other would notice. A rebalance interrupts no member in the cooperative protocol.
             self.classic.must_assign = self.options.is_cooperative();
         } else {
-            self.classic.phase = Phase::Assigning(candidates);
+            self.classic.phase = ClassicPhase::Assigning(candidates);
         }
     }
 
-    pub(super) fn on_topics(&mut self, now_ms: u64, response: Option<Response>) {
-        let Phase::Assigning(candidates) = &self.classic.phase else { return };
+    pub(super) fn on_topic_metadata(&mut self, now_ms: u64, response: Option<Response>) {
+        let ClassicPhase::Assigning(candidates) = &self.classic.phase else { return };
         let (Some(response), Some(assignor)) = (response, self.classic.assignor) else {
             self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             return;
         };
-        let topics = wanted_topics(candidates);
+        let topics = subscribed_topics(candidates);
         let partitions = self.count_partitions(&topics, &response);
-        let Phase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else { return };
-        self.classic.phase = Phase::Syncing(assignor.assign(&candidates, &partitions));
-        let look_at_ms = now_ms + self.watch_interval_ms(&topics, &partitions);
-        self.classic.watched = Some(Watched { topics, partitions: Some(partitions), look_at_ms });
+        let ClassicPhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else { return };
+        self.classic.phase = ClassicPhase::Syncing(assignor.assign(&candidates, &partitions));
+        let check_at_ms = now_ms + self.watch_interval_ms(&topics, &partitions);
+        self.classic.watched = Some(WatchedTopics { topics, partitions: Some(partitions), check_at_ms });
     }
 
     /// The number of partitions of each existing topic.
     fn count_partitions(&mut self, topics: &[String], response: &Response) -> SortedMap<String, i32> {
-        let mut metadata = Metadata::default();
+        let mut metadata = MetadataCache::default();
         self.addresses.extend(metadata.update(response));
         let count = |topic: &String| i32::try_from(metadata.partitions(topic).len()).unwrap_or(i32::MAX);
         topics.iter().map(|topic| (topic.clone(), count(topic))).filter(|(_, count)| *count > 0).collect()
@@ -235,7 +245,7 @@ impl Member {
 
     fn sync_request(&self) -> Request {
         let given = match &self.classic.phase {
-            Phase::Syncing(assignments) => assignments.iter().collect(),
+            ClassicPhase::Syncing(assignments) => assignments.iter().collect(),
             _ => Vec::new(),
         };
         let assignment = |(member, partitions): (&String, &Vec<TopicPartition>)| {
@@ -256,26 +266,26 @@ impl Member {
         )
     }
 
-    pub(super) fn on_synced(&mut self, now_ms: u64, response: Option<Response>) {
-        if !matches!(self.classic.phase, Phase::Syncing(_)) {
+    pub(super) fn on_sync_response(&mut self, now_ms: u64, response: Option<Response>) {
+        if !matches!(self.classic.phase, ClassicPhase::Syncing(_)) {
             return;
         }
         let Some(Response::SyncGroup(response)) = response else {
             // Other members may lack their assignment, so it requests a new generation.
-            self.classic.phase = Phase::Joining;
+            self.classic.phase = ClassicPhase::Joining;
             return;
         };
-        let verdict = CoordinatorVerdict::of(response.error_code);
-        if verdict != CoordinatorVerdict::Fine {
-            self.classic.phase = Phase::Joining;
+        let verdict = CoordinatorOutcome::from_code(response.error_code);
+        if verdict != CoordinatorOutcome::Success {
+            self.classic.phase = ClassicPhase::Joining;
         }
-        if !self.takes_well(now_ms, verdict) {
+        if !self.handle_outcome(now_ms, verdict) {
             return;
         }
         match decode_assignment(response.assignment) {
             Some(given) => {
                 let partition = |(topic, partition): (String, i32)| TopicPartition { topic, partition };
-                self.take_over(now_ms, given.into_iter().map(partition).collect());
+                self.apply_assignment(now_ms, given.into_iter().map(partition).collect());
             }
             None => self.fail(format!("{}: the leader's assignment cannot be read", self.options.group)),
         }
@@ -283,25 +293,25 @@ impl Member {
 
     /// Takes a new assignment: revokes partitions that are not in it, and then joins again so that other members get
     /// them (KIP-429).
-    fn take_over(&mut self, now_ms: u64, given: SortedSet<TopicPartition>) {
-        self.classic.phase = Phase::Stable;
-        self.classic.why = "";
+    fn apply_assignment(&mut self, now_ms: u64, given: SortedSet<TopicPartition>) {
+        self.classic.phase = ClassicPhase::Stable;
+        self.classic.rejoin_reason = "";
         self.classic.heartbeat_at_ms = now_ms + u64::from(self.options.heartbeat_interval_ms);
         self.commit_at_ms = self.next_commit_ms(now_ms);
-        let gone: SortedSet<TopicPartition> = self.owned.difference(&given).cloned().collect();
+        let revoked: SortedSet<TopicPartition> = self.owned.difference(&given).cloned().collect();
         let added = given.difference(&self.owned).cloned();
-        self.unplaced.extend(added);
-        self.unplaced.retain(|partition| given.contains(partition));
-        self.events.push(Event::Joined { generation: self.generation, partitions: given.len() });
+        self.awaiting_offsets.extend(added);
+        self.awaiting_offsets.retain(|partition| given.contains(partition));
+        self.events.push(MemberEvent::Joined { generation: self.generation, partitions: given.len() });
         self.owned = given;
-        if !gone.is_empty() {
-            self.owned.extend(gone.iter().cloned());
-            self.give_up(gone);
-            self.classic.why = "others are to have what was given up";
-            self.classic.phase = Phase::Releasing { until_ms: self.release_until_ms(now_ms) };
+        if !revoked.is_empty() {
+            self.owned.extend(revoked.iter().cloned());
+            self.revoke(revoked);
+            self.classic.rejoin_reason = "others are to have what was given up";
+            self.classic.phase = ClassicPhase::Releasing { until_ms: self.release_until_ms(now_ms) };
         } else if std::mem::take(&mut self.classic.must_assign) {
-            self.classic.why = "the leader came back and does not know what was given up before";
-            self.classic.phase = Phase::Releasing { until_ms: self.release_until_ms(now_ms) };
+            self.classic.rejoin_reason = "the leader came back and does not know what was given up before";
+            self.classic.phase = ClassicPhase::Releasing { until_ms: self.release_until_ms(now_ms) };
         }
     }
 
@@ -309,42 +319,42 @@ impl Member {
     /// cooperative one none.
     pub(super) fn rejoin(&mut self, now_ms: u64) {
         match self.classic.phase {
-            Phase::Stable => {
+            ClassicPhase::Stable => {
                 if !self.options.is_cooperative() {
-                    self.give_up(self.owned.clone());
+                    self.revoke(self.owned.clone());
                 }
-                self.classic.phase = Phase::Releasing { until_ms: self.release_until_ms(now_ms) };
+                self.classic.phase = ClassicPhase::Releasing { until_ms: self.release_until_ms(now_ms) };
             }
-            Phase::Joining => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
+            ClassicPhase::Joining => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
             // It is on its way there.
-            Phase::Assigning(_) | Phase::Syncing(_) | Phase::Releasing { .. } => {}
+            ClassicPhase::Assigning(_) | ClassicPhase::Syncing(_) | ClassicPhase::Releasing { .. } => {}
         }
     }
 
-    /// Joins again without more ado.
-    pub(super) fn let_go(&mut self) {
-        self.forget_given_up();
-        self.classic.phase = Phase::Joining;
+    /// Forgets the revoked partitions, and joins again at once.
+    pub(super) fn finish_revocation(&mut self) {
+        self.clear_revoked();
+        self.classic.phase = ClassicPhase::Joining;
     }
 
     /// Whether it is between two generations and commits processed offsets.
     pub(super) fn is_leaving_generation(&self) -> bool {
-        matches!(self.classic.phase, Phase::Releasing { .. })
+        matches!(self.classic.phase, ClassicPhase::Releasing { .. })
     }
 
     /// It has lost its partitions, and rejoins like a new member.
-    pub(super) fn join_anew(&mut self, now_ms: u64) {
-        self.lose();
+    pub(super) fn rejoin_as_new(&mut self, now_ms: u64) {
+        self.lose_partitions();
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
-        self.classic.phase = Phase::Joining;
+        self.classic.phase = ClassicPhase::Joining;
     }
 
-    fn heartbeat(&mut self, now_ms: u64, turn: &mut Turn) {
+    fn heartbeat(&mut self, now_ms: u64, output: &mut Output) {
         if now_ms < self.classic.heartbeat_at_ms {
-            return turn.wake(self.classic.heartbeat_at_ms);
+            return output.wake_at(self.classic.heartbeat_at_ms);
         }
-        let pending = Pending::Heartbeat { generation: self.generation };
-        self.ask_once(turn, pending, |member| {
+        let pending = PendingRequest::Heartbeat { generation: self.generation };
+        self.send_once(output, pending, |member| {
             Request::Heartbeat(
                 HeartbeatRequest::default()
                     .with_group_id(member.group_id())
@@ -361,40 +371,40 @@ impl Member {
         }
         let Some(Response::Heartbeat(response)) = response else { return };
         self.classic.heartbeat_at_ms = now_ms + u64::from(self.options.heartbeat_interval_ms);
-        let verdict = CoordinatorVerdict::of(response.error_code);
-        if verdict == CoordinatorVerdict::Rejoin && self.classic.why.is_empty() {
-            self.classic.why = "the group is rebalancing";
+        let verdict = CoordinatorOutcome::from_code(response.error_code);
+        if verdict == CoordinatorOutcome::Rejoin && self.classic.rejoin_reason.is_empty() {
+            self.classic.rejoin_reason = "the group is rebalancing";
         }
-        self.takes_well(now_ms, verdict);
+        self.handle_outcome(now_ms, verdict);
     }
 
-    fn watch_topics(&mut self, now_ms: u64, turn: &mut Turn) {
+    fn watch_topics(&mut self, now_ms: u64, output: &mut Output) {
         let Some(watched) = &self.classic.watched else { return };
-        if now_ms < watched.look_at_ms {
-            return turn.wake(watched.look_at_ms);
+        if now_ms < watched.check_at_ms {
+            return output.wake_at(watched.check_at_ms);
         }
         if watched.partitions.is_none() {
-            return self.ask_once(turn, Pending::Kept { generation: self.generation }, |member| {
+            return self.send_once(output, PendingRequest::DescribeGroup { generation: self.generation }, |member| {
                 Request::DescribeGroups(DescribeGroupsRequest::default().with_groups(vec![member.group_id()]))
             });
         }
-        let pending = Pending::Watch { generation: self.generation };
-        if !self.is_asking(|asked| *asked == pending) {
-            let request = Metadata::request(Some(&watched.topics), false);
-            self.call(turn, Target::Any, request, pending);
+        let pending = PendingRequest::Watch { generation: self.generation };
+        if !self.has_in_flight(|other| *other == pending) {
+            let request = MetadataCache::request(Some(&watched.topics), false);
+            self.send_request(output, RequestTarget::Any, request, pending);
         }
     }
 
     /// A static leader that has restarted finds out which partitions existed when they were assigned: all that some
     /// member has. A topic that changed before it was back would else stay without a reader.
-    pub(super) fn on_kept(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
-        if generation != self.generation || self.classic.phase != Phase::Stable {
+    pub(super) fn on_group_described(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
+        if generation != self.generation || self.classic.phase != ClassicPhase::Stable {
             return;
         }
         let Some(Response::DescribeGroups(response)) = response else { return };
         let (Some(group), Some(watched)) = (response.groups.first(), &mut self.classic.watched) else { return };
-        match CoordinatorVerdict::of(group.error_code) {
-            CoordinatorVerdict::Fine if group.group_state.as_str() == STABLE => {
+        match CoordinatorOutcome::from_code(group.error_code) {
+            CoordinatorOutcome::Success if group.group_state.as_str() == STABLE => {
                 let given =
                     group.members.iter().filter_map(|member| decode_assignment(member.member_assignment.clone()));
                 let given: SortedSet<(String, i32)> = given.flatten().collect();
@@ -404,31 +414,31 @@ impl Member {
                 }
                 watched.partitions = Some(partitions);
             }
-            CoordinatorVerdict::Elsewhere => self.forget_coordinator(now_ms),
-            CoordinatorVerdict::Hopeless(_) => {
-                self.classic.why = "the leader came back and may not know what the others have";
+            CoordinatorOutcome::NotCoordinator => self.mark_coordinator_unknown(now_ms),
+            CoordinatorOutcome::Fatal(_) => {
+                self.classic.rejoin_reason = "the leader came back and may not know what the others have";
                 self.rejoin(now_ms);
             }
-            _ => watched.look_at_ms = now_ms + RETRY_BACKOFF_MS,
+            _ => watched.check_at_ms = now_ms + RETRY_BACKOFF_MS,
         }
     }
 
-    pub(super) fn on_watched(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
-        if generation != self.generation || self.classic.phase != Phase::Stable {
+    pub(super) fn on_watched_metadata(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
+        if generation != self.generation || self.classic.phase != ClassicPhase::Stable {
             return;
         }
         let Some(mut watched) = self.classic.watched.take() else { return };
         if let Some(response) = response {
             let found = self.count_partitions(&watched.topics, &response);
             let has_changed = watched.partitions.as_ref().is_some_and(|before| *before != found);
-            watched.look_at_ms = now_ms + self.watch_interval_ms(&watched.topics, &found);
+            watched.check_at_ms = now_ms + self.watch_interval_ms(&watched.topics, &found);
             watched.partitions = Some(found);
             if has_changed {
-                self.classic.why = "topics have other partitions than before";
+                self.classic.rejoin_reason = "topics have other partitions than before";
                 self.rejoin(now_ms);
             }
         } else {
-            watched.look_at_ms = now_ms + RETRY_BACKOFF_MS;
+            watched.check_at_ms = now_ms + RETRY_BACKOFF_MS;
         }
         self.classic.watched = Some(watched);
     }
@@ -442,7 +452,8 @@ impl Member {
 }
 
 /// All subscribed topics.
-fn wanted_topics(candidates: &[Candidate]) -> Vec<String> {
-    let wanted: SortedSet<&String> = candidates.iter().flat_map(|candidate| &candidate.subscription.topics).collect();
-    wanted.into_iter().cloned().collect()
+fn subscribed_topics(candidates: &[MemberSubscription]) -> Vec<String> {
+    let subscribed: SortedSet<&String> =
+        candidates.iter().flat_map(|candidate| &candidate.subscription.topics).collect();
+    subscribed.into_iter().cloned().collect()
 }

@@ -3,8 +3,8 @@
 //! Invariant: an error code has the same meaning for every request. The code that handles the response decides what
 //! follows.
 
-use super::{Member, Pending, RETRY_BACKOFF_MS};
-use crate::client::{Target, Turn};
+use super::{GroupMember, PendingRequest, RETRY_BACKOFF_MS};
+use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
@@ -13,103 +13,110 @@ use kafka_protocol::protocol::StrBytes;
 
 /// The meaning of a coordinator's response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum CoordinatorVerdict {
+pub(super) enum CoordinatorOutcome {
     /// It is done.
-    Fine,
+    Success,
     /// The coordinator is not ready: retry the request.
-    Again,
+    Retry,
     /// The member's epoch is old, and the next heartbeat returns the new one (KIP-848).
-    Stale,
+    StaleEpoch,
     /// Another broker is the coordinator.
-    Elsewhere,
+    NotCoordinator,
     /// The group rebalances: join again.
     Rejoin,
     /// The group has continued without this member, which may rejoin under the same id.
-    Outdated,
+    Fenced,
     /// The coordinator does not know this member: it needs a new id.
-    Forgotten,
+    UnknownMember,
     /// A permanent error.
-    Hopeless(ErrorCode),
+    Fatal(ErrorCode),
 }
 
-impl CoordinatorVerdict {
-    pub(super) fn of(code: i16) -> CoordinatorVerdict {
+impl CoordinatorOutcome {
+    pub(super) fn from_code(code: i16) -> CoordinatorOutcome {
         match ErrorCode::from_code(code) {
-            ErrorCode::None => CoordinatorVerdict::Fine,
-            ErrorCode::CoordinatorLoadInProgress | ErrorCode::UnstableOffsetCommit => CoordinatorVerdict::Again,
-            ErrorCode::StaleMemberEpoch => CoordinatorVerdict::Stale,
+            ErrorCode::None => CoordinatorOutcome::Success,
+            ErrorCode::CoordinatorLoadInProgress | ErrorCode::UnstableOffsetCommit => CoordinatorOutcome::Retry,
+            ErrorCode::StaleMemberEpoch => CoordinatorOutcome::StaleEpoch,
             ErrorCode::NotCoordinator
             | ErrorCode::CoordinatorNotAvailable
             | ErrorCode::RequestTimedOut
-            | ErrorCode::NetworkException => CoordinatorVerdict::Elsewhere,
-            ErrorCode::RebalanceInProgress => CoordinatorVerdict::Rejoin,
-            ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => CoordinatorVerdict::Outdated,
+            | ErrorCode::NetworkException => CoordinatorOutcome::NotCoordinator,
+            ErrorCode::RebalanceInProgress => CoordinatorOutcome::Rejoin,
+            ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => CoordinatorOutcome::Fenced,
             // A former coordinator with old metadata returns this for a group that was created elsewhere.
-            ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => CoordinatorVerdict::Forgotten,
-            error => CoordinatorVerdict::Hopeless(error),
+            ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => CoordinatorOutcome::UnknownMember,
+            error => CoordinatorOutcome::Fatal(error),
         }
     }
 }
 
-impl Member {
+impl GroupMember {
     /// Looks for the coordinator if it is unknown; returns whether it is known.
-    pub(super) fn find_coordinator(&mut self, now_ms: u64, turn: &mut Turn) -> bool {
+    pub(super) fn find_coordinator(&mut self, now_ms: u64, output: &mut Output) -> bool {
         if self.coordinator.is_some() {
             return true;
         }
-        if !self.is_asking(|pending| *pending == Pending::Coordinator) {
+        if !self.has_in_flight(|pending| *pending == PendingRequest::Coordinator) {
             if now_ms < self.not_before_ms {
-                turn.wake(self.not_before_ms);
+                output.wake_at(self.not_before_ms);
             } else {
                 let key = StrBytes::from_string(self.options.group.clone());
                 let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![key]);
-                self.call(turn, Target::Any, Request::FindCoordinator(request), Pending::Coordinator);
+                self.send_request(
+                    output,
+                    RequestTarget::Any,
+                    Request::FindCoordinator(request),
+                    PendingRequest::Coordinator,
+                );
             }
         }
         false
     }
 
-    pub(super) fn on_coordinator(&mut self, now_ms: u64, response: Option<Response>) {
+    pub(super) fn on_find_coordinator(&mut self, now_ms: u64, response: Option<Response>) {
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
         let Some(Response::FindCoordinator(FindCoordinatorResponse { coordinators, .. })) = response else { return };
         let Some(found) = coordinators.into_iter().next() else { return };
-        match CoordinatorVerdict::of(found.error_code) {
-            CoordinatorVerdict::Fine => {
+        match CoordinatorOutcome::from_code(found.error_code) {
+            CoordinatorOutcome::Success => {
                 let broker = BrokerId(found.node_id.0);
                 let port = u16::try_from(found.port).unwrap_or(0);
                 self.addresses.push((broker, found.host.to_string(), port));
                 self.coordinator = Some(broker);
                 self.not_before_ms = now_ms;
             }
-            CoordinatorVerdict::Hopeless(error) => self.fail(format!("{}: {error}", self.options.group)),
+            CoordinatorOutcome::Fatal(error) => self.fail(format!("{}: {error}", self.options.group)),
             _ => {}
         }
     }
 
     /// The broker is no longer the coordinator, or does not respond.
-    pub(super) fn forget_coordinator(&mut self, now_ms: u64) {
+    pub(super) fn mark_coordinator_unknown(&mut self, now_ms: u64) {
         self.coordinator = None;
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
     }
 
     /// Handles the meaning of any response of the coordinator. True if it is a success.
-    pub(super) fn takes_well(&mut self, now_ms: u64, verdict: CoordinatorVerdict) -> bool {
-        match verdict {
-            CoordinatorVerdict::Fine => return true,
-            CoordinatorVerdict::Again => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
-            CoordinatorVerdict::Stale => self.reconciling.catch_up(),
-            CoordinatorVerdict::Elsewhere => self.forget_coordinator(now_ms),
-            CoordinatorVerdict::Outdated | CoordinatorVerdict::Forgotten if self.reconciles() => {
-                self.begin_anew(now_ms)
+    pub(super) fn handle_outcome(&mut self, now_ms: u64, outcome: CoordinatorOutcome) -> bool {
+        match outcome {
+            CoordinatorOutcome::Success => return true,
+            CoordinatorOutcome::Retry => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
+            CoordinatorOutcome::StaleEpoch => self.reconciling.mark_stale(),
+            CoordinatorOutcome::NotCoordinator => self.mark_coordinator_unknown(now_ms),
+            CoordinatorOutcome::Fenced | CoordinatorOutcome::UnknownMember if self.uses_consumer_protocol() => {
+                self.reset_membership(now_ms)
             }
-            CoordinatorVerdict::Rejoin if self.reconciles() => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
-            CoordinatorVerdict::Rejoin => self.rejoin(now_ms),
-            CoordinatorVerdict::Outdated => self.join_anew(now_ms),
-            CoordinatorVerdict::Forgotten => {
+            CoordinatorOutcome::Rejoin if self.uses_consumer_protocol() => {
+                self.not_before_ms = now_ms + RETRY_BACKOFF_MS
+            }
+            CoordinatorOutcome::Rejoin => self.rejoin(now_ms),
+            CoordinatorOutcome::Fenced => self.rejoin_as_new(now_ms),
+            CoordinatorOutcome::UnknownMember => {
                 self.member_id.clear();
-                self.join_anew(now_ms);
+                self.rejoin_as_new(now_ms);
             }
-            CoordinatorVerdict::Hopeless(error) => self.fail(format!("{}: {error}", self.options.group)),
+            CoordinatorOutcome::Fatal(error) => self.fail(format!("{}: {error}", self.options.group)),
         }
         false
     }

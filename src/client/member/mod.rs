@@ -18,17 +18,17 @@ mod reconcile;
 mod tests;
 
 use crate::client::metadata::TopicPartition;
-use crate::client::{Answer, Call, Machine, Target, Turn};
+use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::ids::BrokerId;
 use crate::sorted::{SortedMap, SortedSet};
 use assignor::Assignor;
-use classic::Classic;
-use reconcile::Reconciling;
+use classic::ClassicState;
+use reconcile::ReconciliationState;
 
 /// The group protocol (`group.protocol`).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Protocol {
+pub enum MemberProtocol {
     /// The group's leader computes the assignment, and all members join again for another one.
     Classic,
     /// The coordinator decides, and each member moves there by itself (KIP-848).
@@ -44,7 +44,7 @@ pub struct MemberOptions {
     pub group: String,
     /// The topics that it subscribes to.
     pub topics: Vec<String>,
-    pub protocol: Protocol,
+    pub protocol: MemberProtocol,
     /// `group.instance.id`: a static member, which keeps its partitions if it returns within the session timeout.
     pub instance: Option<String>,
     /// `partition.assignment.strategy`, the best first, in the classic protocol. Rebalances are cooperative only if all of these are.
@@ -69,7 +69,7 @@ impl MemberOptions {
         MemberOptions {
             group: group.to_owned(),
             topics: topics.to_vec(),
-            protocol: Protocol::Classic,
+            protocol: MemberProtocol::Classic,
             instance: None,
             assignors: vec![Assignor::Range, Assignor::RoundRobin, Assignor::CooperativeSticky],
             session_timeout_ms: 45_000,
@@ -85,9 +85,9 @@ impl MemberOptions {
     }
 }
 
-/// A place in a partition: the next offset to be read.
+/// A position in a partition: the next offset to read, and the leader epoch of the record before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Position {
+pub struct OffsetAndEpoch {
     pub offset: i64,
     /// The leader epoch of the record before it; −1 if not known.
     pub leader_epoch: i32,
@@ -95,7 +95,7 @@ pub struct Position {
 
 /// The events of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Event {
+pub enum MemberEvent {
     /// It is in a generation of the group; how many partitions it has in it.
     Joined {
         /// The generation; in the protocol of KIP-848 the member's epoch.
@@ -103,32 +103,32 @@ pub enum Event {
         partitions: usize,
     },
     /// New partitions, each with its committed offset.
-    Assigned(SortedMap<TopicPartition, Option<Position>>),
+    Assigned(SortedMap<TopicPartition, Option<OffsetAndEpoch>>),
     /// Revoked partitions. Their processed offsets are committed before another member gets them.
     Revoked(SortedSet<TopicPartition>),
     /// The member was removed, so other members may have these partitions already. Nothing can be committed for them.
     Lost(SortedSet<TopicPartition>),
     /// A temporary error.
-    Trouble(String),
+    Warning(String),
 }
 
-impl std::fmt::Display for Event {
+impl std::fmt::Display for MemberEvent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Event::Joined { generation, partitions } => {
+            MemberEvent::Joined { generation, partitions } => {
                 write!(f, "joins generation {generation} with {partitions} partitions")
             }
-            Event::Assigned(partitions) => write!(f, "is assigned {} partitions", partitions.len()),
-            Event::Revoked(partitions) => write!(f, "revokes {} partitions", partitions.len()),
-            Event::Lost(partitions) => write!(f, "loses {} partitions", partitions.len()),
-            Event::Trouble(reason) => f.write_str(reason),
+            MemberEvent::Assigned(partitions) => write!(f, "is assigned {} partitions", partitions.len()),
+            MemberEvent::Revoked(partitions) => write!(f, "revokes {} partitions", partitions.len()),
+            MemberEvent::Lost(partitions) => write!(f, "loses {} partitions", partitions.len()),
+            MemberEvent::Warning(reason) => f.write_str(reason),
         }
     }
 }
 
 /// The purpose of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Pending {
+enum PendingRequest {
     Coordinator,
     Join,
     /// The leader reads the topics to assign their partitions.
@@ -138,71 +138,71 @@ enum Pending {
         generation: i32,
     },
     /// In the protocol of KIP-848, with the partitions that it reports.
-    Reconcile {
+    ConsumerHeartbeat {
         epoch: i32,
         owned: Option<SortedSet<TopicPartition>>,
     },
     /// The names of the topics in an assignment.
-    Names,
-    Fetch {
+    TopicNames,
+    OffsetFetch {
         generation: i32,
         partitions: SortedSet<TopicPartition>,
     },
     Commit {
         generation: i32,
-        positions: SortedMap<TopicPartition, Position>,
+        positions: SortedMap<TopicPartition, OffsetAndEpoch>,
     },
     /// The leader checks whether topics have changed.
     Watch {
         generation: i32,
     },
     /// A leader that came back asks what the members have.
-    Kept {
+    DescribeGroup {
         generation: i32,
     },
     Leave,
 }
 
-/// How it ends.
+/// The progress of a member that leaves its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Leaving {
-    No,
+enum LeaveState {
+    Staying,
     /// Since the moment in milliseconds until which it may try.
     Until(u64),
     /// It has left, or cannot be a member.
-    Gone,
+    Left,
 }
 
-/// See the module.
+/// A member of a consumer group: it finds its coordinator, joins, sends heartbeats and commits offsets.
 #[derive(Debug, Clone)]
-pub struct Member {
+pub struct GroupMember {
     options: MemberOptions,
-    calls: SortedMap<u64, Pending>,
+    calls: SortedMap<u64, PendingRequest>,
     last_call: u64,
     coordinator: Option<BrokerId>,
     /// Before this nothing that failed is tried again.
     not_before_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
-    classic: Classic,
-    reconciling: Reconciling,
+    classic: ClassicState,
+    reconciling: ReconciliationState,
     /// Empty until the coordinator gave one.
     member_id: String,
     /// −1 outside of any.
     generation: i32,
     owned: SortedSet<TopicPartition>,
     /// Owned partitions whose committed offsets are not known yet.
-    unplaced: SortedSet<TopicPartition>,
+    awaiting_offsets: SortedSet<TopicPartition>,
     /// Revoked partitions whose offsets are not committed yet.
-    leaving_hand: SortedSet<TopicPartition>,
-    processed: SortedMap<TopicPartition, Position>,
-    committed: SortedMap<TopicPartition, Position>,
+    revoking: SortedSet<TopicPartition>,
+    processed: SortedMap<TopicPartition, OffsetAndEpoch>,
+    committed: SortedMap<TopicPartition, OffsetAndEpoch>,
     /// The committed offsets of the assigned partitions, from the coordinator.
-    answered: SortedMap<TopicPartition, i64>,
+    fetched_offsets: SortedMap<TopicPartition, i64>,
     commit_at_ms: u64,
-    commits_by_hand: bool,
-    leaving: Leaving,
+    is_commit_requested: bool,
+    leaving: LeaveState,
     failure: Option<String>,
-    events: Vec<Event>,
+    events: Vec<MemberEvent>,
 }
 
 /// Wait before a repetition, in milliseconds (`retry.backoff.ms`).
@@ -210,40 +210,40 @@ const RETRY_BACKOFF_MS: u64 = 100;
 /// How long to wait for a response, in milliseconds; a JoinGroup may take longer by a rebalance.
 const TIMEOUT_MS: u64 = 5_000;
 
-impl Member {
+impl GroupMember {
     /// A member that is in no group yet.
-    pub fn new(options: MemberOptions) -> Member {
+    pub fn new(options: MemberOptions) -> GroupMember {
         let member_id = match &options.protocol {
-            Protocol::Classic => String::new(),
-            Protocol::Consumer { member_id } => member_id.clone(),
+            MemberProtocol::Classic => String::new(),
+            MemberProtocol::Consumer { member_id } => member_id.clone(),
         };
-        Member {
+        GroupMember {
             options,
             calls: SortedMap::new(),
             last_call: 0,
             coordinator: None,
             not_before_ms: 0,
             addresses: Vec::new(),
-            classic: Classic::default(),
-            reconciling: Reconciling::default(),
+            classic: ClassicState::default(),
+            reconciling: ReconciliationState::default(),
             member_id,
             generation: -1,
             owned: SortedSet::new(),
-            unplaced: SortedSet::new(),
-            leaving_hand: SortedSet::new(),
+            awaiting_offsets: SortedSet::new(),
+            revoking: SortedSet::new(),
             processed: SortedMap::new(),
             committed: SortedMap::new(),
-            answered: SortedMap::new(),
+            fetched_offsets: SortedMap::new(),
             commit_at_ms: 0,
-            commits_by_hand: false,
-            leaving: Leaving::No,
+            is_commit_requested: false,
+            leaving: LeaveState::Staying,
             failure: None,
             events: Vec::new(),
         }
     }
 
     /// The events since the last call, in order.
-    pub fn take_events(&mut self) -> Vec<Event> {
+    pub fn take_events(&mut self) -> Vec<MemberEvent> {
         std::mem::take(&mut self.events)
     }
 
@@ -267,9 +267,9 @@ impl Member {
         self.generation
     }
 
-    /// The generation of the partitions in [`owned`](Member::owned) (with KIP-848 the epoch); `None` if other members
+    /// The generation of the partitions in [`owned`](GroupMember::owned) (with KIP-848 the epoch); `None` if other members
     /// may already have them.
-    pub fn believes_in(&self) -> Option<i32> {
+    pub fn valid_generation(&self) -> Option<i32> {
         self.is_in_generation().then_some(self.generation)
     }
 
@@ -279,43 +279,43 @@ impl Member {
     }
 
     /// Notes that the records before a position are processed. Ignored for partitions that it does not own.
-    pub fn processed(&mut self, partition: &TopicPartition, position: Position) {
-        if self.owned.contains(partition) || self.leaving_hand.contains(partition) {
+    pub fn processed(&mut self, partition: &TopicPartition, position: OffsetAndEpoch) {
+        if self.owned.contains(partition) || self.revoking.contains(partition) {
             self.processed.insert(partition.clone(), position);
         }
     }
 
     /// The committed offset that the coordinator returned last for a partition; −1: none is committed.
-    pub fn answered(&self, partition: &TopicPartition) -> Option<i64> {
-        self.answered.get(partition).copied()
+    pub fn fetched_offsets(&self, partition: &TopicPartition) -> Option<i64> {
+        self.fetched_offsets.get(partition).copied()
     }
 
     /// The last known committed offsets of its partitions.
-    pub fn committed(&self) -> impl Iterator<Item = (&TopicPartition, Position)> {
+    pub fn committed(&self) -> impl Iterator<Item = (&TopicPartition, OffsetAndEpoch)> {
         self.committed.iter().map(|(partition, position)| (partition, *position))
     }
 
     /// Commits processed offsets as soon as possible.
     pub fn commit(&mut self) {
-        self.commits_by_hand = true;
+        self.is_commit_requested = true;
     }
 
     /// Whether all processed offsets are committed.
     pub fn is_committed(&self) -> bool {
-        !self.is_dirty() && !self.calls.values().any(|pending| matches!(pending, Pending::Commit { .. }))
+        !self.has_uncommitted() && !self.calls.values().any(|pending| matches!(pending, PendingRequest::Commit { .. }))
     }
 
     /// Leaves the group: commits, unless the caller does, and sends a LeaveGroup request unless the member is static.
-    /// It has ended when [`is_gone`](Member::is_gone) is true, after `within_ms` milliseconds at most.
+    /// It has ended when [`GroupMember::has_left`] is true, after `within_ms` milliseconds at most.
     pub fn leave(&mut self, now_ms: u64, within_ms: u64) {
-        if self.leaving == Leaving::No {
-            self.leaving = Leaving::Until(now_ms + within_ms);
+        if self.leaving == LeaveState::Staying {
+            self.leaving = LeaveState::Until(now_ms + within_ms);
         }
     }
 
-    /// Whether it has ended: it has left, or [`failure`](Member::failure) has the reason why it cannot be a member.
-    pub fn is_gone(&self) -> bool {
-        self.leaving == Leaving::Gone
+    /// Whether it has ended: it has left, or [`failure`](GroupMember::failure) has the reason why it cannot be a member.
+    pub fn has_left(&self) -> bool {
+        self.leaving == LeaveState::Left
     }
 
     /// Why it cannot be a member.
@@ -323,36 +323,36 @@ impl Member {
         self.failure.as_deref()
     }
 
-    fn call(&mut self, turn: &mut Turn, to: Target, request: Request, pending: Pending) {
+    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
         let timeout_ms = match pending {
-            Pending::Join => TIMEOUT_MS + u64::from(self.options.rebalance_timeout_ms),
-            Pending::Sync => TIMEOUT_MS.max(u64::from(self.options.rebalance_timeout_ms)),
+            PendingRequest::Join => TIMEOUT_MS + u64::from(self.options.rebalance_timeout_ms),
+            PendingRequest::Sync => TIMEOUT_MS.max(u64::from(self.options.rebalance_timeout_ms)),
             _ => TIMEOUT_MS,
         };
         self.last_call += 1;
         self.calls.insert(self.last_call, pending);
-        turn.calls.push(Call { id: self.last_call, to, request, timeout_ms, expects_answer: true });
+        output.requests.push(OutgoingRequest { id: self.last_call, to, request, timeout_ms, expects_response: true });
     }
 
-    fn is_asking(&self, about: impl Fn(&Pending) -> bool) -> bool {
+    fn has_in_flight(&self, about: impl Fn(&PendingRequest) -> bool) -> bool {
         self.calls.values().any(about)
     }
 
     /// It cannot be a member, and why.
     fn fail(&mut self, reason: String) {
-        self.lose();
+        self.lose_partitions();
         self.failure = Some(reason);
-        self.leaving = Leaving::Gone;
+        self.leaving = LeaveState::Left;
     }
 
     /// Whether it uses the protocol of KIP-848.
-    fn reconciles(&self) -> bool {
-        matches!(self.options.protocol, Protocol::Consumer { .. })
+    fn uses_consumer_protocol(&self) -> bool {
+        matches!(self.options.protocol, MemberProtocol::Consumer { .. })
     }
 
     /// Whether the coordinator accepts its commits and heartbeats.
     fn is_in_generation(&self) -> bool {
-        if self.reconciles() {
+        if self.uses_consumer_protocol() {
             self.generation > 0 && !self.reconciling.is_stale()
         } else {
             self.is_in_classic_generation()
@@ -361,12 +361,12 @@ impl Member {
 
     /// Whether it still commits processed records before it continues.
     fn is_releasing(&self) -> bool {
-        if self.reconciles() { self.reconciling.is_releasing() } else { self.is_leaving_generation() }
+        if self.uses_consumer_protocol() { self.reconciling.is_releasing() } else { self.is_leaving_generation() }
     }
 
     /// Forgets the revoked partitions.
-    fn forget_given_up(&mut self) {
-        for partition in std::mem::take(&mut self.leaving_hand) {
+    fn clear_revoked(&mut self) {
+        for partition in std::mem::take(&mut self.revoking) {
             self.processed.remove(&partition);
             self.committed.remove(&partition);
         }
@@ -378,125 +378,140 @@ impl Member {
     }
 
     /// Stops reading partitions, whose processed offsets still have to be committed.
-    fn give_up(&mut self, partitions: SortedSet<TopicPartition>) {
+    fn revoke(&mut self, partitions: SortedSet<TopicPartition>) {
         if partitions.is_empty() {
             return;
         }
         self.owned.retain(|owned| !partitions.contains(owned));
-        self.unplaced.retain(|unplaced| !partitions.contains(unplaced));
-        self.leaving_hand.extend(partitions.iter().cloned());
-        self.events.push(Event::Revoked(partitions));
+        self.awaiting_offsets.retain(|awaiting_offsets| !partitions.contains(awaiting_offsets));
+        self.revoking.extend(partitions.iter().cloned());
+        self.events.push(MemberEvent::Revoked(partitions));
     }
 
     /// Commits processed offsets until a time in milliseconds; true when that is done or no longer possible.
-    fn has_released(&mut self, now_ms: u64, until_ms: u64, turn: &mut Turn) -> bool {
-        let commits = self.options.auto_commit_interval_ms.is_some() || self.commits_by_hand;
+    fn commit_before_revocation(&mut self, now_ms: u64, until_ms: u64, output: &mut Output) -> bool {
+        let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
         if commits && !self.is_committed() && now_ms < until_ms {
-            turn.wake(until_ms);
-            self.commit_dirty(now_ms, turn);
+            output.wake_at(until_ms);
+            self.commit_processed(now_ms, output);
             return false;
         }
         true
     }
 
     /// The group has continued without it.
-    fn lose(&mut self) {
+    fn lose_partitions(&mut self) {
         self.generation = -1;
         let mut lost = std::mem::take(&mut self.owned);
-        lost.append(&mut self.leaving_hand);
-        self.unplaced.clear();
+        lost.append(&mut self.revoking);
+        self.awaiting_offsets.clear();
         self.processed.clear();
         self.committed.clear();
         if !lost.is_empty() {
-            self.events.push(Event::Lost(lost));
+            self.events.push(MemberEvent::Lost(lost));
         }
     }
 
-    fn leave_group(&mut self, now_ms: u64, until_ms: u64, turn: &mut Turn) {
-        let commits = self.options.auto_commit_interval_ms.is_some() || self.commits_by_hand;
+    fn leave_group(&mut self, now_ms: u64, until_ms: u64, output: &mut Output) {
+        let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
         let is_late = now_ms >= until_ms;
         if self.is_in_generation() && commits && !self.is_committed() && !is_late {
-            turn.wake(until_ms);
-            return self.commit_dirty(now_ms, turn);
+            output.wake_at(until_ms);
+            return self.commit_processed(now_ms, output);
         }
-        let is_known = if self.reconciles() {
+        let is_known = if self.uses_consumer_protocol() {
             self.generation >= 0
         } else {
             !self.member_id.is_empty() && self.options.instance.is_none()
         };
         match self.coordinator {
             Some(coordinator) if is_known && !is_late => {
-                turn.wake(until_ms);
-                if !self.is_asking(|pending| *pending == Pending::Leave) {
-                    let request = if self.reconciles() { self.farewell_request() } else { self.leave_request() };
-                    self.call(turn, Target::Coordinator(coordinator), request, Pending::Leave);
+                output.wake_at(until_ms);
+                if !self.has_in_flight(|pending| *pending == PendingRequest::Leave) {
+                    let request = if self.uses_consumer_protocol() {
+                        self.leave_heartbeat_request()
+                    } else {
+                        self.leave_request()
+                    };
+                    self.send_request(output, RequestTarget::Coordinator(coordinator), request, PendingRequest::Leave);
                 }
             }
-            _ => self.over(),
+            _ => self.finish_leave(),
         }
     }
 
-    fn over(&mut self) {
-        self.leaving = Leaving::Gone;
+    fn finish_leave(&mut self) {
+        self.leaving = LeaveState::Left;
         let mut owned = std::mem::take(&mut self.owned);
-        owned.append(&mut self.leaving_hand);
+        owned.append(&mut self.revoking);
         if !owned.is_empty() {
-            self.events.push(Event::Revoked(owned));
+            self.events.push(MemberEvent::Revoked(owned));
         }
     }
 }
 
-impl Machine for Member {
-    fn turn(&mut self, now_ms: u64) -> Turn {
-        let mut turn = Turn { addresses: std::mem::take(&mut self.addresses), ..Turn::default() };
+impl Client for GroupMember {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
         match self.leaving {
-            Leaving::Gone => return turn,
-            Leaving::Until(until_ms) => {
-                self.find_coordinator(now_ms, &mut turn);
-                self.leave_group(now_ms, until_ms, &mut turn);
-                return turn;
+            LeaveState::Left => return output,
+            LeaveState::Until(until_ms) => {
+                self.find_coordinator(now_ms, &mut output);
+                self.leave_group(now_ms, until_ms, &mut output);
+                return output;
             }
-            Leaving::No => {}
+            LeaveState::Staying => {}
         }
-        if self.find_coordinator(now_ms, &mut turn) {
-            if self.reconciles() {
-                self.reconcile(now_ms, &mut turn);
+        if self.find_coordinator(now_ms, &mut output) {
+            if self.uses_consumer_protocol() {
+                self.reconcile(now_ms, &mut output);
             } else {
-                self.take_part(now_ms, &mut turn);
+                self.poll_classic(now_ms, &mut output);
             }
-            self.place(now_ms, &mut turn);
-            self.commit_when_due(now_ms, &mut turn);
+            self.fetch_committed_offsets(now_ms, &mut output);
+            self.commit_when_due(now_ms, &mut output);
         }
-        turn
+        output
     }
 
-    fn answer(&mut self, now_ms: u64, call: u64, answer: Answer) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
         let Some(pending) = self.calls.remove(&call) else { return };
-        if self.is_gone() {
+        if self.has_left() {
             return;
         }
-        let response: Option<Response> = match answer {
-            Answer::Response(response) => Some(*response),
-            Answer::Failed(_) => None,
+        let response: Option<Response> = match result {
+            RequestResult::Response(response) => Some(*response),
+            RequestResult::Failed(_) => None,
         };
-        let is_of_anybody =
-            matches!(pending, Pending::Coordinator | Pending::Topics | Pending::Watch { .. } | Pending::Names);
-        if response.is_none() && !is_of_anybody {
-            self.forget_coordinator(now_ms);
+        let is_for_any_broker = matches!(
+            pending,
+            PendingRequest::Coordinator
+                | PendingRequest::Topics
+                | PendingRequest::Watch { .. }
+                | PendingRequest::TopicNames
+        );
+        if response.is_none() && !is_for_any_broker {
+            self.mark_coordinator_unknown(now_ms);
         }
         match pending {
-            Pending::Coordinator => self.on_coordinator(now_ms, response),
-            Pending::Join => self.on_joined(now_ms, response),
-            Pending::Topics => self.on_topics(now_ms, response),
-            Pending::Sync => self.on_synced(now_ms, response),
-            Pending::Heartbeat { generation } => self.on_heartbeat(now_ms, generation, response),
-            Pending::Reconcile { epoch, owned } => self.on_reconciled(now_ms, epoch, owned, response),
-            Pending::Names => self.on_names(now_ms, response),
-            Pending::Fetch { generation, partitions } => self.on_offsets(now_ms, generation, &partitions, response),
-            Pending::Commit { generation, positions } => self.on_committed(now_ms, generation, positions, response),
-            Pending::Watch { generation } => self.on_watched(now_ms, generation, response),
-            Pending::Kept { generation } => self.on_kept(now_ms, generation, response),
-            Pending::Leave => self.over(),
+            PendingRequest::Coordinator => self.on_find_coordinator(now_ms, response),
+            PendingRequest::Join => self.on_join_response(now_ms, response),
+            PendingRequest::Topics => self.on_topic_metadata(now_ms, response),
+            PendingRequest::Sync => self.on_sync_response(now_ms, response),
+            PendingRequest::Heartbeat { generation } => self.on_heartbeat(now_ms, generation, response),
+            PendingRequest::ConsumerHeartbeat { epoch, owned } => {
+                self.on_consumer_heartbeat(now_ms, epoch, owned, response)
+            }
+            PendingRequest::TopicNames => self.on_topic_names(now_ms, response),
+            PendingRequest::OffsetFetch { generation, partitions } => {
+                self.on_offset_fetch_response(now_ms, generation, &partitions, response)
+            }
+            PendingRequest::Commit { generation, positions } => {
+                self.on_commit_response(now_ms, generation, positions, response)
+            }
+            PendingRequest::Watch { generation } => self.on_watched_metadata(now_ms, generation, response),
+            PendingRequest::DescribeGroup { generation } => self.on_group_described(now_ms, generation, response),
+            PendingRequest::Leave => self.finish_leave(),
         }
     }
 }

@@ -6,10 +6,10 @@
 //! Not here: the metadata of commits.
 
 use super::classic::text;
-use super::coordinator::CoordinatorVerdict;
-use super::{Event, Member, Pending, Position, RETRY_BACKOFF_MS};
+use super::coordinator::CoordinatorOutcome;
+use super::{GroupMember, MemberEvent, OffsetAndEpoch, PendingRequest, RETRY_BACKOFF_MS};
 use crate::client::metadata::{TopicPartition, topic_name};
-use crate::client::{Target, Turn};
+use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::sorted::{SortedMap, SortedSet};
@@ -18,85 +18,88 @@ use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, Of
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
 use kafka_protocol::protocol::StrBytes;
 
-impl Member {
+impl GroupMember {
     /// Requests the committed offsets of new partitions.
-    pub(super) fn place(&mut self, now_ms: u64, turn: &mut Turn) {
+    pub(super) fn fetch_committed_offsets(&mut self, now_ms: u64, output: &mut Output) {
         let Some(coordinator) = self.coordinator else { return };
-        if self.unplaced.is_empty() || !self.is_in_generation() {
+        if self.awaiting_offsets.is_empty() || !self.is_in_generation() {
             return;
         }
         if now_ms < self.not_before_ms {
-            return turn.wake(self.not_before_ms);
+            return output.wake_at(self.not_before_ms);
         }
-        if self.is_asking(|pending| matches!(pending, Pending::Fetch { .. })) {
+        if self.has_in_flight(|pending| matches!(pending, PendingRequest::OffsetFetch { .. })) {
             return;
         }
         let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
-        for partition in &self.unplaced {
+        for partition in &self.awaiting_offsets {
             topics.entry(&partition.topic).or_default().push(partition.partition);
         }
         let topic = |(name, partitions)| {
             OffsetFetchRequestTopics::default().with_name(topic_name(name)).with_partition_indexes(partitions)
         };
         let (member_id, epoch) =
-            if self.reconciles() { (Some(text(&self.member_id)), self.generation) } else { (None, -1) };
+            if self.uses_consumer_protocol() { (Some(text(&self.member_id)), self.generation) } else { (None, -1) };
         let group = OffsetFetchRequestGroup::default()
             .with_group_id(self.group_id())
             .with_member_id(member_id)
             .with_member_epoch(epoch)
             .with_topics(Some(topics.into_iter().map(topic).collect()));
         let request = OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(true);
-        let pending = Pending::Fetch { generation: self.generation, partitions: self.unplaced.clone() };
-        self.call(turn, Target::Coordinator(coordinator), Request::OffsetFetch(request), pending);
+        let pending =
+            PendingRequest::OffsetFetch { generation: self.generation, partitions: self.awaiting_offsets.clone() };
+        self.send_request(output, RequestTarget::Coordinator(coordinator), Request::OffsetFetch(request), pending);
     }
 
-    pub(super) fn on_offsets(
+    pub(super) fn on_offset_fetch_response(
         &mut self,
         now_ms: u64,
         generation: i32,
-        asked: &SortedSet<TopicPartition>,
+        requested: &SortedSet<TopicPartition>,
         response: Option<Response>,
     ) {
         let Some(Response::OffsetFetch(OffsetFetchResponse { groups, .. })) = response else { return };
         let Some(group) = groups.into_iter().next() else { return };
-        if generation != self.generation || !self.takes_well(now_ms, CoordinatorVerdict::of(group.error_code)) {
+        if generation != self.generation
+            || !self.handle_outcome(now_ms, CoordinatorOutcome::from_code(group.error_code))
+        {
             return;
         }
-        let mut placed = SortedMap::new();
+        let mut positions = SortedMap::new();
         for topic in &group.topics {
             for part in &topic.partitions {
                 let partition = TopicPartition::new(&topic.name.0, part.partition_index);
-                if !asked.contains(&partition) || !self.unplaced.contains(&partition) {
+                if !requested.contains(&partition) || !self.awaiting_offsets.contains(&partition) {
                     continue;
                 }
-                match CoordinatorVerdict::of(part.error_code) {
-                    CoordinatorVerdict::Fine => {
+                match CoordinatorOutcome::from_code(part.error_code) {
+                    CoordinatorOutcome::Success => {
                         let position =
-                            Position { offset: part.committed_offset, leader_epoch: part.committed_leader_epoch };
+                            OffsetAndEpoch { offset: part.committed_offset, leader_epoch: part.committed_leader_epoch };
                         let known = (position.offset >= 0).then_some(position);
-                        self.unplaced.remove(&partition);
+                        self.awaiting_offsets.remove(&partition);
                         if let Some(position) = known {
                             self.committed.insert(partition.clone(), position);
                         }
-                        self.answered.insert(partition.clone(), part.committed_offset);
+                        self.fetched_offsets.insert(partition.clone(), part.committed_offset);
                         // Records processed during the request may be committed already, and are not read again.
                         let own = self.processed.get(&partition).filter(|own| own.offset > position.offset);
-                        let goes_on = own.copied().or(known);
-                        placed.insert(partition, goes_on);
+                        let start = own.copied().or(known);
+                        positions.insert(partition, start);
                     }
-                    CoordinatorVerdict::Hopeless(error) => self.fail(format!("{partition}: {error}")),
+                    CoordinatorOutcome::Fatal(error) => self.fail(format!("{partition}: {error}")),
                     _ => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
                 }
             }
         }
-        if !placed.is_empty() {
-            self.events.push(Event::Assigned(placed));
+        if !positions.is_empty() {
+            self.events.push(MemberEvent::Assigned(positions));
         }
     }
 
     /// Whether something was processed that is not committed.
-    pub(super) fn is_dirty(&self) -> bool {
-        let is_new = |(partition, position): (&TopicPartition, &Position)| {
+    pub(super) fn has_uncommitted(&self) -> bool {
+        let is_new = |(partition, position): (&TopicPartition, &OffsetAndEpoch)| {
             self.committed.get(partition).is_none_or(|known| known.offset != position.offset)
         };
         self.processed.iter().any(is_new)
@@ -107,51 +110,51 @@ impl Member {
         self.options.auto_commit_interval_ms.map_or(u64::MAX, |interval_ms| now_ms.saturating_add(interval_ms))
     }
 
-    pub(super) fn commit_when_due(&mut self, now_ms: u64, turn: &mut Turn) {
+    pub(super) fn commit_when_due(&mut self, now_ms: u64, output: &mut Output) {
         if !self.is_in_generation() {
             return;
         }
-        if self.commits_by_hand && self.is_committed() {
-            self.commits_by_hand = false;
+        if self.is_commit_requested && self.is_committed() {
+            self.is_commit_requested = false;
         }
-        let is_due = self.commits_by_hand || now_ms >= self.commit_at_ms;
+        let is_due = self.is_commit_requested || now_ms >= self.commit_at_ms;
         if is_due {
-            self.commit_dirty(now_ms, turn);
+            self.commit_processed(now_ms, output);
         } else if self.commit_at_ms != u64::MAX {
-            turn.wake(self.commit_at_ms);
+            output.wake_at(self.commit_at_ms);
         }
     }
 
     /// Commits processed offsets that are not committed yet.
-    pub(super) fn commit_dirty(&mut self, now_ms: u64, turn: &mut Turn) {
+    pub(super) fn commit_processed(&mut self, now_ms: u64, output: &mut Output) {
         let Some(coordinator) = self.coordinator else { return };
         if !self.is_in_generation() {
             return;
         }
         if now_ms < self.not_before_ms {
-            return turn.wake(self.not_before_ms);
+            return output.wake_at(self.not_before_ms);
         }
-        if self.is_asking(|pending| matches!(pending, Pending::Commit { .. })) {
+        if self.has_in_flight(|pending| matches!(pending, PendingRequest::Commit { .. })) {
             return;
         }
         self.commit_at_ms = self.next_commit_ms(now_ms);
-        let is_new = |(partition, position): &(&TopicPartition, &Position)| {
+        let is_new = |(partition, position): &(&TopicPartition, &OffsetAndEpoch)| {
             self.committed.get(*partition).is_none_or(|known| known.offset != position.offset)
         };
-        let positions: SortedMap<TopicPartition, Position> =
+        let positions: SortedMap<TopicPartition, OffsetAndEpoch> =
             self.processed.iter().filter(is_new).map(|(partition, position)| (partition.clone(), *position)).collect();
         if positions.is_empty() {
             if self.commit_at_ms != u64::MAX {
-                turn.wake(self.commit_at_ms);
+                output.wake_at(self.commit_at_ms);
             }
             return;
         }
         let request = self.commit_request(&positions);
-        let pending = Pending::Commit { generation: self.generation, positions };
-        self.call(turn, Target::Coordinator(coordinator), request, pending);
+        let pending = PendingRequest::Commit { generation: self.generation, positions };
+        self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
     }
 
-    fn commit_request(&self, positions: &SortedMap<TopicPartition, Position>) -> Request {
+    fn commit_request(&self, positions: &SortedMap<TopicPartition, OffsetAndEpoch>) -> Request {
         let mut topics: SortedMap<&str, Vec<OffsetCommitRequestPartition>> = SortedMap::new();
         for (partition, position) in positions {
             let part = OffsetCommitRequestPartition::default()
@@ -174,45 +177,45 @@ impl Member {
         )
     }
 
-    pub(super) fn on_committed(
+    pub(super) fn on_commit_response(
         &mut self,
         now_ms: u64,
         generation: i32,
-        positions: SortedMap<TopicPartition, Position>,
+        positions: SortedMap<TopicPartition, OffsetAndEpoch>,
         response: Option<Response>,
     ) {
         if generation != self.generation {
             return;
         }
         let Some(Response::OffsetCommit(response)) = response else { return };
-        let mut worst = CoordinatorVerdict::Fine;
+        let mut worst = CoordinatorOutcome::Success;
         for topic in &response.topics {
             for part in &topic.partitions {
                 let partition = TopicPartition::new(&topic.name.0, part.partition_index);
                 let error = ErrorCode::from_code(part.error_code);
-                match CoordinatorVerdict::of(part.error_code) {
-                    CoordinatorVerdict::Hopeless(ErrorCode::FencedInstanceId) => {
-                        worst = CoordinatorVerdict::of(part.error_code)
+                match CoordinatorOutcome::from_code(part.error_code) {
+                    CoordinatorOutcome::Fatal(ErrorCode::FencedInstanceId) => {
+                        worst = CoordinatorOutcome::from_code(part.error_code)
                     }
                     // An error of the partition, not of the member: the topic was deleted, for example.
-                    CoordinatorVerdict::Hopeless(_) => {
-                        self.events.push(Event::Trouble(format!("{partition} is not committed: {error}")));
+                    CoordinatorOutcome::Fatal(_) => {
+                        self.events.push(MemberEvent::Warning(format!("{partition} is not committed: {error}")));
                         self.processed.remove(&partition);
                     }
-                    CoordinatorVerdict::Fine => {
+                    CoordinatorOutcome::Success => {
                         if let Some(position) = positions.get(&partition) {
                             self.committed.insert(partition, *position);
                         }
                     }
-                    verdict => worst = verdict,
+                    outcome => worst = outcome,
                 }
             }
         }
-        let is_refused = worst == CoordinatorVerdict::Rejoin;
-        self.takes_well(now_ms, worst);
-        if is_refused && self.is_releasing() && !self.reconciles() {
+        let is_refused = worst == CoordinatorOutcome::Rejoin;
+        self.handle_outcome(now_ms, worst);
+        if is_refused && self.is_releasing() && !self.uses_consumer_protocol() {
             // The other members have already rejoined: records since the last commit are read again.
-            self.let_go();
+            self.finish_revocation();
         }
     }
 }

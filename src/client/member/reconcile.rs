@@ -8,10 +8,10 @@
 //! Not here: regular expressions, client-side assignors, racks.
 
 use super::classic::text;
-use super::coordinator::CoordinatorVerdict;
-use super::{Event, Member, Pending, RETRY_BACKOFF_MS};
-use crate::client::metadata::{Metadata, TopicPartition, topic_name};
-use crate::client::{Target, Turn};
+use super::coordinator::CoordinatorOutcome;
+use super::{GroupMember, MemberEvent, PendingRequest, RETRY_BACKOFF_MS};
+use crate::client::metadata::{MetadataCache, TopicPartition, topic_name};
+use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::sorted::{SortedMap, SortedSet};
@@ -20,20 +20,20 @@ use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use uuid::Uuid;
 
 /// The epoch in which a member joins.
-const JOINS: i32 = 0;
+const JOIN_EPOCH: i32 = 0;
 /// The epoch in which a member leaves for good.
-const LEAVES: i32 = -1;
+const LEAVE_EPOCH: i32 = -1;
 /// The epoch of a static member that leaves temporarily.
-const LEAVES_FOR_A_WHILE: i32 = -2;
+const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// A member's state in this protocol. Its epoch is the member's generation.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Reconciling {
+pub(super) struct ReconciliationState {
     /// Its target assignment, until it has reached it.
     target: Option<SortedMap<Uuid, Vec<i32>>>,
-    topics: Metadata,
+    topics: MetadataCache,
     /// The partitions that it last reported; `None` if the next heartbeat needs all fields.
-    told: Option<SortedSet<TopicPartition>>,
+    reported: Option<SortedSet<TopicPartition>>,
     heartbeat_at_ms: u64,
     /// Its epoch is outdated, so it sends no other requests until it has the new one.
     is_stale: bool,
@@ -45,7 +45,7 @@ pub(super) struct Reconciling {
     release_until_ms: Option<u64>,
 }
 
-impl Reconciling {
+impl ReconciliationState {
     pub(super) fn is_releasing(&self) -> bool {
         self.release_until_ms.is_some()
     }
@@ -55,68 +55,68 @@ impl Reconciling {
     }
 
     /// Requests its new epoch at once.
-    pub(super) fn catch_up(&mut self) {
+    pub(super) fn mark_stale(&mut self) {
         self.is_stale = true;
         self.heartbeat_at_ms = 0;
     }
 }
 
-impl Member {
+impl GroupMember {
     /// Moves towards the target assignment, and reports the present one.
-    pub(super) fn reconcile(&mut self, now_ms: u64, turn: &mut Turn) {
+    pub(super) fn reconcile(&mut self, now_ms: u64, output: &mut Output) {
         if let Some(until_ms) = self.reconciling.release_until_ms
-            && self.has_released(now_ms, until_ms, turn)
+            && self.commit_before_revocation(now_ms, until_ms, output)
         {
             self.reconciling.release_until_ms = None;
-            self.forget_given_up();
+            self.clear_revoked();
         }
         if now_ms < self.not_before_ms {
-            return turn.wake(self.not_before_ms);
+            return output.wake_at(self.not_before_ms);
         }
         if !self.reconciling.is_releasing() {
-            self.move_to_target(now_ms, turn);
+            self.move_to_target(now_ms, output);
             // The offsets of partitions to revoke may already be committed.
             if let Some(until_ms) = self.reconciling.release_until_ms
-                && self.has_released(now_ms, until_ms, turn)
+                && self.commit_before_revocation(now_ms, until_ms, output)
             {
                 self.reconciling.release_until_ms = None;
-                self.forget_given_up();
-                self.move_to_target(now_ms, turn);
+                self.clear_revoked();
+                self.move_to_target(now_ms, output);
             }
         }
-        self.send_heartbeat(now_ms, turn);
+        self.send_heartbeat(now_ms, output);
     }
 
-    fn move_to_target(&mut self, now_ms: u64, turn: &mut Turn) {
+    fn move_to_target(&mut self, now_ms: u64, output: &mut Output) {
         let Some(target) = &self.reconciling.target else { return };
         let mut given = SortedSet::new();
         for (id, numbers) in target {
             let Some(name) = self.reconciling.topics.name_of(*id) else {
-                if !self.is_asking(|pending| *pending == Pending::Names) {
-                    let request = Metadata::request(Some(&self.options.topics), false);
-                    self.call(turn, Target::Any, request, Pending::Names);
+                if !self.has_in_flight(|pending| *pending == PendingRequest::TopicNames) {
+                    let request = MetadataCache::request(Some(&self.options.topics), false);
+                    self.send_request(output, RequestTarget::Any, request, PendingRequest::TopicNames);
                 }
                 return;
             };
             given.extend(numbers.iter().map(|number| TopicPartition::new(name, *number)));
         }
-        let gone: SortedSet<TopicPartition> = self.owned.difference(&given).cloned().collect();
-        if !gone.is_empty() {
-            self.give_up(gone);
+        let revoked: SortedSet<TopicPartition> = self.owned.difference(&given).cloned().collect();
+        if !revoked.is_empty() {
+            self.revoke(revoked);
             self.reconciling.release_until_ms = Some(self.release_until_ms(now_ms));
             return;
         }
         let added: Vec<TopicPartition> = given.difference(&self.owned).cloned().collect();
-        self.unplaced.extend(added);
+        self.awaiting_offsets.extend(added);
         self.reconciling.target = None;
         if self.reconciling.announced != self.generation {
             self.reconciling.announced = self.generation;
-            self.events.push(Event::Joined { generation: self.generation, partitions: given.len() });
+            self.events.push(MemberEvent::Joined { generation: self.generation, partitions: given.len() });
         }
         self.owned = given;
     }
 
-    pub(super) fn on_names(&mut self, now_ms: u64, response: Option<Response>) {
+    pub(super) fn on_topic_names(&mut self, now_ms: u64, response: Option<Response>) {
         if let Some(response) = response {
             self.addresses.extend(self.reconciling.topics.update(&response));
         }
@@ -124,33 +124,33 @@ impl Member {
         self.not_before_ms = self.not_before_ms.max(now_ms + RETRY_BACKOFF_MS);
     }
 
-    fn send_heartbeat(&mut self, now_ms: u64, turn: &mut Turn) {
-        if self.is_asking(|pending| matches!(pending, Pending::Reconcile { .. })) {
+    fn send_heartbeat(&mut self, now_ms: u64, output: &mut Output) {
+        if self.has_in_flight(|pending| matches!(pending, PendingRequest::ConsumerHeartbeat { .. })) {
             return;
         }
-        let has_moved = !self.reconciling.is_releasing() && self.reconciling.told.as_ref() != Some(&self.owned);
+        let has_moved = !self.reconciling.is_releasing() && self.reconciling.reported.as_ref() != Some(&self.owned);
         if self.generation >= 0 && !has_moved && now_ms < self.reconciling.heartbeat_at_ms {
-            return turn.wake(self.reconciling.heartbeat_at_ms);
+            return output.wake_at(self.reconciling.heartbeat_at_ms);
         }
         let Some(coordinator) = self.coordinator else { return };
         let joins = self.generation < 0;
-        let says_all = joins || self.reconciling.told.is_none();
-        if says_all {
+        let is_full = joins || self.reconciling.reported.is_none();
+        if is_full {
             // Partitions that it no longer owns can go to other members. The response has the new assignment.
             self.reconciling.target = None;
         }
-        let owned = (says_all || has_moved).then(|| self.reported());
-        let request = self.heartbeat_request(if joins { JOINS } else { self.generation }, says_all, owned.as_ref());
-        let pending = Pending::Reconcile { epoch: self.generation, owned };
-        self.call(turn, Target::Coordinator(coordinator), request, pending);
+        let owned = (is_full || has_moved).then(|| self.owned_and_revoking());
+        let request = self.heartbeat_request(if joins { JOIN_EPOCH } else { self.generation }, is_full, owned.as_ref());
+        let pending = PendingRequest::ConsumerHeartbeat { epoch: self.generation, owned };
+        self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
     }
 
     /// The partitions that it reports as owned: also those that are revoked and not committed yet.
-    fn reported(&self) -> SortedSet<TopicPartition> {
-        self.owned.union(&self.leaving_hand).cloned().collect()
+    fn owned_and_revoking(&self) -> SortedSet<TopicPartition> {
+        self.owned.union(&self.revoking).cloned().collect()
     }
 
-    fn heartbeat_request(&self, epoch: i32, says_all: bool, owned: Option<&SortedSet<TopicPartition>>) -> Request {
+    fn heartbeat_request(&self, epoch: i32, is_full: bool, owned: Option<&SortedSet<TopicPartition>>) -> Request {
         let mut request = ConsumerGroupHeartbeatRequest::default()
             .with_group_id(self.group_id())
             .with_member_id(text(&self.member_id))
@@ -158,7 +158,7 @@ impl Member {
             .with_instance_id(self.instance())
             .with_rebalance_timeout_ms(-1)
             .with_topic_partitions(None);
-        if says_all {
+        if is_full {
             let topics = self.options.topics.iter().map(|topic| topic_name(topic)).collect();
             request = request
                 .with_rebalance_timeout_ms(i32::try_from(self.options.rebalance_timeout_ms).unwrap_or(i32::MAX))
@@ -177,7 +177,7 @@ impl Member {
         Request::ConsumerGroupHeartbeat(request)
     }
 
-    pub(super) fn on_reconciled(
+    pub(super) fn on_consumer_heartbeat(
         &mut self,
         now_ms: u64,
         epoch: i32,
@@ -188,25 +188,25 @@ impl Member {
             return;
         }
         let Some(Response::ConsumerGroupHeartbeat(response)) = response else {
-            self.reconciling.told = None;
+            self.reconciling.reported = None;
             return;
         };
         self.reconciling.heartbeat_at_ms = now_ms + self.interval_ms();
-        let verdict = match CoordinatorVerdict::of(response.error_code) {
+        let outcome = match CoordinatorOutcome::from_code(response.error_code) {
             // The group exists by now, but accepts no member with this protocol.
-            CoordinatorVerdict::Forgotten if epoch < 0 => {
-                CoordinatorVerdict::Hopeless(ErrorCode::from_code(response.error_code))
+            CoordinatorOutcome::UnknownMember if epoch < 0 => {
+                CoordinatorOutcome::Fatal(ErrorCode::from_code(response.error_code))
             }
-            verdict => verdict,
+            outcome => outcome,
         };
-        if let CoordinatorVerdict::Hopeless(error) = verdict {
-            let words = response.error_message.map(|words| format!(": {words}")).unwrap_or_default();
-            return self.fail(format!("{}: {}{words}", self.options.group, reason(error)));
+        if let CoordinatorOutcome::Fatal(error) = outcome {
+            let message = response.error_message.map(|message| format!(": {message}")).unwrap_or_default();
+            return self.fail(format!("{}: {}{message}", self.options.group, describe_error(error)));
         }
-        if verdict != CoordinatorVerdict::Fine {
-            self.reconciling.told = None;
+        if outcome != CoordinatorOutcome::Success {
+            self.reconciling.reported = None;
         }
-        if !self.takes_well(now_ms, verdict) {
+        if !self.handle_outcome(now_ms, outcome) {
             return;
         }
         if self.generation < 0 {
@@ -218,7 +218,7 @@ impl Member {
             u64::try_from(response.heartbeat_interval_ms).ok().filter(|interval| *interval > 0);
         self.reconciling.heartbeat_at_ms = now_ms + self.interval_ms();
         if owned.is_some() {
-            self.reconciling.told = owned;
+            self.reconciling.reported = owned;
         }
         if let Some(assignment) = response.assignment {
             let topics = assignment.topic_partitions.into_iter().map(|topic| (topic.topic_id, topic.partitions));
@@ -231,23 +231,23 @@ impl Member {
     }
 
     /// The member was removed: it joins again without partitions.
-    pub(super) fn begin_anew(&mut self, now_ms: u64) {
-        self.lose();
+    pub(super) fn reset_membership(&mut self, now_ms: u64) {
+        self.lose_partitions();
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
         self.reconciling.target = None;
-        self.reconciling.told = None;
+        self.reconciling.reported = None;
         self.reconciling.release_until_ms = None;
         self.reconciling.is_stale = false;
     }
 
-    pub(super) fn farewell_request(&self) -> Request {
-        let epoch = if self.options.instance.is_some() { LEAVES_FOR_A_WHILE } else { LEAVES };
+    pub(super) fn leave_heartbeat_request(&self) -> Request {
+        let epoch = if self.options.instance.is_some() { STATIC_LEAVE_EPOCH } else { LEAVE_EPOCH };
         self.heartbeat_request(epoch, false, None)
     }
 }
 
 /// The error of a heartbeat, as text if its name does not explain it.
-fn reason(error: ErrorCode) -> String {
+fn describe_error(error: ErrorCode) -> String {
     match error {
         ErrorCode::UnreleasedInstanceId => "another member of this instance id is in the group".to_owned(),
         error => error.to_string(),

@@ -7,9 +7,9 @@
 
 mod out_of_order;
 
-use crate::client::metadata::{Metadata, TopicPartition, partition_of_key, topic_name};
-use crate::client::throttled::Throttled;
-use crate::client::{Answer, Call, Machine, Target, Turn};
+use crate::client::metadata::{MetadataCache, TopicPartition, partition_for_key, topic_name};
+use crate::client::throttle::BrokerThrottles;
+use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
@@ -22,7 +22,7 @@ use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest};
 use std::collections::VecDeque;
 
 /// The overhead of a record in a batch, in bytes: its lengths, timestamp and offset.
-const RECORD_BYTES: usize = 8;
+const RECORD_OVERHEAD_BYTES: usize = 8;
 
 /// How a producer works.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,13 +78,13 @@ impl ProducerRecord {
     pub fn size(&self) -> usize {
         let of = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
         let headers = self.headers.iter().map(|(name, value)| name.len() + of(value) + 4).sum::<usize>();
-        of(&self.key) + of(&self.value) + headers + RECORD_BYTES
+        of(&self.key) + of(&self.value) + headers + RECORD_OVERHEAD_BYTES
     }
 }
 
 /// How a record ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Delivery {
+pub struct DeliveryReport {
     /// The record: the number that [`Producer::send`] gave it.
     pub record: u64,
     /// Its partition; `None` if it never got one.
@@ -92,40 +92,40 @@ pub struct Delivery {
     /// The CRC of its batch; `None` if it was never in one.
     pub crc: Option<u32>,
     /// Its offset (−1 with acks=0), or why it may not be written.
-    pub outcome: Result<i64, Refusal>,
+    pub outcome: Result<i64, DeliveryError>,
 }
 
 /// Why a record may not be written.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Refusal {
+pub enum DeliveryError {
     /// There was no acknowledgement in time; with the last error of the partition's leader, if there was one. The
     /// record may have been written.
-    TooLate(Option<ErrorCode>),
+    TimedOut(Option<ErrorCode>),
     /// The topic has no such partition: its name, the partition, and how many there are.
     NoSuchPartition(String, i32, i32),
-    /// No batch could be made of it; in words.
-    Unwritable(String),
-    /// The leader refused it for good.
-    Error(ErrorCode),
+    /// The record could not be encoded in a batch, with the reason.
+    Encoding(String),
+    /// The leader rejected it with an error that is not retriable.
+    Rejected(ErrorCode),
 }
 
-impl std::fmt::Display for Refusal {
+impl std::fmt::Display for DeliveryError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Refusal::TooLate(None) => f.write_str("not acknowledged in time"),
-            Refusal::TooLate(Some(error)) => write!(f, "not acknowledged in time: {error}"),
-            Refusal::NoSuchPartition(topic, partition, count) => {
+            DeliveryError::TimedOut(None) => f.write_str("not acknowledged in time"),
+            DeliveryError::TimedOut(Some(error)) => write!(f, "not acknowledged in time: {error}"),
+            DeliveryError::NoSuchPartition(topic, partition, count) => {
                 write!(f, "{topic} has {count} partitions: there is no {partition}")
             }
-            Refusal::Unwritable(reason) => f.write_str(reason),
-            Refusal::Error(error) => error.fmt(f),
+            DeliveryError::Encoding(reason) => f.write_str(reason),
+            DeliveryError::Rejected(error) => error.fmt(f),
         }
     }
 }
 
-/// A batch on its way.
+/// An encoded batch that is not acknowledged yet.
 #[derive(Debug, Clone)]
-struct Sealed {
+struct SealedBatch {
     records: Vec<u64>,
     batch: Batch,
     deadline_ms: u64,
@@ -133,13 +133,13 @@ struct Sealed {
 
 /// A partition's records, in order.
 #[derive(Debug, Clone, Default)]
-struct Queue {
+struct PartitionQueue {
     open: VecDeque<(u64, ProducerRecord, u64)>,
-    sealed: Option<Sealed>,
+    sealed: Option<SealedBatch>,
     in_flight: bool,
     not_before_ms: u64,
     /// The leader has refused the sealed batch as out of order.
-    out_of_order: Option<out_of_order::OutOfOrder>,
+    out_of_order: Option<out_of_order::OutOfOrderState>,
     /// The records before the sealed batch are lost (after an unclean election): it has to start a new sequence.
     is_sequence_lost: bool,
     /// The last error of the sealed batch.
@@ -151,9 +151,9 @@ struct Queue {
     batch_bytes_max: Option<usize>,
 }
 
-impl Queue {
+impl PartitionQueue {
     /// Splits the sealed batch into smaller ones (`ProducerBatch.split`). False if that is not possible.
-    fn split(&mut self, partition: &TopicPartition) -> bool {
+    fn split_batch(&mut self, partition: &TopicPartition) -> bool {
         let divisible = self.sealed.as_ref().filter(|sealed| sealed.records.len() > 1);
         let Some(Ok(records)) = divisible.map(|sealed| records::decode(&sealed.batch)) else { return false };
         let sealed = self.sealed.take().expect("it was just read");
@@ -178,48 +178,48 @@ impl Queue {
     fn renumber(&mut self, producer: Option<(i64, i16)>) {
         let (Some(sealed), Some((producer_id, producer_epoch))) = (&mut self.sealed, producer) else { return };
         let header = BatchHeader { producer_id, producer_epoch, base_sequence: 0, ..sealed.batch.header };
-        sealed.batch = Batch::seal(header, sealed.batch.body().clone());
+        sealed.batch = Batch::from_parts(header, sealed.batch.body().clone());
         (self.producer, self.next_sequence) = (producer, header.record_count);
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Pending {
+enum PendingRequest {
     Metadata,
     /// The leader according to one broker.
-    Opinion(BrokerId),
+    LeaderCheck(BrokerId),
     ProducerId,
     Produce(BrokerId, Vec<TopicPartition>),
 }
 
-/// See the module.
+/// A producer that batches records, retries them, and reports the result of each one.
 #[derive(Debug, Clone)]
 pub struct Producer {
     options: ProducerOptions,
-    metadata: Metadata,
+    metadata: MetadataCache,
     topics: Vec<String>,
-    queues: SortedMap<TopicPartition, Queue>,
+    queues: SortedMap<TopicPartition, PartitionQueue>,
     unrouted: VecDeque<(u64, ProducerRecord, u64)>,
-    calls: SortedMap<u64, Pending>,
+    calls: SortedMap<u64, PendingRequest>,
     last_call: u64,
     last_record: u64,
     round_robin: i32,
     producer: Option<(i64, i16)>,
     /// Why it has no id.
-    id_refusal: Option<ErrorCode>,
-    wants_metadata: bool,
+    id_error: Option<ErrorCode>,
+    needs_metadata: bool,
     /// The earliest time for the next metadata request: without a leader every response arrives at once.
     metadata_not_before_ms: u64,
     /// From here on it is too old.
     metadata_until_ms: u64,
     not_before_ms: u64,
     /// The leader has to be requested from every broker.
-    asks_around: bool,
+    needs_leader_check: bool,
     /// The known brokers.
     brokers: Vec<BrokerId>,
     busy: Vec<BrokerId>,
-    throttled: Throttled,
-    deliveries: Vec<Delivery>,
+    throttled: BrokerThrottles,
+    deliveries: Vec<DeliveryReport>,
     addresses: Vec<(BrokerId, String, u16)>,
 }
 
@@ -228,7 +228,7 @@ impl Producer {
     pub fn new(options: ProducerOptions) -> Producer {
         Producer {
             options,
-            metadata: Metadata::default(),
+            metadata: MetadataCache::default(),
             topics: Vec::new(),
             queues: SortedMap::new(),
             unrouted: VecDeque::new(),
@@ -237,50 +237,54 @@ impl Producer {
             last_record: 0,
             round_robin: 0,
             producer: None,
-            id_refusal: None,
-            wants_metadata: false,
+            id_error: None,
+            needs_metadata: false,
             metadata_not_before_ms: 0,
             metadata_until_ms: u64::MAX,
             not_before_ms: 0,
-            asks_around: false,
+            needs_leader_check: false,
             brokers: Vec::new(),
             busy: Vec::new(),
-            throttled: Throttled::default(),
+            throttled: BrokerThrottles::default(),
             deliveries: Vec::new(),
             addresses: Vec::new(),
         }
     }
 
-    /// Adds a record, and returns the number for its [`Delivery`].
+    /// Adds a record, and returns the number for its [`DeliveryReport`].
     pub fn send(&mut self, now_ms: u64, record: ProducerRecord) -> u64 {
         self.last_record += 1;
         if !self.topics.contains(&record.topic) {
             self.topics.push(record.topic.clone());
-            self.wants_metadata = true;
+            self.needs_metadata = true;
         }
         self.unrouted.push_back((self.last_record, record, now_ms + self.options.delivery_timeout_ms));
         self.last_record
     }
 
     /// How the records ended that have ended since the last time.
-    pub fn take_deliveries(&mut self) -> Vec<Delivery> {
+    pub fn take_deliveries(&mut self) -> Vec<DeliveryReport> {
         std::mem::take(&mut self.deliveries)
     }
 
     /// The last error of the first batch that waits for a retry, or of the request for a producer id.
-    pub fn last_refusal(&self) -> Option<ErrorCode> {
-        self.queues.values().find_map(|queue| queue.last_error).or(self.id_refusal)
+    pub fn last_error(&self) -> Option<ErrorCode> {
+        self.queues.values().find_map(|queue| queue.last_error).or(self.id_error)
     }
 
     /// It got no producer id. If the error is permanent, no waiting record can be written.
-    fn on_no_id(&mut self, now_ms: u64, error: ErrorCode) {
+    fn on_producer_id_error(&mut self, now_ms: u64, error: ErrorCode) {
         self.not_before_ms = now_ms + self.options.retry_backoff_ms;
-        self.id_refusal = Some(error);
-        if !is_final_without_id(error) {
+        self.id_error = Some(error);
+        if !is_fatal_init_error(error) {
             return;
         }
-        let refused =
-            |record, partition| Delivery { record, partition, crc: None, outcome: Err(Refusal::Error(error)) };
+        let refused = |record, partition| DeliveryReport {
+            record,
+            partition,
+            crc: None,
+            outcome: Err(DeliveryError::Rejected(error)),
+        };
         self.deliveries.extend(self.unrouted.drain(..).map(|(record, ..)| refused(record, None)));
         for (partition, queue) in &mut self.queues {
             let waiting = queue.open.drain(..).map(|(record, ..)| refused(record, Some(partition.clone())));
@@ -289,32 +293,40 @@ impl Producer {
     }
 
     /// Records without a result.
-    pub fn unfinished(&self) -> usize {
-        let queued = |queue: &Queue| queue.open.len() + queue.sealed.as_ref().map_or(0, |sealed| sealed.records.len());
+    pub fn pending_count(&self) -> usize {
+        let queued =
+            |queue: &PartitionQueue| queue.open.len() + queue.sealed.as_ref().map_or(0, |sealed| sealed.records.len());
         self.unrouted.len() + self.queues.values().map(queued).sum::<usize>()
     }
 
-    fn call(&mut self, turn: &mut Turn, to: Target, request: Request, pending: Pending, expects_answer: bool) {
+    fn send_request(
+        &mut self,
+        output: &mut Output,
+        to: RequestTarget,
+        request: Request,
+        pending: PendingRequest,
+        expects_response: bool,
+    ) {
         self.last_call += 1;
-        if expects_answer {
+        if expects_response {
             self.calls.insert(self.last_call, pending);
         }
         let timeout_ms = self.options.request_timeout_ms;
-        turn.calls.push(Call { id: self.last_call, to, request, timeout_ms, expects_answer });
+        output.requests.push(OutgoingRequest { id: self.last_call, to, request, timeout_ms, expects_response });
     }
 
-    fn route(&mut self) {
-        let mut kept = VecDeque::new();
+    fn assign_partitions(&mut self) {
+        let mut unknown = VecDeque::new();
         for (number, record, deadline_ms) in std::mem::take(&mut self.unrouted) {
             let partitions = self.metadata.partitions(&record.topic);
             let count = i32::try_from(partitions.len()).expect("fewer than 2^31 partitions");
             if count == 0 {
-                kept.push_back((number, record, deadline_ms));
+                unknown.push_back((number, record, deadline_ms));
                 continue;
             }
             let partition = match (record.partition, &record.key) {
                 (Some(partition), _) => partition,
-                (None, Some(key)) => partition_of_key(key, count),
+                (None, Some(key)) => partition_for_key(key, count),
                 (None, None) => {
                     self.round_robin = self.round_robin.wrapping_add(1) & i32::MAX;
                     self.round_robin % count
@@ -322,21 +334,21 @@ impl Producer {
             };
             let key = TopicPartition::new(&record.topic, partition);
             if partition >= count || partition < 0 {
-                let outcome = Err(Refusal::NoSuchPartition(record.topic, partition, count));
-                self.deliveries.push(Delivery { record: number, partition: Some(key), crc: None, outcome });
+                let outcome = Err(DeliveryError::NoSuchPartition(record.topic, partition, count));
+                self.deliveries.push(DeliveryReport { record: number, partition: Some(key), crc: None, outcome });
                 continue;
             }
             self.queues.entry(key).or_default().open.push_back((number, record, deadline_ms));
         }
-        self.unrouted = kept;
+        self.unrouted = unknown;
     }
 
-    fn expire(&mut self, now_ms: u64) {
+    fn expire_records(&mut self, now_ms: u64) {
         let deliveries = &mut self.deliveries;
         let mut give_up =
             |number: u64, partition: Option<&TopicPartition>, crc: Option<u32>, error: Option<ErrorCode>| {
-                let (partition, outcome) = (partition.cloned(), Err(Refusal::TooLate(error)));
-                deliveries.push(Delivery { record: number, partition, crc, outcome });
+                let (partition, outcome) = (partition.cloned(), Err(DeliveryError::TimedOut(error)));
+                deliveries.push(DeliveryReport { record: number, partition, crc, outcome });
             };
         self.unrouted.retain(|(number, _, deadline_ms)| {
             let keep = now_ms < *deadline_ms;
@@ -360,12 +372,12 @@ impl Producer {
             }
         }
         if is_sequence_open {
-            self.next_epoch();
+            self.bump_epoch();
         }
     }
 
     /// It is unknown which sequences were written: the next batch of each partition starts a new one.
-    fn next_epoch(&mut self) {
+    fn bump_epoch(&mut self) {
         let next = |(id, epoch): (i64, i16)| epoch.checked_add(1).map(|epoch| (id, epoch));
         self.producer = self.producer.and_then(next);
     }
@@ -377,19 +389,19 @@ impl Producer {
     }
 
     /// Sends batches that are ready: one request per broker, and one batch per partition.
-    fn produce(&mut self, now_ms: u64, turn: &mut Turn) {
+    fn send_batches(&mut self, now_ms: u64, output: &mut Output) {
         let mut ready: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();
         for (partition, queue) in &mut self.queues {
             if queue.in_flight || (queue.sealed.is_none() && queue.open.is_empty()) {
                 continue;
             }
             if now_ms < queue.not_before_ms {
-                turn.wake(queue.not_before_ms);
+                output.wake_at(queue.not_before_ms);
                 continue;
             }
             let leader = self.metadata.leader(partition);
             if let Some(until_ms) = leader.and_then(|leader| self.throttled.until(now_ms, leader)) {
-                turn.wake(until_ms);
+                output.wake_at(until_ms);
                 continue;
             }
             match leader {
@@ -397,13 +409,13 @@ impl Producer {
                     ready.entry(leader).or_default().push(partition.clone())
                 }
                 Some(_) => {}
-                None => self.wants_metadata = true,
+                None => self.needs_metadata = true,
             }
         }
         for (leader, partitions) in ready {
             let mut data: SortedMap<String, Vec<PartitionProduceData>> = SortedMap::new();
             for partition in &partitions {
-                if let Some(bytes) = self.seal(partition) {
+                if let Some(bytes) = self.seal_batch(partition) {
                     let part =
                         PartitionProduceData::default().with_index(partition.partition).with_records(Some(bytes));
                     data.entry(partition.topic.clone()).or_default().push(part);
@@ -417,22 +429,28 @@ impl Producer {
                 .with_acks(self.options.acks)
                 .with_timeout_ms(timeout_ms)
                 .with_topic_data(data.into_iter().map(topic).collect());
-            let expects_answer = self.options.acks != 0;
-            let pending = Pending::Produce(leader, partitions.clone());
-            self.call(turn, Target::Broker(leader), Request::Produce(request), pending, expects_answer);
-            if expects_answer {
+            let expects_response = self.options.acks != 0;
+            let pending = PendingRequest::Produce(leader, partitions.clone());
+            self.send_request(
+                output,
+                RequestTarget::Broker(leader),
+                Request::Produce(request),
+                pending,
+                expects_response,
+            );
+            if expects_response {
                 self.busy.push(leader);
                 for partition in &partitions {
                     self.queues.get_mut(partition).expect("a queue that has something").in_flight = true;
                 }
             } else {
-                partitions.iter().for_each(|partition| self.finish(partition, Ok(-1)));
+                partitions.iter().for_each(|partition| self.complete_batch(partition, Ok(-1)));
             }
         }
     }
 
     /// The next batch of a partition: the one to repeat, or a new one with waiting records.
-    fn seal(&mut self, partition: &TopicPartition) -> Option<Bytes> {
+    fn seal_batch(&mut self, partition: &TopicPartition) -> Option<Bytes> {
         let queue = self.queues.get_mut(partition).expect("a queue that has something");
         if queue.sealed.is_none() {
             if queue.producer != self.producer {
@@ -456,10 +474,10 @@ impl Producer {
             match builder.build() {
                 Ok(batch) => {
                     queue.next_sequence = queue.next_sequence.checked_add(count).unwrap_or(0);
-                    queue.sealed = Some(Sealed { records, batch, deadline_ms: last_deadline_ms });
+                    queue.sealed = Some(SealedBatch { records, batch, deadline_ms: last_deadline_ms });
                 }
                 Err(error) => {
-                    self.refuse(partition, &records, &error);
+                    self.fail_records(partition, &records, &error);
                     return None;
                 }
             }
@@ -471,15 +489,15 @@ impl Producer {
         queue.sealed.as_ref().map(|sealed| sealed.batch.to_bytes())
     }
 
-    fn refuse(&mut self, partition: &TopicPartition, records: &[u64], error: &RecordError) {
-        let outcome = Err(Refusal::Unwritable(error.to_string()));
+    fn fail_records(&mut self, partition: &TopicPartition, records: &[u64], error: &RecordError) {
+        let outcome = Err(DeliveryError::Encoding(error.to_string()));
         for record in records {
             let (record, partition) = (*record, Some(partition.clone()));
-            self.deliveries.push(Delivery { record, partition, crc: None, outcome: outcome.clone() });
+            self.deliveries.push(DeliveryReport { record, partition, crc: None, outcome: outcome.clone() });
         }
     }
 
-    fn finish(&mut self, partition: &TopicPartition, outcome: Result<i64, ErrorCode>) {
+    fn complete_batch(&mut self, partition: &TopicPartition, outcome: Result<i64, ErrorCode>) {
         let Some(queue) = self.queues.get_mut(partition) else { return };
         queue.in_flight = false;
         queue.last_error = None;
@@ -487,13 +505,14 @@ impl Producer {
         let Some(sealed) = queue.sealed.take() else { return };
         let is_current = queue.producer == self.producer;
         let crc = Some(sealed.batch.header.crc);
-        for (place, record) in (0_i64..).zip(sealed.records) {
-            let outcome = outcome.map(|base| if base < 0 { base } else { base + place }).map_err(Refusal::Error);
-            self.deliveries.push(Delivery { record, partition: Some(partition.clone()), crc, outcome });
+        for (index, record) in (0_i64..).zip(sealed.records) {
+            let outcome =
+                outcome.map(|base| if base < 0 { base } else { base + index }).map_err(DeliveryError::Rejected);
+            self.deliveries.push(DeliveryReport { record, partition: Some(partition.clone()), crc, outcome });
         }
         match outcome {
             Err(ErrorCode::InvalidProducerEpoch) if is_current => self.producer = None,
-            Err(_) if is_current => self.next_epoch(),
+            Err(_) if is_current => self.bump_epoch(),
             _ => {}
         }
     }
@@ -505,7 +524,7 @@ impl Producer {
         }
     }
 
-    fn on_produced(&mut self, now_ms: u64, partitions: &[TopicPartition], response: &Response) {
+    fn on_produce_response(&mut self, now_ms: u64, partitions: &[TopicPartition], response: &Response) {
         let Response::Produce(response) = response else { return };
         for topic in &response.responses {
             for part in &topic.partition_responses {
@@ -513,13 +532,17 @@ impl Producer {
                 let error = ErrorCode::from_code(part.error_code);
                 match error {
                     ErrorCode::None | ErrorCode::DuplicateSequenceNumber => {
-                        self.finish(&partition, Ok(part.base_offset))
+                        self.complete_batch(&partition, Ok(part.base_offset))
                     }
                     error if is_retriable(error) => {
                         let leader = part.current_leader.leader_id.0;
                         let is_hinted = leader >= 0
-                            && self.metadata.hint(&partition, BrokerId(leader), part.current_leader.leader_epoch);
-                        self.wants_metadata |= !is_hinted;
+                            && self.metadata.apply_leader_hint(
+                                &partition,
+                                BrokerId(leader),
+                                part.current_leader.leader_epoch,
+                            );
+                        self.needs_metadata |= !is_hinted;
                         if let Some(queue) = self.queues.get_mut(&partition) {
                             queue.last_error = Some(error);
                         }
@@ -527,15 +550,15 @@ impl Producer {
                     }
                     ErrorCode::OutOfOrderSequenceNumber => {
                         self.on_out_of_order(&partition);
-                        self.wants_metadata = true;
+                        self.needs_metadata = true;
                         self.retry(now_ms, &partition, true);
                     }
                     ErrorCode::MessageTooLarge
-                        if self.queues.get_mut(&partition).is_some_and(|queue| queue.split(&partition)) =>
+                        if self.queues.get_mut(&partition).is_some_and(|queue| queue.split_batch(&partition)) =>
                     {
                         self.retry(now_ms, &partition, false);
                     }
-                    error => self.finish(&partition, Err(error)),
+                    error => self.complete_batch(&partition, Err(error)),
                 }
             }
         }
@@ -548,91 +571,96 @@ impl Producer {
     }
 }
 
-impl Machine for Producer {
-    fn turn(&mut self, now_ms: u64) -> Turn {
-        let mut turn = Turn { addresses: std::mem::take(&mut self.addresses), ..Turn::default() };
-        self.expire(now_ms);
-        self.route();
-        if self.unfinished() == 0 {
-            return turn;
+impl Client for Producer {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+        self.expire_records(now_ms);
+        self.assign_partitions();
+        if self.pending_count() == 0 {
+            return output;
         }
-        let is_calling = |kind: &Pending| self.calls.values().any(|pending| pending == kind);
-        let (asks_metadata, asks_id) = (is_calling(&Pending::Metadata), is_calling(&Pending::ProducerId));
-        let may_ask = now_ms >= self.not_before_ms;
+        let is_calling = |kind: &PendingRequest| self.calls.values().any(|pending| pending == kind);
+        let (has_metadata_request, has_id_request) =
+            (is_calling(&PendingRequest::Metadata), is_calling(&PendingRequest::ProducerId));
+        let can_send = now_ms >= self.not_before_ms;
         if self.options.acks == -1 && self.producer.is_none() {
-            if !asks_id && may_ask {
+            if !has_id_request && can_send {
                 // The crate's default is an empty name, which brokers refuse: no name is no transactions.
                 let request = InitProducerIdRequest::default().with_transactional_id(None);
                 let request = Request::InitProducerId(request);
-                self.call(&mut turn, Target::Any, request, Pending::ProducerId, true);
+                self.send_request(&mut output, RequestTarget::Any, request, PendingRequest::ProducerId, true);
             }
         } else {
-            self.produce(now_ms, &mut turn);
+            self.send_batches(now_ms, &mut output);
         }
-        self.ask_who_leads(&mut turn);
-        self.wants_metadata |= !self.unrouted.is_empty() || now_ms >= self.metadata_until_ms;
-        if self.wants_metadata && !asks_metadata {
+        self.request_leader_checks(&mut output);
+        self.needs_metadata |= !self.unrouted.is_empty() || now_ms >= self.metadata_until_ms;
+        if self.needs_metadata && !has_metadata_request {
             if now_ms >= self.metadata_not_before_ms {
-                self.wants_metadata = false;
-                let request = Metadata::request(Some(&self.topics), self.options.creates_topics);
-                self.call(&mut turn, Target::Any, request, Pending::Metadata, true);
+                self.needs_metadata = false;
+                let request = MetadataCache::request(Some(&self.topics), self.options.creates_topics);
+                self.send_request(&mut output, RequestTarget::Any, request, PendingRequest::Metadata, true);
             } else {
-                turn.wake(self.metadata_not_before_ms);
+                output.wake_at(self.metadata_not_before_ms);
             }
         }
-        if !may_ask {
-            turn.wake(self.not_before_ms);
+        if !can_send {
+            output.wake_at(self.not_before_ms);
         }
-        turn.wake(now_ms + 1_000);
-        turn
+        output.wake_at(now_ms + 1_000);
+        output
     }
 
-    fn answer(&mut self, now_ms: u64, call: u64, answer: Answer) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
         let Some(pending) = self.calls.remove(&call) else { return };
-        match (pending, answer) {
-            (Pending::Metadata, Answer::Response(response)) => {
+        match (pending, result) {
+            (PendingRequest::Metadata, RequestResult::Response(response)) => {
                 self.on_metadata(&response);
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
                 self.metadata_until_ms = now_ms + self.options.metadata_max_age_ms;
             }
-            (Pending::Opinion(broker), Answer::Response(response)) => {
+            (PendingRequest::LeaderCheck(broker), RequestResult::Response(response)) => {
                 self.on_metadata(&response);
-                self.on_opinion(broker, &response);
+                self.on_leader_check(broker, &response);
             }
-            (Pending::Opinion(_), Answer::Failed(_)) => {}
-            (Pending::ProducerId, Answer::Response(response)) => match *response {
+            (PendingRequest::LeaderCheck(_), RequestResult::Failed(_)) => {}
+            (PendingRequest::ProducerId, RequestResult::Response(response)) => match *response {
                 Response::InitProducerId(given) if given.error_code == 0 => {
-                    self.id_refusal = None;
+                    self.id_error = None;
                     self.producer = Some((given.producer_id.0, given.producer_epoch));
                 }
-                Response::InitProducerId(given) => self.on_no_id(now_ms, ErrorCode::from_code(given.error_code)),
+                Response::InitProducerId(given) => {
+                    self.on_producer_id_error(now_ms, ErrorCode::from_code(given.error_code))
+                }
                 _ => self.not_before_ms = now_ms + self.options.retry_backoff_ms,
             },
-            (Pending::Produce(leader, partitions), answer) => {
+            (PendingRequest::Produce(leader, partitions), result) => {
                 self.busy.retain(|busy| *busy != leader);
-                match answer {
-                    Answer::Response(response) => {
-                        self.throttled.note(now_ms, leader, &response);
-                        self.on_produced(now_ms, &partitions, &response);
+                match result {
+                    RequestResult::Response(response) => {
+                        self.throttled.record(now_ms, leader, &response);
+                        self.on_produce_response(now_ms, &partitions, &response);
                     }
-                    Answer::Failed(_) => {
-                        self.wants_metadata = true;
+                    RequestResult::Failed(_) => {
+                        self.needs_metadata = true;
                         partitions.iter().for_each(|partition| self.retry(now_ms, partition, true));
                     }
                 }
             }
-            (Pending::Metadata, Answer::Failed(_)) => {
-                self.wants_metadata = true;
+            (PendingRequest::Metadata, RequestResult::Failed(_)) => {
+                self.needs_metadata = true;
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            (Pending::ProducerId, Answer::Failed(_)) => self.not_before_ms = now_ms + self.options.retry_backoff_ms,
+            (PendingRequest::ProducerId, RequestResult::Failed(_)) => {
+                self.not_before_ms = now_ms + self.options.retry_backoff_ms
+            }
         }
     }
 }
 
 /// Whether this error for a producer id is permanent. All others are temporary, for example during the election of a
 /// controller.
-fn is_final_without_id(error: ErrorCode) -> bool {
+fn is_fatal_init_error(error: ErrorCode) -> bool {
     matches!(
         error,
         ErrorCode::ClusterAuthorizationFailed

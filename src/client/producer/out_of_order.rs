@@ -9,9 +9,9 @@
 //! Invariant: a broker counts as the leader only if most running brokers name it as the leader, in the same epoch. A
 //! broker that is cut off still lists brokers that it cannot reach, and no other broker confirms its metadata.
 
-use super::{Pending, Producer};
-use crate::client::metadata::{Metadata, TopicPartition};
-use crate::client::{Target, Turn};
+use super::{PendingRequest, Producer};
+use crate::client::metadata::{MetadataCache, TopicPartition};
+use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::Response;
 use crate::protocol::ids::BrokerId;
 use crate::sorted::SortedSet;
@@ -21,7 +21,7 @@ pub(super) const OUT_OF_ORDER_MAX: u32 = 10;
 
 /// A leader's refusal, and the brokers that confirm it as the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct OutOfOrder {
+pub(super) struct OutOfOrderState {
     leader: Option<BrokerId>,
     leader_epoch: i32,
     /// How often in a row.
@@ -34,42 +34,43 @@ impl Producer {
     pub(super) fn on_out_of_order(&mut self, partition: &TopicPartition) {
         let (leader, leader_epoch) = (self.metadata.leader(partition), self.metadata.leader_epoch(partition));
         let Some(queue) = self.queues.get_mut(partition) else { return };
-        let is_same = |refused: &OutOfOrder| (refused.leader, refused.leader_epoch) == (leader, leader_epoch);
-        let anew = || OutOfOrder { leader, leader_epoch, times: 0, confirmed_by: SortedSet::new() };
-        let mut refused = queue.out_of_order.take().filter(is_same).unwrap_or_else(anew);
+        let is_same = |refused: &OutOfOrderState| (refused.leader, refused.leader_epoch) == (leader, leader_epoch);
+        let initial = || OutOfOrderState { leader, leader_epoch, times: 0, confirmed_by: SortedSet::new() };
+        let mut refused = queue.out_of_order.take().filter(is_same).unwrap_or_else(initial);
         refused.times += 1;
         if refused.times <= OUT_OF_ORDER_MAX || refused.confirmed_by.len() * 2 <= self.brokers.len() {
             queue.out_of_order = Some(refused);
-            self.asks_around = true;
+            self.needs_leader_check = true;
             return;
         }
         queue.is_sequence_lost = true;
         if queue.producer == self.producer {
-            self.next_epoch();
+            self.bump_epoch();
         }
     }
 
     /// Requests the leader from every broker, if the current one is not confirmed yet.
-    pub(super) fn ask_who_leads(&mut self, turn: &mut Turn) {
-        if !std::mem::take(&mut self.asks_around) {
+    pub(super) fn request_leader_checks(&mut self, output: &mut Output) {
+        if !std::mem::take(&mut self.needs_leader_check) {
             return;
         }
         for broker in self.brokers.clone() {
-            let opinion = Pending::Opinion(broker);
-            if !self.calls.values().any(|pending| *pending == opinion) {
-                let request = Metadata::request(Some(&self.topics), false);
-                self.call(turn, Target::Broker(broker), request, opinion, true);
+            let check = PendingRequest::LeaderCheck(broker);
+            if !self.calls.values().any(|pending| *pending == check) {
+                let request = MetadataCache::request(Some(&self.topics), false);
+                self.send_request(output, RequestTarget::Broker(broker), request, check, true);
             }
         }
     }
 
     /// The response of a broker about the leader.
-    pub(super) fn on_opinion(&mut self, broker: BrokerId, response: &Response) {
-        let mut told = Metadata::default();
-        told.update(response);
+    pub(super) fn on_leader_check(&mut self, broker: BrokerId, response: &Response) {
+        let mut reported = MetadataCache::default();
+        reported.update(response);
         for (partition, queue) in &mut self.queues {
             if let Some(refused) = &mut queue.out_of_order
-                && (told.leader(partition), told.leader_epoch(partition)) == (refused.leader, refused.leader_epoch)
+                && (reported.leader(partition), reported.leader_epoch(partition))
+                    == (refused.leader, refused.leader_epoch)
             {
                 refused.confirmed_by.insert(broker);
             }

@@ -3,30 +3,35 @@
 //! The group's offsets are added after all batches are written, because they can depend on the offsets of these
 //! batches.
 
-use super::{GroupOffsets, Job, Part, Transaction, TransactionalProducer};
+use super::{ActiveTransaction, GroupOffsets, PartitionWrite, Transaction, TransactionalProducer};
 use crate::client::metadata::TopicPartition;
 use crate::protocol::batch::Batch;
 use crate::sorted::SortedMap;
 
 impl TransactionalProducer {
-    /// Starts a transaction that writes these batches, in order within a partition, and then waits for [`tell`](Self::tell). It commits.
+    /// Starts a transaction that writes these batches, in order within a partition, and then waits for [`set_offsets`](Self::set_offsets). It commits.
     ///
     /// # Panics
     /// If another transaction has not ended.
     pub fn begin_batches(&mut self, batches: SortedMap<TopicPartition, Vec<Batch>>) {
         assert!(!self.is_busy(), "one transaction at a time");
-        batches.keys().for_each(|partition| self.will_write_to(&partition.topic));
+        batches.keys().for_each(|partition| self.add_topic(&partition.topic));
         let transaction = Transaction { records: Vec::new(), offsets: None, commits: true };
-        let (awaits_offsets, are_offsets_told) = (true, false);
-        self.job = Some(Job { whole: batches, awaits_offsets, are_offsets_told, ..Job::new(transaction) });
+        let (awaits_offsets, are_offsets_committed) = (true, false);
+        self.job = Some(ActiveTransaction {
+            raw_batches: batches,
+            awaits_offsets,
+            are_offsets_committed,
+            ..ActiveTransaction::new(transaction)
+        });
     }
 
     /// The first offset of each batch in the current transaction, when all are written and it waits for
-    /// [`tell`](Self::tell).
-    pub fn written(&self) -> Option<SortedMap<TopicPartition, Vec<i64>>> {
+    /// [`set_offsets`](Self::set_offsets).
+    pub fn written_offsets(&self) -> Option<SortedMap<TopicPartition, Vec<i64>>> {
         let job = self.job.as_ref().filter(|job| job.awaits_offsets)?;
         // Before the first turn the batches are not prepared.
-        let is_split = job.whole.len() == job.parts.len();
+        let is_split = job.raw_batches.len() == job.parts.len();
         let is_written = is_split && job.parts.values().all(|part| part.is_written());
         is_written.then(|| job.parts.iter().map(|(at, part)| (at.clone(), part.base_offsets.clone())).collect())
     }
@@ -35,7 +40,7 @@ impl TransactionalProducer {
     ///
     /// # Panics
     /// If no transaction waits for offsets.
-    pub fn tell(&mut self, offsets: GroupOffsets) {
+    pub fn set_offsets(&mut self, offsets: GroupOffsets) {
         let job = self.job.as_mut().filter(|job| job.awaits_offsets).expect("a transaction waits for offsets");
         job.awaits_offsets = false;
         job.transaction.offsets = Some(offsets);
@@ -43,28 +48,28 @@ impl TransactionalProducer {
 }
 
 /// The batches with a producer id and epoch, and sequence numbers from the first one on.
-pub(super) fn stamped(
-    whole: &SortedMap<TopicPartition, Vec<Batch>>,
+pub(super) fn stamp_batches(
+    raw_batches: &SortedMap<TopicPartition, Vec<Batch>>,
     (id, epoch): (i64, i16),
-) -> SortedMap<TopicPartition, Part> {
+) -> SortedMap<TopicPartition, PartitionWrite> {
     let part = |(partition, batches): (&TopicPartition, &Vec<Batch>)| {
         let mut sequence = 0;
         let stamped = batches.iter().map(|batch| {
-            let of_producer = batch.of_transaction(id, epoch, sequence);
+            let of_producer = batch.with_transaction(id, epoch, sequence);
             sequence += batch.header.last_offset_delta + 1;
             of_producer
         });
-        (partition.clone(), Part::new(stamped.collect()))
+        (partition.clone(), PartitionWrite::new(stamped.collect()))
     };
-    whole.iter().map(part).collect()
+    raw_batches.iter().map(part).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::client::metadata::topic_name;
-    use crate::client::transaction::{Outcome, Position, TransactionOptions};
-    use crate::client::{Answer, Call, Machine};
+    use crate::client::transaction::{OffsetAndEpoch, TransactionOptions, TransactionOutcome};
+    use crate::client::{Client, OutgoingRequest, RequestResult};
     use crate::protocol::codec::{Request, Response};
     use crate::protocol::error::ErrorCode;
     use crate::protocol::records::BatchBuilder;
@@ -75,17 +80,17 @@ mod tests {
 
     /// A broker that leads and coordinates everything, and accepts batches only in the order of their sequence numbers.
     #[derive(Default)]
-    struct Broker {
+    struct FakeBroker {
         /// The first offset of each batch, by its first sequence number.
         log: SortedMap<i32, i64>,
         next: i32,
         /// The number of batches that it accepts before it refuses one, once.
         refuses_after: Option<usize>,
-        asked: Vec<&'static str>,
+        requested: Vec<&'static str>,
     }
 
-    impl Broker {
-        fn produced(&mut self, request: &m::ProduceRequest) -> Response {
+    impl FakeBroker {
+        fn handle_produce(&mut self, request: &m::ProduceRequest) -> Response {
             let records = request.topic_data[0].partition_data[0].records.clone().expect("records");
             let header = Batch::parse(&records, 0).expect("a batch").header;
             assert!(header.is_transactional() && (header.producer_id, header.producer_epoch) == (7, 1));
@@ -109,8 +114,8 @@ mod tests {
             Response::Produce(m::ProduceResponse::default().with_responses(vec![topic]))
         }
 
-        fn answer(&mut self, request: &Request) -> Response {
-            self.asked.push(request.api().name());
+        fn handle(&mut self, request: &Request) -> Response {
+            self.requested.push(request.api().name());
             match request {
                 Request::Metadata(_) => {
                     let part = MetadataResponsePartition::default().with_leader_id(m::BrokerId(1));
@@ -126,7 +131,7 @@ mod tests {
                     let given = m::InitProducerIdResponse::default().with_producer_id(m::ProducerId(7));
                     Response::InitProducerId(given.with_producer_epoch(1))
                 }
-                Request::Produce(request) => self.produced(request),
+                Request::Produce(request) => self.handle_produce(request),
                 Request::AddPartitionsToTxn(_) => {
                     Response::AddPartitionsToTxn(m::AddPartitionsToTxnResponse::default())
                 }
@@ -146,32 +151,35 @@ mod tests {
             request_timeout_ms: 1_000,
             retry_backoff_ms: 10,
         };
-        let mut producer = TransactionalProducer::new(options).naming_partitions();
+        let mut producer = TransactionalProducer::new(options).with_transactions_v1();
         let batch = |number: i64| {
             let records = (0..3).fold(BatchBuilder::new(), |batch, _| batch.value(number, b"v"));
             records.build().expect("a batch")
         };
         let at = TopicPartition::new("copy", 0);
         producer.begin_batches([(at.clone(), (0..9).map(batch).collect())].into());
-        let mut broker = Broker { refuses_after: Some(2), ..Broker::default() };
+        let mut broker = FakeBroker { refuses_after: Some(2), ..FakeBroker::default() };
         let mut most = 0;
         for now_ms in 0..200 {
-            let calls: Vec<Call> = producer.turn(now_ms).calls;
+            let calls: Vec<OutgoingRequest> = producer.poll(now_ms).requests;
             most = most.max(calls.iter().filter(|call| matches!(call.request, Request::Produce(_))).count());
             for call in calls {
-                let response = broker.answer(&call.request);
-                producer.answer(now_ms, call.id, Answer::Response(Box::new(response)));
+                let response = broker.handle(&call.request);
+                producer.on_result(now_ms, call.id, RequestResult::Response(Box::new(response)));
             }
-            if let Some(written) = producer.written() {
-                assert_eq!(written, [(at.clone(), (0..9).map(|number| 100 + 3 * number).collect())].into());
-                let positions = [(at.clone(), Position { offset: 5, leader_epoch: -1 })].into();
+            if let Some(written_offsets) = producer.written_offsets() {
+                assert_eq!(written_offsets, [(at.clone(), (0..9).map(|number| 100 + 3 * number).collect())].into());
+                let positions = [(at.clone(), OffsetAndEpoch { offset: 5, leader_epoch: -1 })].into();
                 let (group, member) = ("copy".to_owned(), String::new());
-                producer.tell(GroupOffsets { group, member, instance: None, generation: -1, positions });
+                producer.set_offsets(GroupOffsets { group, member, instance: None, generation: -1, positions });
             }
         }
         assert_eq!((most, broker.log.len(), producer.violation()), (5, 9, None));
-        assert_eq!(producer.take_outcome(), Some(Outcome::Committed(vec![(at, 100)])));
-        let place = |name: &str| broker.asked.iter().position(|asked| *asked == name);
-        assert!(place("AddPartitionsToTxn") < place("Produce") && place("AddOffsetsToTxn") < place("TxnOffsetCommit"));
+        assert_eq!(producer.take_outcome(), Some(TransactionOutcome::Committed(vec![(at, 100)])));
+        let index_of = |name: &str| broker.requested.iter().position(|requested| *requested == name);
+        assert!(
+            index_of("AddPartitionsToTxn") < index_of("Produce")
+                && index_of("AddOffsetsToTxn") < index_of("TxnOffsetCommit")
+        );
     }
 }

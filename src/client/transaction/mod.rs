@@ -5,16 +5,16 @@
 //! committed. Each batch is the first of its producer epoch in its partition, because every end of a transaction raises the epoch. Offsets are sent
 //! last; if the group has removed the member meanwhile, the transaction is aborted.
 //!
-//! Brokers before Kafka 4 need the partitions of a transaction in advance: [`TransactionalProducer::naming_partitions`] sends them (`naming`).
+//! Brokers before Kafka 4 need the partitions of a transaction in advance: [`TransactionalProducer::with_transactions_v1`] sends them (`naming`).
 //! Existing batches are written without re-encoding (`batches`).
 
+mod add_to_txn;
 mod batches;
-mod naming;
 
-use crate::client::member::Position;
-use crate::client::metadata::{Metadata, TopicPartition, topic_name};
+use crate::client::member::OffsetAndEpoch;
+use crate::client::metadata::{MetadataCache, TopicPartition, topic_name};
 use crate::client::producer::{ProducerRecord, is_retriable};
-use crate::client::{Answer, Call, Machine, Target, Turn};
+use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use crate::protocol::batch::Batch;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
@@ -75,12 +75,12 @@ pub struct GroupOffsets {
     /// Its generation, or epoch; −1 for none.
     pub generation: i32,
     /// The next offset of each partition.
-    pub positions: SortedMap<TopicPartition, Position>,
+    pub positions: SortedMap<TopicPartition, OffsetAndEpoch>,
 }
 
 /// How a transaction ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
+pub enum TransactionOutcome {
     /// The coordinator has confirmed the commit: the partitions, each with its first offset.
     Committed(Vec<(TopicPartition, i64)>),
     /// It was aborted, or will be.
@@ -91,7 +91,7 @@ pub enum Outcome {
 
 /// A partition's part of a transaction: batches that are sent in order.
 #[derive(Debug, Clone)]
-struct Part {
+struct PartitionWrite {
     batches: Vec<Batch>,
     not_before_ms: u64,
     /// The number of batches in flight; at most one unless there are many to write.
@@ -102,9 +102,9 @@ struct Part {
     base_offsets: Vec<i64>,
 }
 
-impl Part {
-    fn new(batches: Vec<Batch>) -> Part {
-        Part { batches, not_before_ms: 0, in_flight: 0, is_recovering: false, base_offsets: Vec::new() }
+impl PartitionWrite {
+    fn new(batches: Vec<Batch>) -> PartitionWrite {
+        PartitionWrite { batches, not_before_ms: 0, in_flight: 0, is_recovering: false, base_offsets: Vec::new() }
     }
 
     /// Whether every batch was written.
@@ -113,78 +113,78 @@ impl Part {
     }
 
     /// The batches that can be sent now, in order.
-    fn ready(&mut self) -> &[Batch] {
+    fn sendable(&mut self) -> &[Batch] {
         self.is_recovering &= self.in_flight > 0;
         let sent = self.base_offsets.len() + self.in_flight;
-        let room = if self.is_recovering { 0 } else { IN_FLIGHT_MAX - self.in_flight };
-        &self.batches[sent..(sent + room).min(self.batches.len())]
+        let capacity = if self.is_recovering { 0 } else { IN_FLIGHT_MAX - self.in_flight };
+        &self.batches[sent..(sent + capacity).min(self.batches.len())]
     }
 }
 
 #[derive(Debug, Clone)]
-struct Job {
+struct ActiveTransaction {
     transaction: Transaction,
     /// Batches that are written instead of records.
-    whole: SortedMap<TopicPartition, Vec<Batch>>,
-    parts: SortedMap<TopicPartition, Part>,
+    raw_batches: SortedMap<TopicPartition, Vec<Batch>>,
+    parts: SortedMap<TopicPartition, PartitionWrite>,
     /// The metadata of committed offsets, by partition.
-    notes: SortedMap<TopicPartition, String>,
+    commit_metadata: SortedMap<TopicPartition, String>,
     /// The caller provides the group's offsets after everything is written.
     awaits_offsets: bool,
-    are_partitions_named: bool,
-    is_group_named: bool,
-    are_offsets_told: bool,
+    are_partitions_added: bool,
+    is_group_added: bool,
+    are_offsets_committed: bool,
     is_ending: bool,
 }
 
-impl Job {
-    fn new(transaction: Transaction) -> Job {
-        Job {
-            are_offsets_told: transaction.offsets.is_none(),
+impl ActiveTransaction {
+    fn new(transaction: Transaction) -> ActiveTransaction {
+        ActiveTransaction {
+            are_offsets_committed: transaction.offsets.is_none(),
             transaction,
-            whole: SortedMap::new(),
+            raw_batches: SortedMap::new(),
             parts: SortedMap::new(),
-            notes: SortedMap::new(),
+            commit_metadata: SortedMap::new(),
             awaits_offsets: false,
-            are_partitions_named: false,
-            is_group_named: false,
+            are_partitions_added: false,
+            is_group_added: false,
             is_ending: false,
         }
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Pending {
+enum PendingRequest {
     Metadata,
     Coordinator,
     ProducerId,
-    NamePartitions,
+    AddPartitions,
     Produce(TopicPartition),
     GroupCoordinator,
-    NameGroup,
+    AddOffsets,
     Offsets,
     End,
 }
 
-/// See the module.
+/// A producer that writes records and a group's offsets in transactions, one transaction at a time.
 #[derive(Debug, Clone)]
 pub struct TransactionalProducer {
     options: TransactionOptions,
-    metadata: Metadata,
+    metadata: MetadataCache,
     topics: Vec<String>,
     coordinator: Option<BrokerId>,
     /// The coordinator of the group in the transaction.
     group_coordinator: Option<BrokerId>,
     producer: Option<(i64, i16)>,
-    job: Option<Job>,
-    calls: SortedMap<u64, Pending>,
+    job: Option<ActiveTransaction>,
+    calls: SortedMap<u64, PendingRequest>,
     last_call: u64,
-    wants_metadata: bool,
+    needs_metadata: bool,
     metadata_not_before_ms: u64,
     not_before_ms: u64,
-    outcome: Option<Outcome>,
+    outcome: Option<TransactionOutcome>,
     /// Partitions and groups have to be added to a transaction first.
-    names_partitions: bool,
+    adds_partitions: bool,
     /// The reason why the last transaction was aborted.
     failure: Option<ErrorCode>,
     /// A response that no correct cluster returns.
@@ -197,7 +197,7 @@ impl TransactionalProducer {
     pub fn new(options: TransactionOptions) -> TransactionalProducer {
         TransactionalProducer {
             options,
-            metadata: Metadata::default(),
+            metadata: MetadataCache::default(),
             topics: Vec::new(),
             coordinator: None,
             group_coordinator: None,
@@ -205,11 +205,11 @@ impl TransactionalProducer {
             job: None,
             calls: SortedMap::new(),
             last_call: 0,
-            wants_metadata: true,
+            needs_metadata: true,
             metadata_not_before_ms: 0,
             not_before_ms: 0,
             outcome: None,
-            names_partitions: false,
+            adds_partitions: false,
             failure: None,
             violation: None,
             addresses: Vec::new(),
@@ -224,23 +224,23 @@ impl TransactionalProducer {
         assert!(self.job.is_none() && self.outcome.is_none(), "one transaction at a time");
         for record in &transaction.records {
             assert!(record.partition.is_some(), "a record of a transaction names its partition");
-            self.will_write_to(&record.topic);
+            self.add_topic(&record.topic);
         }
-        self.job = Some(Job::new(transaction));
+        self.job = Some(ActiveTransaction::new(transaction));
     }
 
     /// Sets the metadata for the committed offset of each of these partitions in the current transaction.
     ///
     /// # Panics
     /// If there is no transaction.
-    pub fn annotate(&mut self, notes: SortedMap<TopicPartition, String>) {
-        self.job.as_mut().expect("a transaction is under way").notes = notes;
+    pub fn set_commit_metadata(&mut self, commit_metadata: SortedMap<TopicPartition, String>) {
+        self.job.as_mut().expect("a transaction is under way").commit_metadata = commit_metadata;
     }
 
-    fn will_write_to(&mut self, topic: &str) {
+    fn add_topic(&mut self, topic: &str) {
         if !self.topics.iter().any(|known| known == topic) {
             self.topics.push(topic.to_owned());
-            self.wants_metadata = true;
+            self.needs_metadata = true;
         }
     }
 
@@ -250,7 +250,7 @@ impl TransactionalProducer {
     }
 
     /// The outcome of the transaction, when it has ended.
-    pub fn take_outcome(&mut self) -> Option<Outcome> {
+    pub fn take_outcome(&mut self) -> Option<TransactionOutcome> {
         self.outcome.take()
     }
 
@@ -264,107 +264,117 @@ impl TransactionalProducer {
         self.violation
     }
 
-    fn call(&mut self, turn: &mut Turn, to: Target, request: Request, pending: Pending) {
+    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
         self.last_call += 1;
         self.calls.insert(self.last_call, pending);
         let timeout_ms = self.options.request_timeout_ms;
-        turn.calls.push(Call { id: self.last_call, to, request, timeout_ms, expects_answer: true });
+        output.requests.push(OutgoingRequest { id: self.last_call, to, request, timeout_ms, expects_response: true });
     }
 
-    fn is_calling(&self, kind: &Pending) -> bool {
+    fn has_in_flight(&self, kind: &PendingRequest) -> bool {
         self.calls.values().any(|pending| pending == kind)
     }
 
-    fn name(&self) -> TransactionalId {
+    fn transactional_id(&self) -> TransactionalId {
         TransactionalId(StrBytes::from_string(self.options.transactional_id.clone()))
     }
 
     /// Finds the coordinator and gets a producer id. Returns both when they are known.
-    fn ready(&mut self, now_ms: u64, turn: &mut Turn) -> Option<(BrokerId, (i64, i16))> {
+    fn ensure_initialized(&mut self, now_ms: u64, output: &mut Output) -> Option<(BrokerId, (i64, i16))> {
         if let (Some(coordinator), Some(producer)) = (self.coordinator, self.producer) {
             return Some((coordinator, producer));
         }
         if now_ms < self.not_before_ms {
-            turn.wake(self.not_before_ms);
+            output.wake_at(self.not_before_ms);
             return None;
         }
         match self.coordinator {
-            None if !self.is_calling(&Pending::Coordinator) => {
+            None if !self.has_in_flight(&PendingRequest::Coordinator) => {
                 let request = FindCoordinatorRequest::default()
                     .with_key_type(TRANSACTION_COORDINATOR)
-                    .with_coordinator_keys(vec![self.name().0]);
-                self.call(turn, Target::Any, Request::FindCoordinator(request), Pending::Coordinator);
+                    .with_coordinator_keys(vec![self.transactional_id().0]);
+                self.send_request(
+                    output,
+                    RequestTarget::Any,
+                    Request::FindCoordinator(request),
+                    PendingRequest::Coordinator,
+                );
             }
-            Some(coordinator) if !self.is_calling(&Pending::ProducerId) => {
+            Some(coordinator) if !self.has_in_flight(&PendingRequest::ProducerId) => {
                 let request = InitProducerIdRequest::default()
-                    .with_transactional_id(Some(self.name()))
+                    .with_transactional_id(Some(self.transactional_id()))
                     .with_transaction_timeout_ms(self.options.transaction_timeout_ms)
                     .with_producer_id(ProducerId(-1))
                     .with_producer_epoch(-1);
-                self.call(turn, Target::Broker(coordinator), Request::InitProducerId(request), Pending::ProducerId);
+                self.send_request(
+                    output,
+                    RequestTarget::Broker(coordinator),
+                    Request::InitProducerId(request),
+                    PendingRequest::ProducerId,
+                );
             }
             _ => {}
         }
         None
     }
 
-    fn work(&mut self, now_ms: u64, turn: &mut Turn) {
-        let Some((coordinator, producer)) = self.ready(now_ms, turn) else { return };
+    fn advance_transaction(&mut self, now_ms: u64, output: &mut Output) {
+        let Some((coordinator, producer)) = self.ensure_initialized(now_ms, output) else { return };
         let job = self.job.as_mut().expect("there is something to do");
         if job.parts.is_empty() {
-            job.parts = split(&job.transaction.records, producer);
-            job.parts.extend(batches::stamped(&job.whole, producer));
+            job.parts = batch_records(&job.transaction.records, producer);
+            job.parts.extend(batches::stamp_batches(&job.raw_batches, producer));
         }
         let is_written = job.parts.values().all(|part| part.is_written());
         if !is_written && !job.is_ending {
-            if self.names_partitions && !job.are_partitions_named {
-                return self.name_partitions(now_ms, coordinator, producer, turn);
+            if self.adds_partitions && !job.are_partitions_added {
+                return self.add_partitions_to_txn(now_ms, coordinator, producer, output);
             }
-            return self.write(now_ms, turn);
+            return self.send_batches(now_ms, output);
         }
         if job.awaits_offsets && !job.is_ending {
             return;
         }
-        if !job.are_offsets_told && !job.is_ending {
-            if self.names_partitions && !job.is_group_named {
-                return self.name_group(now_ms, coordinator, producer, turn);
+        if !job.are_offsets_committed && !job.is_ending {
+            if self.adds_partitions && !job.is_group_added {
+                return self.add_offsets_to_txn(now_ms, coordinator, producer, output);
             }
-            return self.tell_offsets(now_ms, producer, turn);
+            return self.send_offsets(now_ms, producer, output);
         }
         job.is_ending = true;
         let commits = job.transaction.commits;
-        if self.is_calling(&Pending::End) {
+        if self.has_in_flight(&PendingRequest::End) {
             return;
         }
         if now_ms < self.not_before_ms {
-            return turn.wake(self.not_before_ms);
+            return output.wake_at(self.not_before_ms);
         }
         let request = EndTxnRequest::default()
-            .with_transactional_id(self.name())
+            .with_transactional_id(self.transactional_id())
             .with_producer_id(ProducerId(producer.0))
             .with_producer_epoch(producer.1)
             .with_committed(commits);
-        self.call(turn, Target::Broker(coordinator), Request::EndTxn(request), Pending::End);
+        self.send_request(output, RequestTarget::Broker(coordinator), Request::EndTxn(request), PendingRequest::End);
     }
 
-    fn write(&mut self, now_ms: u64, turn: &mut Turn) {
+    fn send_batches(&mut self, now_ms: u64, output: &mut Output) {
         let job = self.job.as_mut().expect("there is something to do");
         let mut ready = Vec::new();
         for (partition, part) in &mut job.parts {
-            if part.ready().is_empty() {
+            if part.sendable().is_empty() {
                 continue;
             }
             if now_ms < part.not_before_ms {
-                turn.wake(part.not_before_ms);
+                output.wake_at(part.not_before_ms);
                 continue;
             }
             match self.metadata.leader(partition) {
                 Some(leader) => {
                     let before = ready.len();
-                    ready.extend(part.ready().iter().map(|batch| (leader, partition.clone(), batch.to_bytes())));
+                    ready.extend(part.sendable().iter().map(|batch| (leader, partition.clone(), batch.to_bytes())));
                     part.in_flight += ready.len() - before;
                 }
-                None => self.wants_metadata = true,
+                None => self.needs_metadata = true,
             }
         }
         for (leader, partition, bytes) in ready {
@@ -372,21 +382,26 @@ impl TransactionalProducer {
             let topic =
                 TopicProduceData::default().with_name(topic_name(&partition.topic)).with_partition_data(vec![part]);
             let request = ProduceRequest::default()
-                .with_transactional_id(Some(self.name()))
+                .with_transactional_id(Some(self.transactional_id()))
                 .with_acks(-1)
                 .with_timeout_ms(i32::try_from(self.options.request_timeout_ms).unwrap_or(i32::MAX))
                 .with_topic_data(vec![topic]);
-            self.call(turn, Target::Broker(leader), Request::Produce(request), Pending::Produce(partition));
+            self.send_request(
+                output,
+                RequestTarget::Broker(leader),
+                Request::Produce(request),
+                PendingRequest::Produce(partition),
+            );
         }
     }
 
     /// Finds the group's coordinator, and sends it the offsets.
-    fn tell_offsets(&mut self, now_ms: u64, producer: (i64, i16), turn: &mut Turn) {
-        if self.is_calling(&Pending::Offsets) || self.is_calling(&Pending::GroupCoordinator) {
+    fn send_offsets(&mut self, now_ms: u64, producer: (i64, i16), output: &mut Output) {
+        if self.has_in_flight(&PendingRequest::Offsets) || self.has_in_flight(&PendingRequest::GroupCoordinator) {
             return;
         }
         if now_ms < self.not_before_ms {
-            return turn.wake(self.not_before_ms);
+            return output.wake_at(self.not_before_ms);
         }
         let job = self.job.as_ref().expect("there is something to do");
         let offsets = job.transaction.offsets.as_ref().expect("offsets that are to be told");
@@ -395,23 +410,28 @@ impl TransactionalProducer {
             let request = FindCoordinatorRequest::default()
                 .with_key_type(GROUP_COORDINATOR)
                 .with_coordinator_keys(vec![text(&offsets.group)]);
-            return self.call(turn, Target::Any, Request::FindCoordinator(request), Pending::GroupCoordinator);
+            return self.send_request(
+                output,
+                RequestTarget::Any,
+                Request::FindCoordinator(request),
+                PendingRequest::GroupCoordinator,
+            );
         };
         let mut topics: SortedMap<&str, Vec<TxnOffsetCommitRequestPartition>> = SortedMap::new();
         for (partition, position) in &offsets.positions {
-            let note = job.notes.get(partition).map_or("", String::as_str);
+            let metadata = job.commit_metadata.get(partition).map_or("", String::as_str);
             let part = TxnOffsetCommitRequestPartition::default()
                 .with_partition_index(partition.partition)
                 .with_committed_offset(position.offset)
                 .with_committed_leader_epoch(position.leader_epoch)
-                .with_committed_metadata(Some(text(note)));
+                .with_committed_metadata(Some(text(metadata)));
             topics.entry(&partition.topic).or_default().push(part);
         }
         let topic = |(name, partitions)| {
             TxnOffsetCommitRequestTopic::default().with_name(topic_name(name)).with_partitions(partitions)
         };
         let request = TxnOffsetCommitRequest::default()
-            .with_transactional_id(self.name())
+            .with_transactional_id(self.transactional_id())
             .with_group_id(GroupId(text(&offsets.group)))
             .with_producer_id(ProducerId(producer.0))
             .with_producer_epoch(producer.1)
@@ -419,19 +439,24 @@ impl TransactionalProducer {
             .with_member_id(text(&offsets.member))
             .with_group_instance_id(offsets.instance.as_deref().map(text))
             .with_topics(topics.into_iter().map(topic).collect());
-        self.call(turn, Target::Broker(coordinator), Request::TxnOffsetCommit(request), Pending::Offsets);
+        self.send_request(
+            output,
+            RequestTarget::Broker(coordinator),
+            Request::TxnOffsetCommit(request),
+            PendingRequest::Offsets,
+        );
     }
 
-    fn on_offsets(&mut self, now_ms: u64, response: &Response) {
+    fn on_offsets_response(&mut self, now_ms: u64, response: &Response) {
         let Response::TxnOffsetCommit(response) = response else { return };
         let codes = response.topics.iter().flat_map(|topic| &topic.partitions).map(|part| part.error_code);
         let worst = codes.map(ErrorCode::from_code).find(|error| *error != ErrorCode::None);
         let Some(job) = &mut self.job else { return };
         match worst {
-            None => job.are_offsets_told = true,
+            None => job.are_offsets_committed = true,
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
                 self.group_coordinator = None;
-                self.again(now_ms);
+                self.back_off(now_ms);
             }
             // The member was removed from the group, or the transaction cannot continue: it is aborted.
             Some(
@@ -446,17 +471,18 @@ impl TransactionalProducer {
                 job.transaction.commits = false;
                 job.is_ending = true;
             }
-            Some(ErrorCode::ConcurrentTransactions | ErrorCode::CoordinatorLoadInProgress) => self.again(now_ms),
-            Some(error) if is_retriable(error) => self.again(now_ms),
+            Some(ErrorCode::ConcurrentTransactions | ErrorCode::CoordinatorLoadInProgress) => self.back_off(now_ms),
+            Some(error) if is_retriable(error) => self.back_off(now_ms),
             Some(error) => self.fail(error),
         }
     }
 
-    fn end(&mut self, outcome: Outcome) {
+    fn end(&mut self, outcome: TransactionOutcome) {
         self.job = None;
         // Requests in flight belong to a transaction that has ended.
-        self.calls
-            .retain(|_, pending| matches!(pending, Pending::Metadata | Pending::Coordinator | Pending::ProducerId));
+        self.calls.retain(|_, pending| {
+            matches!(pending, PendingRequest::Metadata | PendingRequest::Coordinator | PendingRequest::ProducerId)
+        });
         self.outcome = Some(outcome);
     }
 
@@ -466,16 +492,16 @@ impl TransactionalProducer {
         let may_be_committed = job.is_ending && job.transaction.commits;
         self.failure = Some(error);
         self.producer = None;
-        self.end(if may_be_committed { Outcome::Unknown(error) } else { Outcome::Aborted });
+        self.end(if may_be_committed { TransactionOutcome::Unknown(error) } else { TransactionOutcome::Aborted });
     }
 
-    fn again(&mut self, now_ms: u64) {
+    fn back_off(&mut self, now_ms: u64) {
         self.not_before_ms = now_ms + self.options.retry_backoff_ms;
     }
 
     /// Handles a coordinator's error. Returns true if a retry can succeed.
     fn on_coordinator_error(&mut self, now_ms: u64, error: ErrorCode) -> bool {
-        self.again(now_ms);
+        self.back_off(now_ms);
         match error {
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => {
                 self.coordinator = None;
@@ -486,37 +512,37 @@ impl TransactionalProducer {
         }
     }
 
-    fn on_produced(&mut self, now_ms: u64, partition: &TopicPartition, response: &Response) {
+    fn on_produce_response(&mut self, now_ms: u64, partition: &TopicPartition, response: &Response) {
         let Response::Produce(response) = response else { return };
         let found = response.responses.first().and_then(|topic| topic.partition_responses.first());
-        let Some(answer) = found else { return self.write_again(now_ms, partition) };
+        let Some(result) = found else { return self.retry_write(now_ms, partition) };
         let Some(part) = self.job.as_mut().and_then(|job| job.parts.get_mut(partition)) else { return };
-        let error = ErrorCode::from_code(answer.error_code);
+        let error = ErrorCode::from_code(result.error_code);
         let is_written = matches!(error, ErrorCode::None | ErrorCode::DuplicateSequenceNumber);
         if part.is_recovering && (is_written || error == ErrorCode::OutOfOrderSequenceNumber) {
             part.in_flight -= 1;
         } else if is_written {
             part.in_flight -= 1;
-            part.base_offsets.push(answer.base_offset);
+            part.base_offsets.push(result.base_offset);
         } else {
-            self.on_refused(now_ms, partition, error, answer);
+            self.on_produce_error(now_ms, partition, error, result);
         }
     }
 
-    fn on_refused(
+    fn on_produce_error(
         &mut self,
         now_ms: u64,
         partition: &TopicPartition,
         error: ErrorCode,
-        answer: &PartitionProduceResponse,
+        result: &PartitionProduceResponse,
     ) {
         if is_retriable(error)
             || matches!(error, ErrorCode::ConcurrentTransactions | ErrorCode::CoordinatorLoadInProgress)
         {
-            let (leader, epoch) = (answer.current_leader.leader_id.0, answer.current_leader.leader_epoch);
-            let is_hinted = leader >= 0 && self.metadata.hint(partition, BrokerId(leader), epoch);
-            self.wants_metadata |= !is_hinted;
-            return self.write_again(now_ms, partition);
+            let (leader, epoch) = (result.current_leader.leader_id.0, result.current_leader.leader_epoch);
+            let is_hinted = leader >= 0 && self.metadata.apply_leader_hint(partition, BrokerId(leader), epoch);
+            self.needs_metadata |= !is_hinted;
+            return self.retry_write(now_ms, partition);
         }
         if matches!(error, ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId) {
             self.violation.get_or_insert(error);
@@ -524,7 +550,7 @@ impl TransactionalProducer {
         self.fail(error);
     }
 
-    fn write_again(&mut self, now_ms: u64, partition: &TopicPartition) {
+    fn retry_write(&mut self, now_ms: u64, partition: &TopicPartition) {
         let not_before_ms = now_ms + self.options.retry_backoff_ms;
         if let Some(part) = self.job.as_mut().and_then(|job| job.parts.get_mut(partition)) {
             part.in_flight -= 1;
@@ -533,49 +559,54 @@ impl TransactionalProducer {
     }
 
     /// The coordinator in the response, if there is one.
-    fn found(&mut self, response: &FindCoordinatorResponse) -> Option<BrokerId> {
+    fn read_coordinator(&mut self, response: &FindCoordinatorResponse) -> Option<BrokerId> {
         let found = response.coordinators.first().filter(|found| found.error_code == 0)?;
         let broker = BrokerId(found.node_id.0);
         self.addresses.push((broker, found.host.to_string(), u16::try_from(found.port).unwrap_or(0)));
         Some(broker)
     }
 
-    fn on_response(&mut self, now_ms: u64, pending: Pending, response: Response) {
+    fn on_response(&mut self, now_ms: u64, pending: PendingRequest, response: Response) {
         match (pending, response) {
-            (Pending::Metadata, response) => {
+            (PendingRequest::Metadata, response) => {
                 self.addresses.extend(self.metadata.update(&response));
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            (Pending::Coordinator, Response::FindCoordinator(response)) => {
-                self.again(now_ms);
-                if let Some(broker) = self.found(&response) {
+            (PendingRequest::Coordinator, Response::FindCoordinator(response)) => {
+                self.back_off(now_ms);
+                if let Some(broker) = self.read_coordinator(&response) {
                     self.coordinator = Some(broker);
                     self.not_before_ms = now_ms;
                 }
             }
-            (Pending::ProducerId, Response::InitProducerId(given)) => match ErrorCode::from_code(given.error_code) {
-                ErrorCode::None => self.producer = Some((given.producer_id.0, given.producer_epoch)),
-                error => _ = self.on_coordinator_error(now_ms, error),
-            },
-            (Pending::Produce(partition), response) => self.on_produced(now_ms, &partition, &response),
-            (Pending::GroupCoordinator, Response::FindCoordinator(response)) => {
-                self.again(now_ms);
-                if let Some(broker) = self.found(&response) {
+            (PendingRequest::ProducerId, Response::InitProducerId(given)) => {
+                match ErrorCode::from_code(given.error_code) {
+                    ErrorCode::None => self.producer = Some((given.producer_id.0, given.producer_epoch)),
+                    error => _ = self.on_coordinator_error(now_ms, error),
+                }
+            }
+            (PendingRequest::Produce(partition), response) => self.on_produce_response(now_ms, &partition, &response),
+            (PendingRequest::GroupCoordinator, Response::FindCoordinator(response)) => {
+                self.back_off(now_ms);
+                if let Some(broker) = self.read_coordinator(&response) {
                     self.group_coordinator = Some(broker);
                     self.not_before_ms = now_ms;
                 }
             }
-            (Pending::NamePartitions, response) => self.on_partitions_named(now_ms, &response),
-            (Pending::NameGroup, response) => self.on_group_named(now_ms, &response),
-            (Pending::Offsets, response) => self.on_offsets(now_ms, &response),
-            (Pending::End, Response::EndTxn(response)) => match ErrorCode::from_code(response.error_code) {
+            (PendingRequest::AddPartitions, response) => self.on_add_partitions_response(now_ms, &response),
+            (PendingRequest::AddOffsets, response) => self.on_add_offsets_response(now_ms, &response),
+            (PendingRequest::Offsets, response) => self.on_offsets_response(now_ms, &response),
+            (PendingRequest::End, Response::EndTxn(response)) => match ErrorCode::from_code(response.error_code) {
                 ErrorCode::None => {
                     let Some(job) = &self.job else { return };
-                    let places = job.parts.iter().map(|(partition, part)| {
+                    let offsets = job.parts.iter().map(|(partition, part)| {
                         (partition.clone(), *part.base_offsets.first().expect("it was written before it ended"))
                     });
-                    let outcome =
-                        if job.transaction.commits { Outcome::Committed(places.collect()) } else { Outcome::Aborted };
+                    let outcome = if job.transaction.commits {
+                        TransactionOutcome::Committed(offsets.collect())
+                    } else {
+                        TransactionOutcome::Aborted
+                    };
                     // The response of version 1 has no new epoch: the producer requests one.
                     let given = (response.producer_id.0, response.producer_epoch);
                     self.producer = Some(given).filter(|(id, _)| *id >= 0);
@@ -592,58 +623,61 @@ impl TransactionalProducer {
         }
     }
 
-    fn on_failure(&mut self, now_ms: u64, pending: Pending) {
+    fn on_failure(&mut self, now_ms: u64, pending: PendingRequest) {
         match pending {
-            Pending::Metadata => {
-                self.wants_metadata = true;
+            PendingRequest::Metadata => {
+                self.needs_metadata = true;
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            Pending::Coordinator | Pending::GroupCoordinator => self.again(now_ms),
-            Pending::Offsets => {
+            PendingRequest::Coordinator | PendingRequest::GroupCoordinator => self.back_off(now_ms),
+            PendingRequest::Offsets => {
                 self.group_coordinator = None;
-                self.again(now_ms);
+                self.back_off(now_ms);
             }
-            Pending::ProducerId | Pending::NamePartitions | Pending::NameGroup | Pending::End => {
+            PendingRequest::ProducerId
+            | PendingRequest::AddPartitions
+            | PendingRequest::AddOffsets
+            | PendingRequest::End => {
                 self.coordinator = None;
-                self.again(now_ms);
+                self.back_off(now_ms);
             }
-            Pending::Produce(partition) => {
-                self.wants_metadata = true;
-                self.write_again(now_ms, &partition);
+            PendingRequest::Produce(partition) => {
+                self.needs_metadata = true;
+                self.retry_write(now_ms, &partition);
             }
         }
     }
 }
 
-impl Machine for TransactionalProducer {
-    fn turn(&mut self, now_ms: u64) -> Turn {
-        let mut turn = Turn { addresses: std::mem::take(&mut self.addresses), ..Turn::default() };
+impl Client for TransactionalProducer {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
         if self.job.is_some() {
-            self.work(now_ms, &mut turn);
+            self.advance_transaction(now_ms, &mut output);
         }
-        if self.wants_metadata && !self.topics.is_empty() && !self.is_calling(&Pending::Metadata) {
+        if self.needs_metadata && !self.topics.is_empty() && !self.has_in_flight(&PendingRequest::Metadata) {
             if now_ms >= self.metadata_not_before_ms {
-                self.wants_metadata = false;
-                let request = Metadata::request(Some(&self.topics), false);
-                self.call(&mut turn, Target::Any, request, Pending::Metadata);
+                self.needs_metadata = false;
+                let request = MetadataCache::request(Some(&self.topics), false);
+                self.send_request(&mut output, RequestTarget::Any, request, PendingRequest::Metadata);
             } else {
-                turn.wake(self.metadata_not_before_ms);
+                output.wake_at(self.metadata_not_before_ms);
             }
         }
-        turn
+        output
     }
 
-    fn answer(&mut self, now_ms: u64, call: u64, answer: Answer) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
         let Some(pending) = self.calls.remove(&call) else { return };
-        match answer {
-            Answer::Response(response) => self.on_response(now_ms, pending, *response),
-            Answer::Failed(_) => self.on_failure(now_ms, pending),
+        match result {
+            RequestResult::Response(response) => self.on_response(now_ms, pending, *response),
+            RequestResult::Failed(_) => self.on_failure(now_ms, pending),
         }
     }
 }
 
 /// One batch for each partition, each the first of the producer epoch there.
-fn split(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> SortedMap<TopicPartition, Part> {
+fn batch_records(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> SortedMap<TopicPartition, PartitionWrite> {
     let mut builders: SortedMap<TopicPartition, BatchBuilder> = SortedMap::new();
     for record in records {
         let partition = TopicPartition::new(&record.topic, record.partition.expect("a partition is named"));
@@ -652,7 +686,7 @@ fn split(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> SortedMap<Topic
         builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
     }
     let part = |(partition, builder): (TopicPartition, BatchBuilder)| {
-        (partition, Part::new(vec![builder.build().expect("an uncompressed batch")]))
+        (partition, PartitionWrite::new(vec![builder.build().expect("an uncompressed batch")]))
     };
     builders.into_iter().map(part).collect()
 }

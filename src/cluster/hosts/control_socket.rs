@@ -10,9 +10,9 @@
 //! invalid request gets an error, or its connection is closed. The socket's file is removed with its [`ControlServer`].
 //! Requests of one connection are executed in order, those of several connections at the same time.
 //!
-//! Not here: the commands ([`Execute`]).
+//! Not here: the commands ([`CommandExecutor`]).
 
-use crate::common::language::{Execute, Reply, run_line};
+use crate::common::language::{CommandExecutor, Reply, run_line};
 use crate::sorted::SortedMap;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -29,14 +29,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-pub use crate::common::language::Answer as ControlAnswer;
+pub use crate::common::language::JsonReply as ControlAnswer;
 
 /// The longest request, bytes: far beyond any command.
 const MAX_REQUEST_BYTES: u64 = 1 << 20;
 /// Connections served at once; further ones are closed.
 const MAX_CONNECTIONS: usize = 64;
 /// After running out of files: long enough for some to be closed.
-const RETRY: Duration = Duration::from_millis(50);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// The longest path a socket can have on the systems we run on (`sun_path`, its end included).
 const MAX_PATH_BYTES: usize = 104;
 
@@ -52,13 +52,15 @@ pub struct ControlRequest {
     pub facts: bool,
 }
 
-fn answer(request: &ControlRequest, executor: &dyn Execute) -> Reply {
+fn handle_request(request: &ControlRequest, executor: &dyn CommandExecutor) -> Reply {
     if request.facts {
-        return executor.diary().map_or_else(Reply::failed, |facts| Reply::told("", Value::Array(facts)));
+        return executor
+            .recent_events()
+            .map_or_else(Reply::failed, |events| Reply::with_data("", Value::Array(events)));
     }
     match request.recording {
         true => match executor.recording() {
-            Ok(file) => Reply::told("", Value::String(BASE64_STANDARD.encode(file))),
+            Ok(file) => Reply::with_data("", Value::String(BASE64_STANDARD.encode(file))),
             Err(reason) => Reply::failed(reason),
         },
         false => run_line(&request.line, executor),
@@ -69,18 +71,18 @@ fn answer(request: &ControlRequest, executor: &dyn Execute) -> Reply {
 pub struct ControlServer {
     path: PathBuf,
     inode: u64,
-    shared: Arc<Shared>,
+    shared: Arc<ServerState>,
     accepting: Option<JoinHandle<()>>,
 }
 
-struct Shared {
-    executor: Arc<dyn Execute>,
-    ended: AtomicBool,
+struct ServerState {
+    executor: Arc<dyn CommandExecutor>,
+    is_stopped: AtomicBool,
     /// Open connections, to be closed at the end. The key is a running number.
     connections: Mutex<SortedMap<u64, UnixStream>>,
 }
 
-impl Shared {
+impl ServerState {
     fn connections(&self) -> MutexGuard<'_, SortedMap<u64, UnixStream>> {
         // The map is consistent after every operation, even if a thread panicked.
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
@@ -89,20 +91,23 @@ impl Shared {
 
 impl ControlServer {
     /// Listens at `path`. Fails with `AddrInUse` if another process does.
-    pub fn bind(path: &Path, executor: Arc<dyn Execute>) -> io::Result<ControlServer> {
+    pub fn bind(path: &Path, executor: Arc<dyn CommandExecutor>) -> io::Result<ControlServer> {
         if path.as_os_str().len() >= MAX_PATH_BYTES {
             let reason =
                 format!("the path of a socket can have {} bytes: name a shorter one with --socket", MAX_PATH_BYTES - 1);
             return Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
         }
-        remove_dead(path)?;
+        remove_stale_socket(path)?;
         let listener = bind_private(path)?;
         let inode = std::fs::symlink_metadata(path)?.ino();
-        let shared =
-            Arc::new(Shared { executor, ended: AtomicBool::new(false), connections: Mutex::new(SortedMap::new()) });
+        let shared = Arc::new(ServerState {
+            executor,
+            is_stopped: AtomicBool::new(false),
+            connections: Mutex::new(SortedMap::new()),
+        });
         let accepting = {
             let shared = Arc::clone(&shared);
-            thread::Builder::new().name("control".to_owned()).spawn(move || accept(&listener, &shared))?
+            thread::Builder::new().name("control".to_owned()).spawn(move || accept_loop(&listener, &shared))?
         };
         Ok(ControlServer { path: path.to_owned(), inode, shared, accepting: Some(accepting) })
     }
@@ -115,7 +120,7 @@ impl ControlServer {
 
 impl Drop for ControlServer {
     fn drop(&mut self) {
-        self.shared.ended.store(true, Ordering::SeqCst);
+        self.shared.is_stopped.store(true, Ordering::SeqCst);
         // Wakes `accept`. If no connection is possible, it has ended already.
         let woken = UnixStream::connect(&self.path).is_ok();
         if woken && let Some(accepting) = self.accepting.take() {
@@ -136,23 +141,23 @@ impl Drop for ControlServer {
 fn bind_private(path: &Path) -> io::Result<UnixListener> {
     // A killed process may have left its folder, and in a container every start has the same process id.
     let mut names = (std::process::id()..).map(|number| path.with_file_name(format!(".k{number}")));
-    let nursery = names.find(|name| name.symlink_metadata().is_err()).expect("a folder has fewer files than that");
-    DirBuilder::new().mode(0o700).create(&nursery)?;
-    let born = nursery.join("s");
+    let private_dir = names.find(|name| name.symlink_metadata().is_err()).expect("a folder has fewer files than that");
+    DirBuilder::new().mode(0o700).create(&private_dir)?;
+    let temporary = private_dir.join("s");
     let listener = (|| {
-        let listener = UnixListener::bind(&born)?;
-        std::fs::set_permissions(&born, Permissions::from_mode(0o600))?;
-        std::fs::hard_link(&born, path)?;
+        let listener = UnixListener::bind(&temporary)?;
+        std::fs::set_permissions(&temporary, Permissions::from_mode(0o600))?;
+        std::fs::hard_link(&temporary, path)?;
         Ok(listener)
     })();
     // The private folder is not needed any more, after success or failure. What is left of it does no harm.
-    let _ = std::fs::remove_file(&born);
-    let _ = std::fs::remove_dir(&nursery);
+    let _ = std::fs::remove_file(&temporary);
+    let _ = std::fs::remove_dir(&private_dir);
     listener
 }
 
 /// Removes the socket of a process that died.
-fn remove_dead(path: &Path) -> io::Result<()> {
+fn remove_stale_socket(path: &Path) -> io::Result<()> {
     match std::fs::symlink_metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),
@@ -170,15 +175,15 @@ fn remove_dead(path: &Path) -> io::Result<()> {
     }
 }
 
-fn accept(listener: &UnixListener, shared: &Arc<Shared>) {
+fn accept_loop(listener: &UnixListener, shared: &Arc<ServerState>) {
     for (number, stream) in (0_u64..).zip(listener.incoming()) {
-        if shared.ended.load(Ordering::SeqCst) {
+        if shared.is_stopped.load(Ordering::SeqCst) {
             return;
         }
         // An error here is that of one connection (it was aborted), or there are too many open files. Then the connection is still to be accepted, and retrying
         // without a pause would use a full core.
-        let Ok((stream, kept)) = stream.and_then(|stream| Ok((stream.try_clone()?, stream))) else {
-            thread::sleep(RETRY);
+        let Ok((stream, clone)) = stream.and_then(|stream| Ok((stream.try_clone()?, stream))) else {
+            thread::sleep(ACCEPT_BACKOFF);
             continue;
         };
         {
@@ -186,12 +191,12 @@ fn accept(listener: &UnixListener, shared: &Arc<Shared>) {
             if connections.len() >= MAX_CONNECTIONS {
                 continue;
             }
-            connections.insert(number, kept);
+            connections.insert(number, clone);
         }
         let shared_by_connection = Arc::clone(shared);
         let serving = move || {
             // The peer sees the connection end, whatever the reason. No other program needs the error.
-            let _ = serve(stream, &*shared_by_connection.executor);
+            let _ = serve_connection(stream, &*shared_by_connection.executor);
             shared_by_connection.connections().remove(&number);
         };
         if thread::Builder::new().name("control connection".to_owned()).spawn(serving).is_err() {
@@ -200,8 +205,8 @@ fn accept(listener: &UnixListener, shared: &Arc<Shared>) {
     }
 }
 
-fn serve(stream: UnixStream, executor: &dyn Execute) -> io::Result<()> {
-    let mut answers = stream.try_clone()?;
+fn serve_connection(stream: UnixStream, executor: &dyn CommandExecutor) -> io::Result<()> {
+    let mut responses = stream.try_clone()?;
     let mut requests = BufReader::new(stream);
     let mut line = Vec::new();
     loop {
@@ -210,13 +215,13 @@ fn serve(stream: UnixStream, executor: &dyn Execute) -> io::Result<()> {
         if line.is_empty() {
             return Ok(());
         }
-        let whole = line.last() == Some(&b'\n');
+        let is_complete = line.last() == Some(&b'\n');
         let reply = match serde_json::from_slice::<ControlRequest>(&line) {
-            Ok(request) => answer(&request, executor),
+            Ok(request) => handle_request(&request, executor),
             Err(error) => Reply::Failed { reason: format!("no request: {error}"), exit_code: Reply::USAGE },
         };
-        write_line(&mut answers, &ControlAnswer::from(reply))?;
-        if !whole {
+        write_line(&mut responses, &ControlAnswer::from(reply))?;
+        if !is_complete {
             // The rest of a request that was too long, or the end.
             return Ok(());
         }
@@ -232,51 +237,51 @@ fn write_line(stream: &mut UnixStream, value: &impl Serialize) -> io::Result<()>
 /// A connection to a running kafkarium.
 pub struct ControlClient {
     requests: UnixStream,
-    answers: BufReader<UnixStream>,
+    responses: BufReader<UnixStream>,
 }
 
 impl ControlClient {
     /// Connects to the socket at `path`.
     pub fn connect(path: &Path) -> io::Result<ControlClient> {
         let requests = UnixStream::connect(path)?;
-        let answers = BufReader::new(requests.try_clone()?);
-        Ok(ControlClient { requests, answers })
+        let responses = BufReader::new(requests.try_clone()?);
+        Ok(ControlClient { requests, responses })
     }
 
     /// Executes one line there and waits for its response, however long it takes.
     pub fn run(&mut self, line: &str) -> io::Result<ControlAnswer> {
-        self.ask(&ControlRequest { line: line.to_owned(), ..ControlRequest::default() })
+        self.send(&ControlRequest { line: line.to_owned(), ..ControlRequest::default() })
     }
 
     /// Requests the recording that a line names. `Err`: why there is none, as an answer.
     pub fn recording(&mut self, line: &str) -> io::Result<Result<Vec<u8>, ControlAnswer>> {
-        let answer = self.ask(&ControlRequest { line: line.to_owned(), recording: true, facts: false })?;
-        match answer.data.as_str().filter(|_| answer.ok) {
+        let response = self.send(&ControlRequest { line: line.to_owned(), recording: true, facts: false })?;
+        match response.data.as_str().filter(|_| response.ok) {
             Some(file) => BASE64_STANDARD.decode(file).map(Ok).map_err(io::Error::other),
-            None => Ok(Err(answer)),
+            None => Ok(Err(response)),
         }
     }
 
     /// Requests its recent events. `Err`: why there are none, in words.
-    pub fn facts(&mut self) -> io::Result<Result<Vec<Value>, String>> {
-        let answer = self.ask(&ControlRequest { facts: true, ..ControlRequest::default() })?;
-        match answer.data {
-            Value::Array(facts) if answer.ok => Ok(Ok(facts)),
+    pub fn events(&mut self) -> io::Result<Result<Vec<Value>, String>> {
+        let response = self.send(&ControlRequest { facts: true, ..ControlRequest::default() })?;
+        match response.data {
+            Value::Array(events) if response.ok => Ok(Ok(events)),
             // An older version takes the request for an empty line.
-            _ if answer.exit_code == Reply::USAGE => {
+            _ if response.exit_code == Reply::USAGE => {
                 Ok(Err("the kafkarium that hosts it is too old to report it".to_owned()))
             }
-            _ => Ok(Err(answer.text)),
+            _ => Ok(Err(response.text)),
         }
     }
 
-    fn ask(&mut self, request: &ControlRequest) -> io::Result<ControlAnswer> {
+    fn send(&mut self, request: &ControlRequest) -> io::Result<ControlAnswer> {
         write_line(&mut self.requests, request)?;
-        let mut answer = String::new();
-        if self.answers.read_line(&mut answer)? == 0 {
+        let mut response = String::new();
+        if self.responses.read_line(&mut response)? == 0 {
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "kafkarium ended before it answered"));
         }
-        serde_json::from_str(&answer).map_err(io::Error::from)
+        serde_json::from_str(&response).map_err(io::Error::from)
     }
 }
 
@@ -289,11 +294,11 @@ mod tests {
     /// Repeats each command; `kill 9` fails.
     struct Echo;
 
-    impl Execute for Echo {
+    impl CommandExecutor for Echo {
         fn execute(&self, command: Command) -> Reply {
             match command.to_string().as_str() {
                 "kill 9" => Reply::failed("there is no broker 9"),
-                line => Reply::told(line, json!({ "line": line })),
+                line => Reply::with_data(line, json!({ "line": line })),
             }
         }
     }
@@ -303,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_run_and_answered_in_order() {
+    fn lines_are_executed_in_order() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let server = server(&folder);
         let mut client = ControlClient::connect(server.path()).expect("connected");
@@ -326,9 +331,9 @@ mod tests {
     }
 
     #[test]
-    fn a_recording_comes_as_it_is_and_one_that_is_not_there_says_why() {
+    fn a_recording_is_returned_unchanged_or_with_an_error() {
         struct Recorded(Result<Vec<u8>, String>);
-        impl Execute for Recorded {
+        impl CommandExecutor for Recorded {
             fn execute(&self, _: Command) -> Reply {
                 Reply::failed("nothing is carried out")
             }
@@ -342,8 +347,8 @@ mod tests {
             let path = folder.path().join("control.sock");
             let server = ControlServer::bind(&path, Arc::new(Recorded(recorded.clone()))).expect("bound");
             let mut client = ControlClient::connect(server.path()).expect("connected");
-            let told = client.recording("keep crash.krec").expect("answered");
-            assert_eq!(told.map_err(|answer| answer.text), recorded);
+            let result = client.recording("keep crash.krec").expect("answered");
+            assert_eq!(result.map_err(|response| response.text), recorded);
         }
     }
 
@@ -375,26 +380,26 @@ mod tests {
     }
 
     #[test]
-    fn garbage_is_answered_and_what_is_endless_is_cut_off() {
+    fn garbage_gets_an_error_and_endless_input_is_cut_off() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let server = server(&folder);
         let mut stream = UnixStream::connect(server.path()).expect("connected");
         stream.write_all(b"{\"line\":\n").expect("written");
-        let mut answers = BufReader::new(stream.try_clone().expect("cloned"));
-        let mut answer = String::new();
-        answers.read_line(&mut answer).expect("answered");
-        assert!(answer.contains("no request"), "{answer}");
+        let mut responses = BufReader::new(stream.try_clone().expect("cloned"));
+        let mut response = String::new();
+        responses.read_line(&mut response).expect("answered");
+        assert!(response.contains("no request"), "{response}");
         let endless = vec![b'x'; usize::try_from(MAX_REQUEST_BYTES).expect("small") + 10];
         // The server may close before it has read all of it.
         let _ = stream.write_all(&endless);
         let mut rest = Vec::new();
-        let _ = answers.read_to_end(&mut rest);
+        let _ = responses.read_to_end(&mut rest);
         let mut client = ControlClient::connect(server.path()).expect("others are served");
         assert!(client.run("heal").expect("answered").ok);
     }
 
     #[test]
-    fn a_path_that_is_too_long_is_said_so() {
+    fn a_path_that_is_too_long_is_rejected() {
         let path = PathBuf::from(format!("/tmp/{}", "x".repeat(120)));
         let Err(error) = ControlServer::bind(&path, Arc::new(Echo)) else { panic!("bound") };
         assert!(error.to_string().contains("--socket"), "{error}");

@@ -6,9 +6,9 @@
 //!
 //! Not here: the brokers' data (`store`).
 
-use super::options::DataPlace;
+use super::options::DataLocation;
+use crate::cluster::store::durable_file;
 use crate::cluster::store::files::{self, DataFile};
-use crate::cluster::store::kept;
 use crate::sorted::SortedSet;
 use etcetera::BaseStrategy;
 use serde::{Deserialize, Serialize};
@@ -20,28 +20,28 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Marks a folder as ours, and names its layout.
-const MARK: &str = "kafkarium.json";
+const MARKER_FILE: &str = "kafkarium.json";
 /// Locked by the process that uses the folder, and describes it.
-const LOCK: &str = "lock";
+const LOCK_FILE: &str = "lock";
 /// The brokers of the cluster (`live/roster.rs`): proof that a folder is ours if its mark is damaged.
-const ROSTER: &str = "cluster.json";
+const ROSTER_FILE: &str = "cluster.json";
 /// Exists while the folder is emptied: the next process completes a reset that a kill has interrupted.
-const RESETTING: &str = "resetting";
+const RESET_FILE: &str = "resetting";
 /// The default name of the control socket.
-const SOCKET: &str = "control.sock";
+const SOCKET_FILE: &str = "control.sock";
 /// The layout this program writes; it reads every one up to [`DIRS_FORMAT`] (docs/storage.md lists them).
 const FORMAT: u32 = 2;
 /// The layout of brokers with several log directories: earlier programs would ignore all but the first.
 const DIRS_FORMAT: u32 = 3;
 /// Ephemeral folders that this process has made.
-static EPHEMERAL: AtomicU32 = AtomicU32::new(0);
+static EPHEMERAL_COUNT: AtomicU32 = AtomicU32::new(0);
 
 /// Why a folder cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirError {
     /// Another kafkarium has it.
-    #[error("{} is in use by another kafkarium{}", folder.display(), holder.told())]
-    InUse { folder: PathBuf, holder: Holder },
+    #[error("{} is in use by another kafkarium{}", folder.display(), holder.format_hint())]
+    InUse { folder: PathBuf, holder: LockHolder },
     /// It holds something else.
     #[error("{} is not empty and holds no data of kafkarium: name another folder", folder.display())]
     NotOurs { folder: PathBuf },
@@ -71,7 +71,7 @@ pub enum DataDirError {
     },
 }
 
-fn failed(path: &Path) -> impl FnOnce(io::Error) -> DataDirError {
+fn io_error(path: &Path) -> impl FnOnce(io::Error) -> DataDirError {
     let path = path.to_owned();
     move |source| DataDirError::Io { path, source }
 }
@@ -79,7 +79,7 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> DataDirError {
 /// The process that holds a folder's lock, according to the lock file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Holder {
+pub struct LockHolder {
     /// Its process id; 0 if that is not known.
     pub pid: u32,
     /// When it took the lock, seconds since 1970 UTC.
@@ -90,8 +90,8 @@ pub struct Holder {
     pub cluster_id: Option<String>,
 }
 
-impl Holder {
-    fn told(&self) -> String {
+impl LockHolder {
+    fn format_hint(&self) -> String {
         if self.pid == 0 {
             return String::new();
         }
@@ -103,7 +103,7 @@ impl Holder {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Mark {
+struct DataDirMarker {
     format: u32,
     /// The program's version.
     #[serde(default)]
@@ -117,36 +117,36 @@ pub struct DataDir {
     lock: DataFile,
     ephemeral: bool,
     /// What the lock file says.
-    holder: Holder,
+    holder: LockHolder,
     /// The link by which it is found among the running ones.
     link: Option<PathBuf>,
 }
 
 impl DataDir {
     /// Takes the folder of a place, and makes it if it is missing.
-    pub fn open(place: &DataPlace) -> Result<DataDir, DataDirError> {
-        match place {
-            DataPlace::Default => DataDir::take(&default_folder()?, false),
-            DataPlace::Folder(folder) => DataDir::take(folder, false),
-            DataPlace::Ephemeral => {
+    pub fn open(location: &DataLocation) -> Result<DataDir, DataDirError> {
+        match location {
+            DataLocation::Default => DataDir::acquire(&default_folder()?, false),
+            DataLocation::Folder(folder) => DataDir::acquire(folder, false),
+            DataLocation::Ephemeral => {
                 let runtime = runtime_folder();
-                sweep(&runtime);
+                remove_stale_folders(&runtime);
                 // A clock before 1970 makes no difference to the name's purpose.
                 let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
                 // A process may start several in one microsecond.
-                let number = EPHEMERAL.fetch_add(1, Ordering::Relaxed);
+                let number = EPHEMERAL_COUNT.fetch_add(1, Ordering::Relaxed);
                 let name = format!("{}-{:x}-{number}", std::process::id(), now.as_micros());
-                DataDir::take(&runtime.join(name), true)
+                DataDir::acquire(&runtime.join(name), true)
             }
         }
     }
 
-    fn take(folder: &Path, ephemeral: bool) -> Result<DataDir, DataDirError> {
-        files::create_folder(folder).map_err(failed(folder))?;
-        let folder = folder.canonicalize().map_err(failed(folder))?;
-        check_mark(&folder)?;
-        let path = folder.join(LOCK);
-        let lock = DataFile::open_or_create(&path).map_err(failed(&path))?;
+    fn acquire(folder: &Path, ephemeral: bool) -> Result<DataDir, DataDirError> {
+        files::create_folder(folder).map_err(io_error(folder))?;
+        let folder = folder.canonicalize().map_err(io_error(folder))?;
+        check_marker(&folder)?;
+        let path = folder.join(LOCK_FILE);
+        let lock = DataFile::open_or_create(&path).map_err(io_error(&path))?;
         match lock.as_file().try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
@@ -155,12 +155,12 @@ impl DataDir {
                     lock.as_file().read_to_string(&mut text).ok().and_then(|_| serde_json::from_str(&text).ok());
                 return Err(DataDirError::InUse { folder, holder: holder.unwrap_or_default() });
             }
-            Err(TryLockError::Error(error)) => return Err(failed(&path)(error)),
+            Err(TryLockError::Error(error)) => return Err(io_error(&path)(error)),
         }
-        write_mark(&folder, false)?;
-        let mut held = DataDir { folder, lock, ephemeral, holder: Holder::default(), link: None };
-        held.tell(None)?;
-        if held.folder.join(RESETTING).exists() {
+        ensure_marker(&folder, false)?;
+        let mut held = DataDir { folder, lock, ephemeral, holder: LockHolder::default(), link: None };
+        held.record_holder(None)?;
+        if held.folder.join(RESET_FILE).exists() {
             held.reset()?;
         }
         Ok(held)
@@ -178,37 +178,38 @@ impl DataDir {
 
     /// The default path of the control socket.
     pub fn default_socket(&self) -> PathBuf {
-        self.folder.join(SOCKET)
+        self.folder.join(SOCKET_FILE)
     }
 
     /// Writes this process and its control socket into the lock file, for programs that find the folder locked.
-    pub fn tell(&mut self, socket: Option<PathBuf>) -> Result<(), DataDirError> {
+    pub fn record_holder(&mut self, socket: Option<PathBuf>) -> Result<(), DataDirError> {
         let since_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-        self.holder = Holder { pid: std::process::id(), since_s, socket, cluster_id: self.holder.cluster_id.take() };
+        self.holder =
+            LockHolder { pid: std::process::id(), since_s, socket, cluster_id: self.holder.cluster_id.take() };
         self.write_holder()
     }
 
-    /// Writes the cluster's id there, for [`socket_of`].
-    pub fn hosts(&mut self, cluster_id: &str) -> Result<(), DataDirError> {
+    /// Writes the cluster's id there, for [`socket_of_cluster`].
+    pub fn record_cluster_id(&mut self, cluster_id: &str) -> Result<(), DataDirError> {
         self.holder.cluster_id = Some(cluster_id.to_owned());
         self.write_holder()
     }
 
     fn write_holder(&mut self) -> Result<(), DataDirError> {
-        let path = self.folder.join(LOCK);
+        let path = self.folder.join(LOCK_FILE);
         let text = serde_json::to_string(&self.holder).expect("plain data is always JSON");
-        self.lock.set_len(0).map_err(failed(&path))?;
-        self.lock.write_all_at(text.as_bytes(), 0).map_err(failed(&path))
+        self.lock.set_len(0).map_err(io_error(&path))?;
+        self.lock.write_all_at(text.as_bytes(), 0).map_err(io_error(&path))
     }
 
     /// Lets [`running_sockets`] find the folder at any path, while it is held.
-    pub fn announce(&mut self) {
-        let is_default = default_folder().and_then(|folder| folder.canonicalize().map_err(failed(&folder)));
+    pub fn register_running(&mut self) {
+        let is_default = default_folder().and_then(|folder| folder.canonicalize().map_err(io_error(&folder)));
         if self.ephemeral || is_default.is_ok_and(|folder| folder == self.folder) {
             return;
         }
         let runtime = runtime_folder();
-        sweep(&runtime);
+        remove_stale_folders(&runtime);
         let link = runtime.join(format!("{}-folder", std::process::id()));
         // A dead process may have had the same number.
         let _ = files::remove_file(&link);
@@ -220,25 +221,25 @@ impl DataDir {
     }
 
     /// Before brokers get several log directories: earlier programs have to refuse the folder from now on.
-    pub fn admit_log_dirs(&self, log_dirs: u8) -> Result<(), DataDirError> {
-        if log_dirs > 1 { write_mark(&self.folder, true) } else { Ok(()) }
+    pub fn upgrade_for_log_dirs(&self, log_dirs: u8) -> Result<(), DataDirError> {
+        if log_dirs > 1 { ensure_marker(&self.folder, true) } else { Ok(()) }
     }
 
     /// Deletes everything in the folder except its mark and its lock: the next start creates a new cluster.
     pub fn reset(&self) -> Result<(), DataDirError> {
-        let resetting = self.folder.join(RESETTING);
+        let resetting = self.folder.join(RESET_FILE);
         let sync = || files::sync_folder(&self.folder);
-        DataFile::open_or_create(&resetting).and_then(|_| sync()).map_err(failed(&resetting))?;
-        for entry in fs::read_dir(&self.folder).map_err(failed(&self.folder))? {
-            let entry = entry.map_err(failed(&self.folder))?;
+        DataFile::open_or_create(&resetting).and_then(|_| sync()).map_err(io_error(&resetting))?;
+        for entry in fs::read_dir(&self.folder).map_err(io_error(&self.folder))? {
+            let entry = entry.map_err(io_error(&self.folder))?;
             let (name, path) = (entry.file_name(), entry.path());
-            if name != LOCK && name != RESETTING && !name.to_string_lossy().starts_with(MARK) {
-                files::remove_all(&path).map_err(failed(&path))?;
+            if name != LOCK_FILE && name != RESET_FILE && !name.to_string_lossy().starts_with(MARKER_FILE) {
+                files::remove_all(&path).map_err(io_error(&path))?;
             }
         }
-        put_mark(&self.folder, FORMAT)?;
+        write_marker(&self.folder, FORMAT)?;
         // If the file came back after a power loss, the next cluster would be deleted.
-        files::remove_file(&resetting).and_then(|()| sync()).map_err(failed(&resetting))
+        files::remove_file(&resetting).and_then(|()| sync()).map_err(io_error(&resetting))
     }
 }
 
@@ -257,49 +258,49 @@ impl Drop for DataDir {
     }
 }
 
-fn check_mark(folder: &Path) -> Result<(), DataDirError> {
-    let path = folder.join(MARK);
-    match kept::read::<Mark>(&path) {
-        Ok(Some(Mark { format, written_by })) if format > DIRS_FORMAT => {
+fn check_marker(folder: &Path) -> Result<(), DataDirError> {
+    let path = folder.join(MARKER_FILE);
+    match durable_file::read_json::<DataDirMarker>(&path) {
+        Ok(Some(DataDirMarker { format, written_by })) if format > DIRS_FORMAT => {
             Err(DataDirError::Newer { folder: folder.to_owned(), format, written_by })
         }
         Ok(Some(_)) => Ok(()),
         // A start that was interrupted may have left its lock, or a mark without a name.
-        Ok(None) if holds_others(folder)? => Err(DataDirError::NotOurs { folder: folder.to_owned() }),
+        Ok(None) if has_foreign_files(folder)? => Err(DataDirError::NotOurs { folder: folder.to_owned() }),
         Ok(None) => Ok(()),
         // A power loss may have left a mark of 0adaa24 empty, beside intact data.
         Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-            let is_ours = folder.join(ROSTER).exists() || !holds_others(folder)?;
+            let is_ours = folder.join(ROSTER_FILE).exists() || !has_foreign_files(folder)?;
             if is_ours { Ok(()) } else { Err(DataDirError::NotOurs { folder: folder.to_owned() }) }
         }
-        Err(error) => Err(failed(&path)(error)),
+        Err(error) => Err(io_error(&path)(error)),
     }
 }
 
 /// Whether a folder holds files that none of our starts creates before its mark.
-fn holds_others(folder: &Path) -> Result<bool, DataDirError> {
-    let is_ours = |name: &str| name == LOCK || name.starts_with(MARK);
+fn has_foreign_files(folder: &Path) -> Result<bool, DataDirError> {
+    let is_ours = |name: &str| name == LOCK_FILE || name.starts_with(MARKER_FILE);
     let foreign =
         |entry: io::Result<fs::DirEntry>| entry.is_ok_and(|entry| !is_ours(&entry.file_name().to_string_lossy()));
-    Ok(fs::read_dir(folder).map_err(failed(folder))?.any(foreign))
+    Ok(fs::read_dir(folder).map_err(io_error(folder))?.any(foreign))
 }
 
 /// Marks a folder with its layout, unless it is. With several log directories, or if there are some, the mark never falls.
-fn write_mark(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> {
-    let path = folder.join(MARK);
-    let known = kept::read::<Mark>(&path).ok().flatten().map(|mark| mark.format);
+fn ensure_marker(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> {
+    let path = folder.join(MARKER_FILE);
+    let known = durable_file::read_json::<DataDirMarker>(&path).ok().flatten().map(|mark| mark.format);
     let has_log_dirs = has_log_dirs || known == Some(DIRS_FORMAT) || known.is_none() && has_log_dirs_in(folder);
     let format = if has_log_dirs { DIRS_FORMAT } else { FORMAT };
-    if known == Some(format) && kept::matches_copy(&path) {
+    if known == Some(format) && durable_file::matches_copy(&path) {
         return Ok(());
     }
-    put_mark(folder, format)
+    write_marker(folder, format)
 }
 
-fn put_mark(folder: &Path, format: u32) -> Result<(), DataDirError> {
-    let path = folder.join(MARK);
-    let mark = Mark { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
-    kept::write(&path, &mark).map_err(failed(&path))
+fn write_marker(folder: &Path, format: u32) -> Result<(), DataDirError> {
+    let path = folder.join(MARKER_FILE);
+    let mark = DataDirMarker { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
+    durable_file::write_json(&path, &mark).map_err(io_error(&path))
 }
 
 /// Whether a broker has more than one log directory.
@@ -332,57 +333,57 @@ pub fn runtime_folder() -> PathBuf {
 
 /// The control sockets of all running kafkariums of this user.
 pub fn running_sockets() -> Vec<PathBuf> {
-    folders().iter().filter_map(|folder| running_socket(folder)).collect()
+    candidate_folders().iter().filter_map(|folder| running_socket(folder)).collect()
 }
 
 /// The folders that a kafkarium of this user may hold. Where folders are shared (root, `sudo`, `/tmp`), others' are not this user's business.
-fn folders() -> SortedSet<PathBuf> {
+fn candidate_folders() -> SortedSet<PathBuf> {
     let default = default_folder().ok();
     let ephemeral = fs::read_dir(runtime_folder()).into_iter().flatten().flatten().map(|entry| entry.path());
     // A killed process may have left a link to a folder that is held again.
     let is_own = |folder: &PathBuf| {
-        fs::metadata(folder.join(LOCK)).is_ok_and(|lock| lock.uid() == rustix::process::geteuid().as_raw())
+        fs::metadata(folder.join(LOCK_FILE)).is_ok_and(|lock| lock.uid() == rustix::process::geteuid().as_raw())
     };
     default.into_iter().chain(ephemeral).filter_map(|folder| folder.canonicalize().ok()).filter(is_own).collect()
 }
 
 /// The control socket of this user's kafkarium that hosts the cluster with an id. Only files are read; no process is asked.
-pub fn socket_of(cluster_id: &str) -> Option<PathBuf> {
-    let held = folders();
-    let mut holders = held.iter().filter_map(|folder| Some((folder, holder(folder)?)));
+pub fn socket_of_cluster(cluster_id: &str) -> Option<PathBuf> {
+    let held = candidate_folders();
+    let mut holders = held.iter().filter_map(|folder| Some((folder, lock_holder(folder)?)));
     let (folder, holder) = holders.find(|(_, holder)| holder.cluster_id.as_deref() == Some(cluster_id))?;
-    Some(holder.socket.unwrap_or_else(|| folder.join(SOCKET)))
+    Some(holder.socket.unwrap_or_else(|| folder.join(SOCKET_FILE)))
 }
 
 /// The control socket of the kafkarium that holds a folder, if one does.
 pub fn running_socket(folder: &Path) -> Option<PathBuf> {
-    Some(holder(folder)?.socket.unwrap_or_else(|| folder.join(SOCKET)))
+    Some(lock_holder(folder)?.socket.unwrap_or_else(|| folder.join(SOCKET_FILE)))
 }
 
 /// The process that holds a folder, if one does.
-fn holder(folder: &Path) -> Option<Holder> {
-    if !is_held(folder) {
+fn lock_holder(folder: &Path) -> Option<LockHolder> {
+    if !is_locked(folder) {
         return None;
     }
-    let text = fs::read_to_string(folder.join(LOCK)).unwrap_or_default();
+    let text = fs::read_to_string(folder.join(LOCK_FILE)).unwrap_or_default();
     Some(serde_json::from_str(&text).unwrap_or_default())
 }
 
 /// Whether a process holds the folder's lock. It tries a shared lock, so that two checks do not block each other.
-fn is_held(folder: &Path) -> bool {
-    let Ok(lock) = File::open(folder.join(LOCK)) else { return false };
+fn is_locked(folder: &Path) -> bool {
+    let Ok(lock) = File::open(folder.join(LOCK_FILE)) else { return false };
     matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock))
 }
 
 /// Removes the ephemeral folders of processes that died, and the links of others.
-fn sweep(runtime: &Path) {
+fn remove_stale_folders(runtime: &Path) {
     for entry in fs::read_dir(runtime).into_iter().flatten().flatten() {
         let folder = entry.path();
         if folder.is_symlink() {
-            if !is_held(&folder) {
+            if !is_locked(&folder) {
                 let _ = files::remove_file(&folder);
             }
-        } else if folder.join(MARK).is_file() && folder.join(LOCK).is_file() && !is_held(&folder) {
+        } else if folder.join(MARKER_FILE).is_file() && folder.join(LOCK_FILE).is_file() && !is_locked(&folder) {
             // Best effort: a folder that cannot be removed is no reason not to start.
             let _ = files::remove_all(&folder);
         }
@@ -394,22 +395,22 @@ mod tests {
     use super::*;
 
     fn in_folder(folder: &Path) -> Result<DataDir, DataDirError> {
-        DataDir::open(&DataPlace::Folder(folder.to_owned()))
+        DataDir::open(&DataLocation::Folder(folder.to_owned()))
     }
 
     #[test]
-    fn one_at_a_time_and_told_who() {
+    fn a_locked_folder_names_its_lock_holder() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         let folder = temporary.path().join("a/b");
         let mut first = in_folder(&folder).expect("the first gets it");
-        first.tell(Some(PathBuf::from("/run/x.sock"))).expect("told");
+        first.record_holder(Some(PathBuf::from("/run/x.sock"))).expect("told");
         let error = in_folder(&folder).expect_err("the second does not");
         let DataDirError::InUse { holder, .. } = &error else { panic!("{error}") };
         assert_eq!((holder.pid, holder.socket.as_deref()), (std::process::id(), Some(Path::new("/run/x.sock"))));
         assert!(error.to_string().contains(&format!("process {}", std::process::id())), "{error}");
         assert_eq!(running_socket(&folder), Some(PathBuf::from("/run/x.sock")));
-        first.hosts("mine").expect("told");
-        assert_eq!(super::holder(&folder).map(|holder| holder.cluster_id), Some(Some("mine".to_owned())));
+        first.record_cluster_id("mine").expect("told");
+        assert_eq!(super::lock_holder(&folder).map(|holder| holder.cluster_id), Some(Some("mine".to_owned())));
         assert_eq!(running_socket(&folder), Some(PathBuf::from("/run/x.sock")));
         drop(first);
         assert_eq!(running_socket(&folder), None);
@@ -417,24 +418,27 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_announced_is_found_and_a_link_that_was_left_takes_no_data_along() {
+    fn a_registered_folder_is_found_and_removing_a_stale_link_keeps_its_data() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         let mut held = in_folder(&temporary.path().join("mine")).expect("free");
-        held.announce();
+        held.register_running();
         let (folder, link) = (held.folder().to_owned(), held.link.clone().expect("announced"));
         let other = runtime_folder().join(format!("{}-older", std::process::id()));
         std::os::unix::fs::symlink(&folder, &other).expect("as an earlier life leaves it");
-        assert_eq!(running_sockets().iter().filter(|socket| **socket == folder.join(SOCKET)).count(), 1);
-        held.hosts("somebody's").expect("told");
-        assert_eq!((socket_of("somebody's"), socket_of("nobody's")), (Some(folder.join(SOCKET)), None));
+        assert_eq!(running_sockets().iter().filter(|socket| **socket == folder.join(SOCKET_FILE)).count(), 1);
+        held.record_cluster_id("somebody's").expect("told");
+        assert_eq!(
+            (socket_of_cluster("somebody's"), socket_of_cluster("nobody's")),
+            (Some(folder.join(SOCKET_FILE)), None)
+        );
         fs::remove_file(other).expect("made just now");
-        sweep(&runtime_folder());
+        remove_stale_folders(&runtime_folder());
         assert!(link.is_symlink(), "it runs");
         drop(held);
-        assert!(!link.is_symlink() && !running_sockets().contains(&folder.join(SOCKET)));
+        assert!(!link.is_symlink() && !running_sockets().contains(&folder.join(SOCKET_FILE)));
         std::os::unix::fs::symlink(&folder, &link).expect("as a process that was killed leaves it");
-        sweep(&runtime_folder());
-        assert!(!link.is_symlink() && folder.join(MARK).is_file());
+        remove_stale_folders(&runtime_folder());
+        assert!(!link.is_symlink() && folder.join(MARKER_FILE).is_file());
     }
 
     #[test]
@@ -448,7 +452,7 @@ mod tests {
     #[test]
     fn a_first_start_that_was_cut_short_can_be_made_again() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
-        fs::write(temporary.path().join(LOCK), "").expect("written");
+        fs::write(temporary.path().join(LOCK_FILE), "").expect("written");
         let unfinished = temporary.path().join("kafkarium.json.next");
         fs::write(&unfinished, "{\"for").expect("written");
         drop(in_folder(temporary.path()).expect("taken"));
@@ -459,40 +463,47 @@ mod tests {
     #[test]
     fn a_mark_that_a_loss_of_power_left_empty_costs_no_data() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
-        fs::write(temporary.path().join(MARK), "").expect("written");
+        fs::write(temporary.path().join(MARKER_FILE), "").expect("written");
         fs::write(temporary.path().join("thesis.txt"), "years of work").expect("written");
         assert!(matches!(in_folder(temporary.path()), Err(DataDirError::NotOurs { .. })));
-        fs::write(temporary.path().join(ROSTER), "{}").expect("written");
+        fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
         drop(in_folder(temporary.path()).expect("ours"));
-        let mark = kept::read::<Mark>(&temporary.path().join(MARK)).expect("readable").expect("written anew");
+        let mark = durable_file::read_json::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
+            .expect("readable")
+            .expect("written anew");
         assert_eq!(mark.format, FORMAT);
     }
 
     #[test]
     fn the_mark_rises_with_the_format_so_that_an_older_program_refuses() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
-        fs::write(temporary.path().join(MARK), r#"{"format":1}"#).expect("written");
+        fs::write(temporary.path().join(MARKER_FILE), r#"{"format":1}"#).expect("written");
         drop(in_folder(temporary.path()).expect("ours"));
-        let text = fs::read_to_string(temporary.path().join(MARK)).expect("there");
+        let text = fs::read_to_string(temporary.path().join(MARKER_FILE)).expect("there");
         assert!(text.contains(&format!("\"format\": {FORMAT}")), "{text}");
     }
 
     #[test]
     fn only_several_log_directories_raise_the_mark_and_a_reset_lowers_it() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
-        let format = || kept::read::<Mark>(&temporary.path().join(MARK)).ok().flatten().map(|mark| mark.format);
+        let format = || {
+            durable_file::read_json::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
+                .ok()
+                .flatten()
+                .map(|mark| mark.format)
+        };
         let held = in_folder(temporary.path()).expect("free");
-        held.admit_log_dirs(1).expect("written");
+        held.upgrade_for_log_dirs(1).expect("written");
         assert_eq!(format(), Some(FORMAT));
-        held.admit_log_dirs(2).expect("written");
+        held.upgrade_for_log_dirs(2).expect("written");
         drop(held);
         let held = in_folder(temporary.path()).expect("free again");
         assert_eq!(format(), Some(DIRS_FORMAT));
         fs::create_dir_all(temporary.path().join("broker-1/log-dir-2")).expect("made");
-        fs::write(temporary.path().join(ROSTER), "{}").expect("written");
+        fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
         drop(held);
-        fs::write(temporary.path().join(MARK), "").expect("written");
-        fs::write(kept::copy_of(&temporary.path().join(MARK)), "").expect("written");
+        fs::write(temporary.path().join(MARKER_FILE), "").expect("written");
+        fs::write(durable_file::copy_path(&temporary.path().join(MARKER_FILE)), "").expect("written");
         let held = in_folder(temporary.path()).expect("ours");
         assert_eq!(format(), Some(DIRS_FORMAT), "the directories are there, whatever the mark says");
         held.reset().expect("reset");
@@ -502,7 +513,7 @@ mod tests {
     #[test]
     fn a_newer_layout_is_refused() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
-        fs::write(temporary.path().join(MARK), r#"{"format":99}"#).expect("written");
+        fs::write(temporary.path().join(MARKER_FILE), r#"{"format":99}"#).expect("written");
         assert!(matches!(in_folder(temporary.path()), Err(DataDirError::Newer { format: 99, .. })));
     }
 
@@ -519,27 +530,27 @@ mod tests {
         held.reset().expect("reset");
         let mut left: Vec<_> = fs::read_dir(&folder).expect("read").flatten().map(|entry| entry.file_name()).collect();
         left.sort_unstable();
-        assert_eq!(left, [MARK, "kafkarium.json.copy", LOCK]);
+        assert_eq!(left, [MARKER_FILE, "kafkarium.json.copy", LOCK_FILE]);
         assert!(elsewhere.join("keep").exists());
         drop(held);
         drop(in_folder(&folder).expect("usable after a reset"));
     }
 
     #[test]
-    fn the_dead_are_swept_and_the_living_are_not() {
+    fn only_folders_of_dead_processes_are_removed() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         let dead = temporary.path().join("dead");
         drop(in_folder(&dead).expect("taken"));
         let alive = in_folder(&temporary.path().join("alive")).expect("taken");
         fs::create_dir(temporary.path().join("other")).expect("made");
-        sweep(temporary.path());
+        remove_stale_folders(temporary.path());
         assert!(!dead.exists() && alive.folder().exists() && temporary.path().join("other").exists());
     }
 
     #[test]
     fn an_ephemeral_folder_goes_with_its_holder() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
-        let held = DataDir::take(&temporary.path().join("x"), true).expect("taken");
+        let held = DataDir::acquire(&temporary.path().join("x"), true).expect("taken");
         let folder = held.folder().to_owned();
         assert!(folder.exists());
         drop(held);

@@ -2,9 +2,9 @@
 //!
 //! Invariant: names and fields keep their meanings; new ones can be added.
 
-use crate::engine::log::Cleaned;
+use crate::engine::log::CleanerStats;
 use crate::engine::observe::EventKind::{
-    AuthenticationFailed, AuthorizationFailed, ClientThrottled, LeadsWithLoss, LogDamaged, LogWhole, StoreDamaged,
+    AuthenticationFailed, AuthorizationFailed, ClientThrottled, LeadsWithLoss, LogDamaged, LogRepaired, StoreDamaged,
 };
 use crate::engine::observe::{ElectionReason, EventKind, GroupEvent, QuorumRole, TransactionEvent, TruncationReason};
 use crate::protocol::ids::{PartitionId, TopicId};
@@ -31,7 +31,7 @@ pub fn describe<'n>(kind: &EventKind, name_of: &dyn Fn(TopicId) -> Option<&'n st
         EventKind::BrokerFenced { broker } => ("broker_fenced", json!({"subject": broker})),
         EventKind::BrokerUnfenced { broker } => ("broker_unfenced", json!({"subject": broker})),
         EventKind::ShutdownBegan => ("shutdown_began", json!({})),
-        EventKind::QuorumRole { from, to, epoch, leader, why } => {
+        EventKind::QuorumRole { from, to, epoch, leader, reason: why } => {
             ("quorum_role", json!({"from": role(*from), "to": role(*to), "epoch": epoch, "leader": leader, "why": why}))
         }
         EventKind::Voted { epoch, candidate } => ("voted", json!({"epoch": epoch, "candidate": candidate})),
@@ -75,7 +75,7 @@ pub fn describe<'n>(kind: &EventKind, name_of: &dyn Fn(TopicId) -> Option<&'n st
         EventKind::LogStartMoved { partition, to } => {
             ("log_start_moved", json!({"partition": name(partition), "to": to}))
         }
-        EventKind::LogCleaned { partition, end, done } => ("log_cleaned", cleaned(&name(partition), *end, done)),
+        EventKind::LogCleaned { partition, end, stats } => ("log_cleaned", cleaned(&name(partition), *end, stats)),
         EventKind::NotEnoughReplicas { partition } => ("not_enough_replicas", json!({"partition": name(partition)})),
         EventKind::Appended { partition, leader_epoch, first, last, .. } => (
             "appended",
@@ -88,7 +88,7 @@ pub fn describe<'n>(kind: &EventKind, name_of: &dyn Fn(TopicId) -> Option<&'n st
         EventKind::Transaction(event) => transaction(event, name),
         ClientThrottled { .. } | AuthenticationFailed { .. } | AuthorizationFailed { .. } => of_client(kind),
         EventKind::StorageFailed { reason } => ("storage_failed", json!({"reason": reason})),
-        StoreDamaged { .. } | LogDamaged { .. } | LogWhole { .. } | LeadsWithLoss { .. } => damage(kind, name),
+        StoreDamaged { .. } | LogDamaged { .. } | LogRepaired { .. } | LeadsWithLoss { .. } => damage(kind, name),
     }
 }
 
@@ -123,16 +123,16 @@ fn of_client(kind: &EventKind) -> (&'static str, Value) {
 /// What a store has lost, and what became of it.
 fn damage(kind: &EventKind, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
     match kind {
-        EventKind::StoreDamaged { everything, why } => {
-            ("store_damaged", json!({"everything": everything, "reason": why}))
+        EventKind::StoreDamaged { everything, reason } => {
+            ("store_damaged", json!({"everything": everything, "reason": reason}))
         }
-        EventKind::LogDamaged { partition, from, until, is_certain, why } => (
+        EventKind::LogDamaged { partition, from, until, is_certain, reason } => (
             "log_damaged",
             json!({
-                "partition": name(partition), "from": from, "until": until, "is_certain": is_certain, "reason": why,
+                "partition": name(partition), "from": from, "until": until, "is_certain": is_certain, "reason": reason,
             }),
         ),
-        EventKind::LogWhole { partition } => ("log_whole", json!({"partition": name(partition)})),
+        EventKind::LogRepaired { partition } => ("log_whole", json!({"partition": name(partition)})),
         EventKind::LeadsWithLoss { partition, from, until, is_certain } => (
             "leads_with_loss",
             json!({"partition": name(partition), "from": from, "until": until, "is_certain": is_certain}),
@@ -141,7 +141,7 @@ fn damage(kind: &EventKind, name: impl Fn(&PartitionId) -> String) -> (&'static 
     }
 }
 
-fn cleaned(partition: &str, end: i64, done: &Cleaned) -> Value {
+fn cleaned(partition: &str, end: i64, done: &CleanerStats) -> Value {
     json!({
         "partition": partition, "end": end, "records_before": done.records_before, "records_after": done.records_after,
         "bytes_before": done.bytes_before, "bytes_after": done.bytes_after,

@@ -1,14 +1,14 @@
 //! The options of a cluster, for the command line, tests and the simulator.
 //!
-//! Invariants: plain data. [`ClusterOptions::check`] accepts only what the hosts can start.
+//! Invariants: plain data. [`ClusterOptions::validate`] accepts only what the hosts can start.
 //!
 //! Not here: the console's options, and the syntax of options (`cli`).
 
 use crate::cluster::hosts::racks::Racks;
-use crate::cluster::security::showcase::ClientAuth;
-use crate::common::admin::settings::Protocol;
-use crate::common::language::values::{Setting, Size, Speed};
-use crate::engine::access::Mechanism;
+use crate::cluster::security::cert_resolver::ClientAuth;
+use crate::common::admin::client_config::SecurityProtocol;
+use crate::common::language::values::{ByteSize, Setting, Speed};
+use crate::engine::access::SaslMechanism;
 use crate::engine::config::Timing;
 use crate::protocol::ids::{BrokerId, LogDir};
 use std::net::{IpAddr, Ipv4Addr};
@@ -39,7 +39,7 @@ impl Durability {
 
 /// Where a cluster's data lie.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum DataPlace {
+pub enum DataLocation {
     /// In the user's data folder.
     #[default]
     Default,
@@ -51,14 +51,14 @@ pub enum DataPlace {
 
 /// A second port of each broker, whose clients know the cluster by another name: a further one of Kafka's `advertised.listeners`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SecondName {
+pub struct AdvertisedListener {
     /// The host name or address that clients on these ports receive, without brackets.
     pub host: String,
     /// Broker 1's second port; the others follow by their ids.
     pub first_port: u16,
 }
 
-impl SecondName {
+impl AdvertisedListener {
     /// A broker's second port.
     pub fn port_of(&self, broker: BrokerId) -> u16 {
         self.first_port.saturating_add(u16::try_from(broker.0 - 1).unwrap_or(0))
@@ -71,7 +71,7 @@ pub struct ListenerOptions {
     /// Its name in `listeners`.
     pub name: String,
     /// What is spoken there.
-    pub protocol: Protocol,
+    pub protocol: SecurityProtocol,
     /// The host name or address that its clients receive, without brackets; `None`: that of the plain listener.
     pub host: Option<String>,
     /// Broker 1's port, the others follow; 0: each takes a free one.
@@ -79,29 +79,29 @@ pub struct ListenerOptions {
     /// Whether clients show a certificate.
     pub client_auth: ClientAuth,
     /// How clients log in, where they do.
-    pub mechanisms: Vec<Mechanism>,
+    pub mechanisms: Vec<SaslMechanism>,
 }
 
 impl ListenerOptions {
     /// The default distance of the secured ports from the plain ones.
-    const SECURE_DISTANCE: u16 = 1_000;
+    const SECURE_PORT_OFFSET: u16 = 1_000;
 
     /// The listener of `--secure`: TLS and a login. `first_port`: `None` for the usual distance from the plain ports, which begin at `plain`.
     pub fn secure(first_port: Option<u16>, plain: u16) -> ListenerOptions {
-        let usual = if plain == 0 { 0 } else { plain.saturating_add(ListenerOptions::SECURE_DISTANCE) };
+        let usual = if plain == 0 { 0 } else { plain.saturating_add(ListenerOptions::SECURE_PORT_OFFSET) };
         ListenerOptions {
             name: "SASL_SSL".to_owned(),
-            protocol: Protocol::SaslSsl,
+            protocol: SecurityProtocol::SaslSsl,
             host: None,
             first_port: first_port.unwrap_or(usual),
             client_auth: ClientAuth::None,
-            mechanisms: vec![Mechanism::ScramSha512, Mechanism::ScramSha256, Mechanism::Plain],
+            mechanisms: vec![SaslMechanism::ScramSha512, SaslMechanism::ScramSha256, SaslMechanism::Plain],
         }
     }
 
     /// Whether it has TLS or a login.
     pub fn is_secured(&self) -> bool {
-        self.protocol != Protocol::Plaintext
+        self.protocol != SecurityProtocol::Plaintext
     }
 }
 
@@ -125,7 +125,7 @@ pub struct ClusterOptions {
     /// The host name or address that clients receive, without brackets; `None` is the address listened on.
     pub advertise: Option<String>,
     /// Second ports, for clients that know the cluster by another name.
-    pub second_name: Option<SecondName>,
+    pub advertised_listener: Option<AdvertisedListener>,
     /// Listeners beside the plain one.
     pub listeners: Vec<ListenerOptions>,
     /// Whether users with passwords and rights are made, and files for their clients.
@@ -137,9 +137,9 @@ pub struct ClusterOptions {
     /// Broker settings by Kafka's name, the last of a name counts.
     pub settings: Vec<Setting>,
     /// Where the data lie.
-    pub place: DataPlace,
+    pub data_location: DataLocation,
     /// Bytes of records kept in memory in mode `memory`, over all brokers; retention sees to it.
-    pub memory_limit: Option<Size>,
+    pub memory_limit: Option<ByteSize>,
     /// How fast time runs at the start.
     pub speed: Speed,
     /// Whether the demo workload runs: a stream of orders and a group of two readers.
@@ -157,13 +157,13 @@ impl Default for ClusterOptions {
             listen: IpAddr::V4(Ipv4Addr::LOCALHOST),
             secured_listen: None,
             advertise: None,
-            second_name: None,
+            advertised_listener: None,
             listeners: Vec::new(),
             is_secure: false,
             durability: Durability::Process,
             timing: Timing::Lab,
             settings: Vec::new(),
-            place: DataPlace::Default,
+            data_location: DataLocation::Default,
             memory_limit: None,
             speed: Speed::NORMAL,
             demo_load: false,
@@ -176,7 +176,7 @@ impl ClusterOptions {
     pub const MAX_BROKERS: u8 = 9;
 
     /// How many brokers vote in the metadata quorum.
-    pub fn voters(&self) -> u8 {
+    pub fn voter_count(&self) -> u8 {
         self.controllers.unwrap_or(if self.brokers < 3 { 1 } else { 3 })
     }
 
@@ -221,12 +221,12 @@ impl ClusterOptions {
     }
 
     /// Whether a cluster can be started with these; the reason if not.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         if !(1..=Self::MAX_BROKERS).contains(&self.brokers) {
             return Err(format!("{} brokers: there can be 1 to {}", self.brokers, Self::MAX_BROKERS));
         }
-        if !(1..=self.brokers).contains(&self.voters()) {
-            return Err(format!("{} controllers: there can be 1 to {}, the brokers", self.voters(), self.brokers));
+        if !(1..=self.brokers).contains(&self.voter_count()) {
+            return Err(format!("{} controllers: there can be 1 to {}, the brokers", self.voter_count(), self.brokers));
         }
         if self.log_dirs.is_some_and(|count| !(1..=LogDir::MAX).contains(&count)) {
             return Err(format!("a broker can have 1 to {} log directories", LogDir::MAX));
@@ -234,7 +234,7 @@ impl ClusterOptions {
         if self.first_port != 0 && self.first_port.checked_add(u16::from(self.brokers) - 1).is_none() {
             return Err(format!("{} brokers from port {} on: ports end at 65535", self.brokers, self.first_port));
         }
-        self.check_ports()?;
+        self.validate_ports()?;
         if !(100..=1_000).contains(&self.speed.permille) {
             return Err(format!("speed {}: a live cluster runs at 1 to 0.1", self.speed));
         }
@@ -250,9 +250,9 @@ impl ClusterOptions {
 
 impl ClusterOptions {
     /// Whether no two listeners want the same ports.
-    fn check_ports(&self) -> Result<(), String> {
+    fn validate_ports(&self) -> Result<(), String> {
         let count = u16::from(self.brokers);
-        let second = self.second_name.iter().map(|name| ("second".to_owned(), name.first_port));
+        let second = self.advertised_listener.iter().map(|name| ("second".to_owned(), name.first_port));
         let further = self.listeners.iter().map(|listener| (listener.name.clone(), listener.first_port));
         let mut taken = vec![("first".to_owned(), self.first_port)];
         for (name, first) in second.chain(further) {
@@ -277,8 +277,8 @@ mod tests {
     #[test]
     fn what_cannot_be_started_is_refused() {
         let options = ClusterOptions::default();
-        let second = |first_port| Some(SecondName { host: "lab".to_owned(), first_port });
-        assert_eq!(options.check(), Ok(()));
+        let second = |first_port| Some(AdvertisedListener { host: "lab".to_owned(), first_port });
+        assert_eq!(options.validate(), Ok(()));
         for wrong in [
             ClusterOptions { brokers: 0, ..options.clone() },
             ClusterOptions { brokers: 10, ..options.clone() },
@@ -287,17 +287,17 @@ mod tests {
             ClusterOptions { log_dirs: Some(0), ..options.clone() },
             ClusterOptions { log_dirs: Some(9), ..options.clone() },
             ClusterOptions { first_port: 65_534, ..options.clone() },
-            ClusterOptions { second_name: second(0), ..options.clone() },
-            ClusterOptions { second_name: second(9_094), ..options.clone() },
-            ClusterOptions { second_name: second(65_534), ..options.clone() },
+            ClusterOptions { advertised_listener: second(0), ..options.clone() },
+            ClusterOptions { advertised_listener: second(9_094), ..options.clone() },
+            ClusterOptions { advertised_listener: second(65_534), ..options.clone() },
             ClusterOptions { speed: Speed { permille: 99 }, ..options.clone() },
-            ClusterOptions { memory_limit: Some(Size(1 << 30)), ..options.clone() },
+            ClusterOptions { memory_limit: Some(ByteSize(1 << 30)), ..options.clone() },
         ] {
-            assert!(wrong.check().is_err(), "{wrong:?}");
+            assert!(wrong.validate().is_err(), "{wrong:?}");
         }
-        assert_eq!(ClusterOptions { first_port: 65_533, ..options.clone() }.check(), Ok(()));
-        assert_eq!(ClusterOptions { second_name: second(9_095), ..options.clone() }.check(), Ok(()));
-        assert_eq!((options.voters(), ClusterOptions { brokers: 2, ..options }.voters()), (3, 1));
+        assert_eq!(ClusterOptions { first_port: 65_533, ..options.clone() }.validate(), Ok(()));
+        assert_eq!(ClusterOptions { advertised_listener: second(9_095), ..options.clone() }.validate(), Ok(()));
+        assert_eq!((options.voter_count(), ClusterOptions { brokers: 2, ..options }.voter_count()), (3, 1));
     }
 
     #[test]
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_told_a_host_they_can_reach() {
+    fn the_advertised_host_is_reachable() {
         let options = ClusterOptions::default();
         assert_eq!(options.advertised_host(), "127.0.0.1");
         let everywhere = ClusterOptions { listen: IpAddr::V4(Ipv4Addr::UNSPECIFIED), ..options };

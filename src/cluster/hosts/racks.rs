@@ -9,18 +9,18 @@ use serde_json::Value;
 use std::fmt;
 use std::str::FromStr;
 
-/// See the module. Empty: brokers have none.
+/// The rack names of `--racks`, assigned to brokers round-robin. Empty: brokers have none.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Racks(Vec<String>);
 
 impl Racks {
     /// The rack of the broker at a place, counted from 0.
-    pub fn of(&self, place: usize) -> Option<&String> {
-        self.0.get(place % self.0.len().max(1))
+    pub fn rack_at(&self, index: usize) -> Option<&String> {
+        self.0.get(index % self.0.len().max(1))
     }
 
     /// The rack for one more broker: the first of those with the fewest.
-    pub fn for_another<'a>(taken: impl IntoIterator<Item = Option<&'a String>>) -> Option<String> {
+    pub fn least_used<'a>(taken: impl IntoIterator<Item = Option<&'a String>>) -> Option<String> {
         let mut counts: SortedMap<&String, usize> = SortedMap::new();
         for rack in taken.into_iter().flatten() {
             *counts.entry(rack).or_default() += 1;
@@ -30,15 +30,15 @@ impl Racks {
 }
 
 /// The brokers of each rack, in words and as data; `None` if no broker has one.
-pub fn told<'a>(brokers: impl Iterator<Item = (BrokerId, Option<&'a str>)>) -> Option<(String, Value)> {
+pub fn describe<'a>(brokers: impl Iterator<Item = (BrokerId, Option<&'a str>)>) -> Option<(String, Value)> {
     let mut racks: SortedMap<&str, Vec<String>> = SortedMap::new();
     let mut data = serde_json::Map::new();
     for (broker, rack) in brokers.filter_map(|(broker, rack)| Some((broker, rack?))) {
         racks.entry(rack).or_default().push(broker.to_string());
         data.insert(broker.to_string(), Value::from(rack));
     }
-    let words: Vec<String> = racks.iter().map(|(rack, ids)| format!("{rack}: {}", ids.join(", "))).collect();
-    (!words.is_empty()).then(|| (format!("racks with their brokers: {}", words.join("; ")), Value::Object(data)))
+    let lines: Vec<String> = racks.iter().map(|(rack, ids)| format!("{rack}: {}", ids.join(", "))).collect();
+    (!lines.is_empty()).then(|| (format!("racks with their brokers: {}", lines.join("; ")), Value::Object(data)))
 }
 
 impl FromStr for Racks {
@@ -65,13 +65,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn brokers_get_racks_in_turn_and_another_one_where_the_fewest_are() {
+    fn racks_are_assigned_round_robin_and_a_new_broker_gets_the_least_used() {
         let racks: Racks = "a, b,c".parse().expect("racks");
-        let given: Vec<Option<&String>> = (0..5).map(|place| racks.of(place)).collect();
+        let given: Vec<Option<&String>> = (0..5).map(|index| racks.rack_at(index)).collect();
         assert_eq!(given.iter().flatten().map(|rack| rack.as_str()).collect::<String>(), "abcab");
-        assert_eq!(Racks::for_another(given).as_deref(), Some("c"));
-        assert_eq!(Racks::for_another([None, None]), None);
+        assert_eq!(Racks::least_used(given).as_deref(), Some("c"));
+        assert_eq!(Racks::least_used([None, None]), None);
         assert_eq!(("".parse(), "a,,b".parse::<Racks>().is_err()), (Ok(Racks::default()), true));
-        assert_eq!((Racks::default().of(1), racks.to_string().as_str()), (None, "a,b,c"));
+        assert_eq!((Racks::default().rack_at(1), racks.to_string().as_str()), (None, "a,b,c"));
     }
 }

@@ -5,21 +5,21 @@
 //!
 //! Not here: the file format (`observation::file`), and going back in time (`tui`).
 
-use crate::common::language::{Command, CommandDoc, Completion, Outcome, ProduceDraft, catalogue, complete};
+use crate::common::language::{Command, CommandDoc, CommandOutcome, Completion, ProduceDraft, command_docs, complete};
 use crate::common::picture::observation::Observer;
 use crate::common::picture::observation::file::Recording;
 use crate::common::picture::observation::recorder::Recorder;
 use crate::common::picture::view::{
-    Capabilities, Change, ClockMode, ClusterPort, ClusterView, CommandId, CommandReply, Consequence, ReadRequest,
-    TailBatch, TailId, TopicSummary, ViewRequest,
+    Capabilities, ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, PredictedEffect, ReadRequest,
+    TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
 };
 use std::sync::Arc;
 
 /// The reply to a command that changes something.
-const OVER: &str = "this is a recording, which is read-only";
+const READ_ONLY_ERROR: &str = "this is a recording, which is read-only";
 
-/// See the module.
-pub struct RecordedPort {
+/// The console's read-only backend for a recording.
+pub struct RecordingBackend {
     recorder: Recorder,
     /// The last moment, with everything that happened until then.
     present: Observer,
@@ -28,50 +28,50 @@ pub struct RecordedPort {
     replies: Vec<CommandReply>,
 }
 
-impl RecordedPort {
+impl RecordingBackend {
     /// Shows a recording; `name` says where it is from.
-    pub fn open(recording: Recording, name: &str) -> RecordedPort {
+    pub fn open(recording: Recording, name: &str) -> RecordingBackend {
         let (recorder, mut present) = recording.open();
         present.reopen(name, Capabilities { recall: true, ..Capabilities::default() });
         // Commands of the console itself need no cluster.
-        let commands = catalogue().into_iter().filter(|doc| Command::is_console_verb(&doc.name));
-        RecordedPort { recorder, present, commands: commands.collect(), last_id: 0, replies: Vec::new() }
+        let commands = command_docs().into_iter().filter(|doc| Command::is_console_verb(&doc.name));
+        RecordingBackend { recorder, present, commands: commands.collect(), last_id: 0, replies: Vec::new() }
     }
 
-    fn refuse(&mut self, line: &str) -> CommandId {
+    fn reject(&mut self, line: &str) -> CommandId {
         self.last_id += 1;
-        let (id, reason) = (CommandId(self.last_id), OVER.to_owned());
-        let outcome = Outcome::Failed { reason, next: String::new() };
+        let (id, reason) = (CommandId(self.last_id), READ_ONLY_ERROR.to_owned());
+        let outcome = CommandOutcome::Failed { reason, next: String::new() };
         self.replies.push(CommandReply { id, line: line.to_owned(), outcome });
         id
     }
 }
 
-impl ClusterPort for RecordedPort {
-    fn view(&mut self, want: &ViewRequest) -> Arc<ClusterView> {
-        let past = want.at_ms.and_then(|at_ms| self.recorder.recall(&mut self.present, want, at_ms));
+impl ConsoleBackend for RecordingBackend {
+    fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
+        let past = request.at_ms.and_then(|at_ms| self.recorder.view_at(&mut self.present, request, at_ms));
         let mut view = past.unwrap_or_else(|| {
-            let recorded = self.recorder.until_now();
-            ClusterView { recorded, clock: ClockMode::Paused { stale_ms: None }, ..self.present.view(want) }
+            let recorded = self.recorder.range_until_now();
+            ClusterView { recorded, clock: ClockMode::Paused { stale_ms: None }, ..self.present.view(request) }
         });
         // A view has those of its own time.
-        view.host = self.present.host_facts();
+        view.host = self.present.host_info();
         Arc::new(view)
     }
 
-    fn changed(&mut self) -> Change {
-        self.present.changed()
+    fn changed(&mut self) -> ViewChange {
+        self.present.change_since_view()
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
-        self.refuse(line)
+        self.reject(line)
     }
 
     fn replies(&mut self) -> Vec<CommandReply> {
         std::mem::take(&mut self.replies)
     }
 
-    fn consequence(&self, _line: &str) -> Option<Consequence> {
+    fn predict_effect(&self, _line: &str) -> Option<PredictedEffect> {
         None
     }
 
@@ -88,14 +88,14 @@ impl ClusterPort for RecordedPort {
     }
 
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
-        self.present.topics(containing, limit)
+        self.present.topic_summaries(containing, limit)
     }
 
     fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
-        self.refuse(&format!("produce {}", draft.topic))
+        self.reject(&format!("produce {}", draft.topic))
     }
 
-    fn open_reader(&mut self, _want: &ReadRequest) -> TailId {
+    fn open_reader(&mut self, _request: &ReadRequest) -> TailId {
         TailId(0)
     }
 

@@ -6,85 +6,89 @@
 //!
 //! Not here: commands (each host's `execute`), and the view (`observation`).
 
-use crate::cluster::sql::inquiry::Inquiry;
-use crate::cluster::sql::own::Witness;
+use crate::cluster::sql::repeating_query::RepeatingQuery;
+use crate::cluster::sql::system_tables::EventSource;
 use crate::cluster::workload::Workload;
-use crate::common::language::{Execute, Outcome, ProduceDraft, Reply, run_line};
+use crate::common::language::{CommandExecutor, CommandOutcome, ProduceDraft, Reply, run_line};
 use crate::common::picture::view::{CommandId, CommandReply, ReadRequest, SqlState, TailId};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::Builder;
 use std::time::Duration;
 
 /// Commands that only a simulated cluster can execute. A console of brokers on sockets does not offer them.
-pub(super) const IN_WORLDS_ONLY: [&str; 7] =
+pub(super) const SIM_ONLY_COMMANDS: [&str; 7] =
     ["step", "rewind", "branch", "message deliver", "message drop", "message delay", "break"];
 
 /// Answers, from any thread.
 #[derive(Debug)]
-struct Answers<T>(Sender<T>, Receiver<T>);
+struct ReplyChannel<T>(Sender<T>, Receiver<T>);
 
-impl<T> Default for Answers<T> {
-    fn default() -> Answers<T> {
-        let (answer, answers) = channel();
-        Answers(answer, answers)
+impl<T> Default for ReplyChannel<T> {
+    fn default() -> ReplyChannel<T> {
+        let (sender, receiver) = channel();
+        ReplyChannel(sender, receiver)
     }
 }
 
-/// See the module.
+/// The commands, record readers and SQL query that a console has running against brokers on sockets.
 #[derive(Debug, Default)]
-pub(super) struct Requests {
+pub(super) struct ConsoleRequests {
     last_id: u64,
-    replies: Answers<CommandReply>,
-    /// The reply that ended [`Requests::await_reply`].
+    replies: ReplyChannel<CommandReply>,
+    /// The reply that ended [`ConsoleRequests::await_reply`].
     awaited: Option<CommandReply>,
     /// Readers that are open.
     tails: Vec<TailId>,
     /// Answers to lines that the console runs by itself.
-    tapped: Answers<(String, Reply)>,
-    inquiry: Option<Inquiry>,
+    background_replies: ReplyChannel<(String, Reply)>,
+    sql_query: Option<RepeatingQuery>,
 }
 
-impl Requests {
+impl ConsoleRequests {
     fn next_id(&mut self) -> CommandId {
         self.last_id += 1;
         CommandId(self.last_id)
     }
 
     /// Answers a line at once.
-    pub(super) fn answer(&mut self, line: &str, outcome: Outcome) -> CommandId {
+    pub(super) fn reply_now(&mut self, line: &str, outcome: CommandOutcome) -> CommandId {
         let id = self.next_id();
         drop(self.replies.0.send(CommandReply { id, line: line.to_owned(), outcome }));
         id
     }
 
     /// Runs some work on a thread of its own, and answers a line with its result.
-    pub(super) fn run(&mut self, line: &str, work: impl FnOnce() -> Outcome + Send + 'static) -> CommandId {
-        let (id, answer, told) = (self.next_id(), self.replies.0.clone(), line.to_owned());
+    pub(super) fn spawn_command(
+        &mut self,
+        line: &str,
+        work: impl FnOnce() -> CommandOutcome + Send + 'static,
+    ) -> CommandId {
+        let (id, sender, owned_line) = (self.next_id(), self.replies.0.clone(), line.to_owned());
         let thread = Builder::new().name("command".to_owned()).spawn(move || {
             let outcome = work();
             // The console may be gone.
-            drop(answer.send(CommandReply { id, line: told, outcome }));
+            drop(sender.send(CommandReply { id, line: owned_line, outcome }));
         });
         if let Err(error) = thread {
-            let outcome = Outcome::Failed { reason: error.to_string(), next: String::new() };
+            let outcome = CommandOutcome::Failed { reason: error.to_string(), next: String::new() };
             drop(self.replies.0.send(CommandReply { id, line: line.to_owned(), outcome }));
         }
         id
     }
 
-    /// Writes records; `refusal`: why that is not allowed.
-    pub(super) fn produce(&mut self, workload: &Workload, draft: &ProduceDraft, refusal: Option<String>) -> CommandId {
+    /// Writes records; `error`: why that is not allowed.
+    pub(super) fn produce(&mut self, workload: &Workload, draft: &ProduceDraft, error: Option<String>) -> CommandId {
         let line = format!("produce {}", draft.topic);
-        if let Some(reason) = refusal {
-            return self.answer(&line, Outcome::Failed { reason, next: String::new() });
+        if let Some(reason) = error {
+            return self.reply_now(&line, CommandOutcome::Failed { reason, next: String::new() });
         }
-        let (id, answer) = (self.next_id(), self.replies.0.clone());
+        let (id, sender) = (self.next_id(), self.replies.0.clone());
         workload.send(draft, move |sent| {
             let outcome = match sent {
-                Ok(summary) => Outcome::Done { summary, output: Vec::new() },
-                Err(reason) => Outcome::Failed { reason, next: String::new() },
+                Ok(summary) => CommandOutcome::Done { summary, output: Vec::new() },
+                Err(reason) => CommandOutcome::Failed { reason, next: String::new() },
             };
-            drop(answer.send(CommandReply { id, line, outcome }));
+            drop(sender.send(CommandReply { id, line, outcome }));
         });
         id
     }
@@ -102,8 +106,8 @@ impl Requests {
     }
 
     /// Starts reading records.
-    pub(super) fn open_reader(&mut self, workload: &Workload, want: &ReadRequest) -> TailId {
-        let id = workload.open_reader(want);
+    pub(super) fn open_reader(&mut self, workload: &Workload, request: &ReadRequest) -> TailId {
+        let id = workload.open_reader(request);
         self.tails.push(id);
         id
     }
@@ -119,30 +123,36 @@ impl Requests {
         std::mem::take(&mut self.tails).into_iter().for_each(|tail| workload.close_tail(tail));
     }
 
-    /// Runs a line that the user has not typed. [`Requests::tapped`] returns its answer.
-    pub(super) fn tap(&self, line: &str, cluster: impl Execute + 'static) {
-        let (answer, asked) = (self.tapped.0.clone(), line.to_owned());
-        let ask = move || {
-            let reply = run_line(&asked, &cluster);
-            drop(answer.send((asked, reply)));
+    /// Runs a line that the user has not typed. [`ConsoleRequests::tapped`] returns its answer.
+    pub(super) fn run_in_background(&self, line: &str, cluster: impl CommandExecutor + 'static) {
+        let (sender, owned_line) = (self.background_replies.0.clone(), line.to_owned());
+        let work = move || {
+            let reply = run_line(&owned_line, &cluster);
+            drop(sender.send((owned_line, reply)));
         };
-        if let Err(error) = Builder::new().name("question".to_owned()).spawn(ask) {
-            drop(self.tapped.0.send((line.to_owned(), Reply::failed(error.to_string()))));
+        if let Err(error) = Builder::new().name("question".to_owned()).spawn(work) {
+            drop(self.background_replies.0.send((line.to_owned(), Reply::failed(error.to_string()))));
         }
     }
 
     /// The oldest answer to such a line that was not returned yet, with its line.
-    pub(super) fn tapped(&self) -> Option<(String, Reply)> {
-        self.tapped.1.try_recv().ok()
+    pub(super) fn take_background_reply(&self) -> Option<(String, Reply)> {
+        self.background_replies.1.try_recv().ok()
     }
 
-    /// Repeats an SQL query, with at least `rest` between two answers. `None` ends it.
-    pub(super) fn ask_sql(&mut self, workload: &Workload, query: Option<&str>, rest: Duration, witness: Witness) {
-        self.inquiry = query.map(|query| Inquiry::begin(workload, query, rest, witness));
+    /// Repeats an SQL query, with at least `interval` between two results. `None` ends it.
+    pub(super) fn set_sql_query(
+        &mut self,
+        workload: &Workload,
+        query: Option<&str>,
+        interval: Duration,
+        witness: EventSource,
+    ) {
+        self.sql_query = query.map(|query| RepeatingQuery::start(workload, query, interval, witness));
     }
 
     /// The state of that query.
-    pub(super) fn sql(&self) -> Option<SqlState> {
-        self.inquiry.as_ref().map(Inquiry::state)
+    pub(super) fn sql_state(&self) -> Option<SqlState> {
+        self.sql_query.as_ref().map(RepeatingQuery::state)
     }
 }

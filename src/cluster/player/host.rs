@@ -3,59 +3,59 @@
 //!
 //! Not here: the sequence of a lesson (`play`).
 
-use super::play::is_same;
+use super::play::is_same_output;
 use crate::cluster::hosts::live::LiveCluster;
-use crate::cluster::hosts::sim::run::Run;
+use crate::cluster::hosts::sim::run::SimRun;
 use crate::cluster::hosts::sim::run::plan_file::PlanFile;
 use crate::cluster::hosts::sim::run::timeline::Timeline;
-use crate::common::language::predicate::{Checked, Facts};
-use crate::common::language::{Command, Execute, Predicate, Reply};
-use crate::common::picture::story::{Demo, Line};
-use crate::engine::controller::statics::set_static;
+use crate::common::language::predicate::{ClusterQuery, PredicateResult};
+use crate::common::language::{Command, CommandExecutor, Predicate, Reply};
+use crate::common::picture::lesson_model::{Lesson, LessonLine};
+use crate::engine::controller::static_config::set_static;
 use crate::sorted::SortedSet;
 use std::time::{Duration, Instant};
 
-/// How long output of our live brokers may take to match the demo's.
-const EVENTUALLY: Duration = Duration::from_secs(10);
+/// How long the output of live brokers may take to match the lesson's.
+const MATCH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// A cluster that a lesson runs on: simulated, live or attached.
 pub trait LessonHost {
-    /// Carries out a command; returns when it is done.
+    /// Executes a command and waits for its reply.
     fn execute(&mut self, command: Command) -> Reply;
     /// Lets time pass.
-    fn pass(&mut self, time: Duration);
+    fn advance_time(&mut self, time: Duration);
     /// How much time has passed since it began.
     fn elapsed(&self) -> Duration;
-    /// Whether a statement is true now, and what is.
-    fn check(&mut self, claim: &Predicate) -> Checked;
-    /// Whether the same demo always has exactly the same output.
-    fn is_exact(&self) -> bool;
-    /// How long output may take to match the demo's, where it is not exact.
-    fn patience(&self) -> Duration {
-        EVENTUALLY
+    /// Checks a predicate against the cluster's current state.
+    fn check(&mut self, claim: &Predicate) -> PredicateResult;
+    /// Whether a lesson always has exactly the same output on this host.
+    fn is_deterministic(&self) -> bool;
+    /// How long output may take to match the lesson's on a host that is not deterministic.
+    fn match_timeout(&self) -> Duration {
+        MATCH_TIMEOUT
     }
     /// Whether its output for a line agrees with that of the lesson.
-    fn agrees(&self, _line: &Line, answer: &str, expected: &str) -> bool {
-        is_same(answer, expected)
+    fn output_matches(&self, _line: &LessonLine, output: &str, expected: &str) -> bool {
+        is_same_output(output, expected)
     }
-    /// A rule that the cluster broke, in words.
-    fn broken(&self) -> Option<String>;
-    /// A copy on which something can be tried that is forgotten afterwards; `None` where there can be none.
-    fn copy(&self) -> Option<SimHost>;
+    /// The invariant that the cluster violated, if any.
+    fn violation(&self) -> Option<String>;
+    /// An independent copy of the cluster; `None` if this host cannot be copied.
+    fn fork(&self) -> Option<SimHost>;
 }
 
-/// The simulated run that a demo is played in, at its beginning.
-pub fn run_of(demo: &Demo) -> Run {
-    let mut run = match &demo.plan {
-        Some(plan) => PlanFile::read(plan).expect("a plan that was read with its demo").run(),
-        None => Run::open_with(demo.seed, i32::from(demo.brokers), |config| {
-            for setting in &demo.settings {
+/// The simulated run in which a lesson starts.
+pub fn initial_run(lesson: &Lesson) -> SimRun {
+    let mut run = match &lesson.plan {
+        Some(plan) => PlanFile::parse(plan).expect("a plan that was read with its demo").to_run(),
+        None => SimRun::interactive_with(lesson.seed, i32::from(lesson.brokers), |config| {
+            for setting in &lesson.settings {
                 set_static(config, &setting.key, &setting.value).expect("settings that were read with their demo");
             }
         }),
     };
-    if demo.is_secure {
-        run.world.expired = Some(SortedSet::new());
+    if lesson.is_secure {
+        run.world.expired_certs = Some(SortedSet::new());
     }
     run
 }
@@ -66,9 +66,9 @@ pub struct SimHost {
 }
 
 impl SimHost {
-    /// The simulated cluster of a demo at its beginning.
-    pub fn of(demo: &Demo) -> SimHost {
-        SimHost { timeline: Timeline::new(run_of(demo)) }
+    /// The simulated cluster at the start of a lesson.
+    pub fn from_lesson(lesson: &Lesson) -> SimHost {
+        SimHost { timeline: Timeline::new(initial_run(lesson)) }
     }
 
     /// Its cluster, and what was done to it.
@@ -79,64 +79,64 @@ impl SimHost {
 
 impl LessonHost for SimHost {
     fn execute(&mut self, command: Command) -> Reply {
-        OnTimeline(&mut self.timeline).execute(command)
+        TimelineHost(&mut self.timeline).execute(command)
     }
 
-    fn pass(&mut self, time: Duration) {
-        OnTimeline(&mut self.timeline).pass(time);
+    fn advance_time(&mut self, time: Duration) {
+        TimelineHost(&mut self.timeline).advance_time(time);
     }
 
     fn elapsed(&self) -> Duration {
         Duration::from_millis(self.timeline.now().as_millis())
     }
 
-    fn check(&mut self, claim: &Predicate) -> Checked {
-        OnTimeline(&mut self.timeline).check(claim)
+    fn check(&mut self, claim: &Predicate) -> PredicateResult {
+        TimelineHost(&mut self.timeline).check(claim)
     }
 
-    fn is_exact(&self) -> bool {
+    fn is_deterministic(&self) -> bool {
         true
     }
 
-    fn broken(&self) -> Option<String> {
-        self.timeline.broken().map(ToString::to_string)
+    fn violation(&self) -> Option<String> {
+        self.timeline.violation().map(ToString::to_string)
     }
 
-    fn copy(&self) -> Option<SimHost> {
+    fn fork(&self) -> Option<SimHost> {
         Some(SimHost { timeline: self.timeline.clone() })
     }
 }
 
-/// A simulated cluster with another owner.
-pub struct OnTimeline<'a>(pub &'a mut Timeline);
+/// A simulated cluster whose timeline is borrowed.
+pub struct TimelineHost<'a>(pub &'a mut Timeline);
 
-impl LessonHost for OnTimeline<'_> {
+impl LessonHost for TimelineHost<'_> {
     fn execute(&mut self, command: Command) -> Reply {
-        self.0.command(command)
+        self.0.execute(command)
     }
 
-    fn pass(&mut self, time: Duration) {
+    fn advance_time(&mut self, time: Duration) {
         let end = self.0.now() + time;
-        self.0.run_to_or_broken(end);
+        self.0.run_to_or_violation(end);
     }
 
     fn elapsed(&self) -> Duration {
         Duration::from_millis(self.0.now().as_millis())
     }
 
-    fn check(&mut self, claim: &Predicate) -> Checked {
-        claim.check(self.0.world() as &dyn Facts)
+    fn check(&mut self, claim: &Predicate) -> PredicateResult {
+        claim.check(self.0.world() as &dyn ClusterQuery)
     }
 
-    fn is_exact(&self) -> bool {
+    fn is_deterministic(&self) -> bool {
         true
     }
 
-    fn broken(&self) -> Option<String> {
-        self.0.broken().map(ToString::to_string)
+    fn violation(&self) -> Option<String> {
+        self.0.violation().map(ToString::to_string)
     }
 
-    fn copy(&self) -> Option<SimHost> {
+    fn fork(&self) -> Option<SimHost> {
         Some(SimHost { timeline: self.0.clone() })
     }
 }
@@ -144,46 +144,48 @@ impl LessonHost for OnTimeline<'_> {
 /// A live cluster.
 pub struct LiveHost {
     cluster: LiveCluster,
-    began: Instant,
+    started_at: Instant,
 }
 
 impl LiveHost {
     /// A cluster that runs and is ready.
     pub fn new(cluster: LiveCluster) -> LiveHost {
-        LiveHost { cluster, began: Instant::now() }
+        LiveHost { cluster, started_at: Instant::now() }
     }
 }
 
 impl LessonHost for LiveHost {
     fn execute(&mut self, command: Command) -> Reply {
-        Execute::execute(&self.cluster, command)
+        CommandExecutor::execute(&self.cluster, command)
     }
 
-    fn pass(&mut self, time: Duration) {
+    fn advance_time(&mut self, time: Duration) {
         std::thread::sleep(time);
     }
 
     fn elapsed(&self) -> Duration {
-        self.began.elapsed()
+        self.started_at.elapsed()
     }
 
-    fn check(&mut self, claim: &Predicate) -> Checked {
-        let reply = Execute::execute(&self.cluster, Command::Expect { predicate: claim.clone() });
+    fn check(&mut self, claim: &Predicate) -> PredicateResult {
+        let reply = CommandExecutor::execute(&self.cluster, Command::Expect { predicate: claim.clone() });
         match reply {
-            Reply::Done { text, .. } => Checked { holds: true, seen: text.trim_end_matches('.').to_owned() },
-            Reply::Failed { reason, .. } => Checked { holds: false, seen: reason },
+            Reply::Done { text, .. } => {
+                PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }
+            }
+            Reply::Failed { reason, .. } => PredicateResult { holds: false, observed: reason },
         }
     }
 
-    fn is_exact(&self) -> bool {
+    fn is_deterministic(&self) -> bool {
         false
     }
 
-    fn broken(&self) -> Option<String> {
+    fn violation(&self) -> Option<String> {
         None
     }
 
-    fn copy(&self) -> Option<SimHost> {
+    fn fork(&self) -> Option<SimHost> {
         None
     }
 }

@@ -5,25 +5,25 @@
 //! Not here: going back, which is impossible with real sockets, and simulated clusters (`lesson`).
 
 use super::host::LiveHost;
-use super::reading::Reading;
-use crate::cluster::hosts::live::{LessonOnSockets, LiveCluster};
-use crate::common::picture::story::Demo;
-use crate::common::picture::view::{LessonState, LessonView, Turn};
+use super::progress::LessonProgress;
+use crate::cluster::hosts::live::{LiveCluster, LiveLessonDriver};
+use crate::common::picture::lesson_model::Lesson;
+use crate::common::picture::view::{LessonAction, LessonState, LessonView};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// What is shown of it, and whether that is new.
+/// The lesson's latest view, and whether it changed since it was last read.
 #[derive(Debug)]
-struct Shown {
+struct SharedView {
     view: LessonView,
     is_new: bool,
 }
 
-/// See the module.
+/// The handle of a lesson that a thread plays on a live cluster.
 #[derive(Debug)]
 pub struct LiveLesson {
-    turns: Sender<Turn>,
-    shown: Arc<Mutex<Shown>>,
+    actions: Sender<LessonAction>,
+    shared_view: Arc<Mutex<SharedView>>,
 }
 
 impl LiveLesson {
@@ -31,71 +31,77 @@ impl LiveLesson {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn open(demo: Arc<Demo>, cluster: LiveCluster) -> std::io::Result<LiveLesson> {
-        let reading = Reading::new(demo);
-        let shown = Arc::new(Mutex::new(Shown { view: reading.view(), is_new: true }));
-        let (turns, taken) = channel();
-        let theirs = Arc::clone(&shown);
+    pub fn open(lesson: Arc<Lesson>, cluster: LiveCluster) -> std::io::Result<LiveLesson> {
+        let progress = LessonProgress::new(lesson);
+        let shared_view = Arc::new(Mutex::new(SharedView { view: progress.view(), is_new: true }));
+        let (actions, receiver) = channel();
+        let thread_view = Arc::clone(&shared_view);
         std::thread::Builder::new()
             .name("lesson".to_owned())
-            .spawn(move || read(reading, &mut LiveHost::new(cluster), &taken, &theirs))?;
-        Ok(LiveLesson { turns, shown })
+            .spawn(move || run_lesson(progress, &mut LiveHost::new(cluster), &receiver, &thread_view))?;
+        Ok(LiveLesson { actions, shared_view })
     }
 }
 
-impl LessonOnSockets for LiveLesson {
-    fn turn(&self, turn: Turn) {
+impl LiveLessonDriver for LiveLesson {
+    fn handle_action(&self, action: LessonAction) {
         // Without the thread the cluster is gone, and the console ends soon.
-        let _ = self.turns.send(turn);
+        let _ = self.actions.send(action);
     }
 
     fn view(&self) -> LessonView {
-        let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
-        shown.is_new = false;
-        shown.view.clone()
+        let mut shared_view = self.shared_view.lock().unwrap_or_else(PoisonError::into_inner);
+        shared_view.is_new = false;
+        shared_view.view.clone()
     }
 
     fn has_changed(&self) -> bool {
-        self.shown.lock().unwrap_or_else(PoisonError::into_inner).is_new
+        self.shared_view.lock().unwrap_or_else(PoisonError::into_inner).is_new
     }
 }
 
 /// Plays a lesson until its handle is dropped.
-fn read(mut reading: Reading, host: &mut LiveHost, turns: &Receiver<Turn>, shown: &Mutex<Shown>) {
-    let show = |reading: &Reading| {
-        *shown.lock().unwrap_or_else(PoisonError::into_inner) = Shown { view: reading.view(), is_new: true };
+fn run_lesson(
+    mut progress: LessonProgress,
+    host: &mut LiveHost,
+    actions: &Receiver<LessonAction>,
+    shared_view: &Mutex<SharedView>,
+) {
+    let show = |progress: &LessonProgress| {
+        *shared_view.lock().unwrap_or_else(PoisonError::into_inner) =
+            SharedView { view: progress.view(), is_new: true };
     };
-    if reading.tell(host) {
-        go_on(&mut reading, host, &show);
+    if progress.show_text(host) {
+        advance(&mut progress, host, &show);
     }
-    show(&reading);
-    while let Ok(turn) = turns.recv() {
-        match (turn, reading.state()) {
-            (Turn::Choose(choice), _) => reading.choose(choice),
-            (Turn::Next, LessonState::Asks) => reading.reveal(),
-            (Turn::Next, LessonState::Waits) => {
-                reading.turn_page();
-                go_on(&mut reading, host, &show);
+    show(&progress);
+    while let Ok(action) = actions.recv() {
+        match (action, progress.state()) {
+            (LessonAction::Choose(choice), _) => progress.choose(choice),
+            (LessonAction::Next, LessonState::Asking) => progress.reveal(),
+            (LessonAction::Next, LessonState::Waiting) => {
+                progress.mark_read();
+                advance(&mut progress, host, &show);
                 // Keys that were pressed too early were not meant for the next step.
-                while turns.try_recv().is_ok() {}
+                while actions.try_recv().is_ok() {}
             }
             _ => {}
         }
-        show(&reading);
+        show(&progress);
     }
 }
 
 /// Executes the next lines and shows the text after them, up to the next stop.
-fn go_on(reading: &mut Reading, host: &mut LiveHost, show: &impl Fn(&Reading)) {
+fn advance(progress: &mut LessonProgress, host: &mut LiveHost, show: &impl Fn(&LessonProgress)) {
     loop {
-        while reading.begin_line().is_some() {
-            show(reading);
-            reading.play(host);
-            if !reading.runs() {
+        while progress.begin_line().is_some() {
+            show(progress);
+            progress.play_line(host);
+            if !progress.is_running() {
                 return;
             }
         }
-        if !reading.tell(host) {
+        if !progress.show_text(host) {
             return;
         }
     }

@@ -5,36 +5,36 @@
 //!
 //! Not here: the lessons themselves (`common::lessons`), and how they are shown (`cli`, `tui`).
 
-mod answers;
 mod attached;
 mod host;
-mod lesson;
-mod lesson_port;
-mod live_lesson;
-mod play;
-mod reading;
 #[cfg(test)]
-mod staged_tests;
+mod interactive_tests;
+mod lesson_backend;
+mod live_lesson;
+mod outputs;
+mod play;
+mod progress;
+mod sim_lesson;
 
 use super::hosts::sim::run::plan_file::PlanFile;
-use crate::common::lessons::Mistake;
-use crate::common::picture::story::Demo;
+use crate::common::lessons::LessonParseError;
+use crate::common::picture::lesson_model::Lesson;
 
-pub use answers::with_answers;
-pub use attached::{AttachedHost, NodeCommand, obstacle};
+pub use attached::{AttachedLessonHost, NodeCommand, unplayable_reason};
 pub use host::{LessonHost, LiveHost, SimHost};
-pub use lesson::{Lesson, staged};
-pub use lesson_port::LessonPort;
+pub use lesson_backend::LessonBackend;
 pub use live_lesson::LiveLesson;
-pub use play::{Mismatch, Next, Player};
+pub use outputs::with_outputs;
+pub use play::{LessonMismatch, LessonPlayer, NextStep};
+pub use sim_lesson::{SimLesson, interactive_sim};
 
 /// Reads a demo, also one that is played in the run of a seed.
 ///
 /// # Errors
 /// The first mistake.
-pub fn read(file: &str, source: &str) -> Result<Demo, Mistake> {
-    Demo::parse_with(file, source, |plan| {
-        let plan = PlanFile::read(plan)?;
+pub fn parse_lesson(file: &str, source: &str) -> Result<Lesson, LessonParseError> {
+    Lesson::parse_with(file, source, |plan| {
+        let plan = PlanFile::parse(plan)?;
         Ok((plan.options.seed, u8::try_from(plan.brokers()).expect("a few brokers")))
     })
 }

@@ -1,53 +1,55 @@
 //! Plays a lesson on a cluster, one part at a time: a heading, a paragraph, a command, a question.
 //!
-//! Invariants: a part that the cluster contradicts is a [`Mismatch`], and ends the lesson. On a simulated cluster the
-//! output has to match exactly, elsewhere within the host's [patience](LessonHost::patience). Hidden commands change
+//! Invariants: a part that the cluster contradicts is a [`LessonMismatch`], and ends the lesson. On a simulated cluster the
+//! output has to match exactly, elsewhere within the host's [patience](LessonHost::match_timeout). Hidden commands change
 //! nothing: they run on a copy of the cluster, or, where no copy is possible, only if they only read.
 //!
 //! Not here: the display, and the reader's speed.
 
 use super::host::LessonHost;
 use crate::common::language::{Command, Reply};
-use crate::common::picture::story::{Action, Block, Demo, Line, Paragraph, Part, Passage, Span};
+use crate::common::picture::lesson_model::{
+    CommandBlock, Lesson, LessonLine, LineAction, Paragraph, ScenePart, ShownPart, TextSpan,
+};
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a cluster without exact output is asked until it agrees with the demo.
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// The interval between checks on a host that is not deterministic.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What comes next in a demo.
+/// The kind of a lesson's next step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Next<'a> {
+pub enum NextStep<'a> {
     /// A heading.
     Scene,
     /// A paragraph.
     Text,
     /// A command, or time that passes.
-    Line(&'a Line),
+    Line(&'a LessonLine),
     /// Something is asked.
     Question,
     /// Nothing.
     End,
 }
 
-/// A demo and a cluster disagree.
+/// A difference between what a lesson expects and what the cluster does.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Mismatch {
-    /// The demo's file.
+pub struct LessonMismatch {
+    /// The lesson's file.
     pub file: String,
     /// The line, from 1.
     pub line: usize,
-    /// What the demo says.
+    /// What the lesson expects.
     pub expected: String,
     /// What the cluster shows.
-    pub seen: String,
+    pub actual: String,
     /// The seed of the simulated cluster; `None` on a live one.
     pub seed: Option<u64>,
 }
 
-impl fmt::Display for Mismatch {
+impl fmt::Display for LessonMismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lines = |f: &mut fmt::Formatter<'_>, what: &str, text: &str| {
             if text.contains('\n') {
@@ -58,7 +60,7 @@ impl fmt::Display for Mismatch {
         };
         write!(f, "{}:{}: the cluster says otherwise", self.file, self.line)?;
         lines(f, "expected", &self.expected)?;
-        lines(f, "seen", &self.seen)?;
+        lines(f, "seen", &self.actual)?;
         match self.seed {
             Some(seed) => write!(f, "\n  seed: {seed}"),
             None => Ok(()),
@@ -66,85 +68,87 @@ impl fmt::Display for Mismatch {
     }
 }
 
-/// Where a beat is: the scene, its part, and the line of a block.
+/// The position of a step: its scene, its part, and its line in a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Position {
+enum StepPosition {
     Scene(usize),
     Part(usize, usize),
     Line(usize, usize, usize),
 }
 
-/// See the module.
+/// Plays a lesson step by step on a host, and checks its claims and expected outputs.
 #[derive(Debug, Clone)]
-pub struct Player {
-    demo: Arc<Demo>,
-    beats: Vec<Position>,
+pub struct LessonPlayer {
+    lesson: Arc<Lesson>,
+    steps: Vec<StepPosition>,
     /// Scene and part of each aside, after how many beats.
     asides: Vec<(usize, usize, usize)>,
-    next: usize,
+    play_next: usize,
     /// Whether output is stored instead of compared.
-    takes_answers: bool,
-    answers: Vec<(Range<usize>, String)>,
+    records_outputs: bool,
+    outputs: Vec<(Range<usize>, String)>,
 }
 
-impl Player {
-    /// At the beginning of a demo.
-    pub fn new(demo: Arc<Demo>) -> Player {
-        let (mut beats, mut asides) = (Vec::new(), Vec::new());
-        for (scene_at, scene) in demo.scenes.iter().enumerate() {
-            beats.push(Position::Scene(scene_at));
+impl LessonPlayer {
+    /// A player at the start of a lesson.
+    pub fn new(lesson: Arc<Lesson>) -> LessonPlayer {
+        let (mut steps, mut asides) = (Vec::new(), Vec::new());
+        for (scene_at, scene) in lesson.scenes.iter().enumerate() {
+            steps.push(StepPosition::Scene(scene_at));
             for (part_at, part) in scene.parts.iter().enumerate() {
                 match part {
-                    Part::Done(block) => {
-                        beats.extend((0..block.lines.len()).map(|line| Position::Line(scene_at, part_at, line)));
+                    ScenePart::Commands(block) => {
+                        steps.extend((0..block.lines.len()).map(|line| StepPosition::Line(scene_at, part_at, line)));
                     }
-                    Part::Told(_) | Part::Asked(_) => beats.push(Position::Part(scene_at, part_at)),
-                    Part::Aside(_) => asides.push((beats.len(), scene_at, part_at)),
+                    ScenePart::Text(_) | ScenePart::Question(_) => steps.push(StepPosition::Part(scene_at, part_at)),
+                    ScenePart::HiddenCommands(_) => asides.push((steps.len(), scene_at, part_at)),
                 }
             }
         }
-        Player { demo, beats, asides, next: 0, takes_answers: false, answers: Vec::new() }
+        LessonPlayer { lesson, steps, asides, play_next: 0, records_outputs: false, outputs: Vec::new() }
     }
 
-    /// The same, with answers taken from the cluster: what [`Player::updated`] writes.
-    pub fn updating(demo: Arc<Demo>) -> Player {
-        Player { takes_answers: true, ..Player::new(demo) }
+    /// A player that records the cluster's outputs for [`LessonPlayer::updated_source`] instead of comparing them.
+    pub fn updating(lesson: Arc<Lesson>) -> LessonPlayer {
+        LessonPlayer { records_outputs: true, ..LessonPlayer::new(lesson) }
     }
 
     /// The same without asides, which would delay a reader: only a check of the demo needs them.
-    pub fn for_reader(demo: Arc<Demo>) -> Player {
-        Player { asides: Vec::new(), ..Player::new(demo) }
+    pub fn for_reader(lesson: Arc<Lesson>) -> LessonPlayer {
+        LessonPlayer { asides: Vec::new(), ..LessonPlayer::new(lesson) }
     }
 
-    pub fn demo(&self) -> &Arc<Demo> {
-        &self.demo
+    pub fn lesson(&self) -> &Arc<Lesson> {
+        &self.lesson
     }
 
-    /// How many beats were played, and how many there are.
+    /// How many steps were played, and how many there are.
     pub fn progress(&self) -> (usize, usize) {
-        (self.next, self.beats.len())
+        (self.play_next, self.steps.len())
     }
 
-    /// What the next beat is.
-    pub fn peek(&self) -> Next<'_> {
-        let Some(beat) = self.beats.get(self.next) else { return Next::End };
-        match *beat {
-            Position::Scene(_) => Next::Scene,
-            Position::Part(scene, part) => match &self.demo.scenes[scene].parts[part] {
-                Part::Asked(_) => Next::Question,
-                Part::Told(_) | Part::Done(_) | Part::Aside(_) => Next::Text,
+    /// The kind of the next step.
+    pub fn peek(&self) -> NextStep<'_> {
+        let Some(step) = self.steps.get(self.play_next) else { return NextStep::End };
+        match *step {
+            StepPosition::Scene(_) => NextStep::Scene,
+            StepPosition::Part(scene, part) => match &self.lesson.scenes[scene].parts[part] {
+                ScenePart::Question(_) => NextStep::Question,
+                ScenePart::Text(_) | ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => NextStep::Text,
             },
-            Position::Line(scene, part, line) => match &self.demo.scenes[scene].parts[part] {
-                Part::Done(block) => Next::Line(&block.lines[line]),
-                Part::Told(_) | Part::Asked(_) | Part::Aside(_) => unreachable!("only a block has lines"),
+            StepPosition::Line(scene, part, line) => match &self.lesson.scenes[scene].parts[part] {
+                ScenePart::Commands(block) => NextStep::Line(&block.lines[line]),
+                ScenePart::Text(_) | ScenePart::Question(_) | ScenePart::HiddenCommands(_) => {
+                    unreachable!("only a block has lines")
+                }
             },
         }
     }
 
-    /// The scene of the last beat that was played, by its place.
+    /// The index of the scene of the last played step.
     pub fn scene(&self) -> usize {
-        match self.beats[self.next.saturating_sub(1)] {
-            Position::Scene(scene) | Position::Part(scene, _) | Position::Line(scene, ..) => scene,
+        match self.steps[self.play_next.saturating_sub(1)] {
+            StepPosition::Scene(scene) | StepPosition::Part(scene, _) | StepPosition::Line(scene, ..) => scene,
         }
     }
 
@@ -152,17 +156,19 @@ impl Player {
     ///
     /// # Errors
     /// If a rule was broken meanwhile.
-    pub fn skip(&mut self, host: &dyn LessonHost) -> Option<Result<Passage, Mismatch>> {
-        let Next::Line(line) = self.peek() else { return None };
-        let told = Passage::Did { line: line.clone(), answer: String::new() };
-        self.next += 1;
-        Some(self.unless_broken(told, host))
+    pub fn skip_line(&mut self, host: &dyn LessonHost) -> Option<Result<ShownPart, LessonMismatch>> {
+        let NextStep::Line(line) = self.peek() else { return None };
+        let passage = ShownPart::Command { line: line.clone(), output: String::new() };
+        self.play_next += 1;
+        Some(self.check_violation(passage, host))
     }
 
-    fn unless_broken(&self, told: Passage, host: &dyn LessonHost) -> Result<Passage, Mismatch> {
-        match host.broken() {
-            Some(rule) => Err(self.mismatch(line_of(&told), "every rule of the cluster to hold".into(), rule, host)),
-            None => Ok(told),
+    fn check_violation(&self, passage: ShownPart, host: &dyn LessonHost) -> Result<ShownPart, LessonMismatch> {
+        match host.violation() {
+            Some(rule) => {
+                Err(self.mismatch(line_number(&passage), "every rule of the cluster to hold".into(), rule, host))
+            }
+            None => Ok(passage),
         }
     }
 
@@ -170,136 +176,146 @@ impl Player {
     ///
     /// # Errors
     /// If the cluster contradicts the demo.
-    pub fn next(&mut self, host: &mut dyn LessonHost) -> Option<Result<Passage, Mismatch>> {
-        let beat = *self.beats.get(self.next)?;
-        self.next += 1;
-        let demo = Arc::clone(&self.demo);
-        let told = match beat {
-            Position::Scene(scene) => Ok(Passage::Scene(demo.scenes[scene].title.clone())),
-            Position::Part(scene, part) => match &demo.scenes[scene].parts[part] {
-                Part::Told(paragraph) => self.tell(paragraph, host),
-                Part::Asked(question) => Ok(Passage::Asked(question.clone())),
-                Part::Done(_) | Part::Aside(_) => unreachable!("only text and questions"),
+    pub fn play_next(&mut self, host: &mut dyn LessonHost) -> Option<Result<ShownPart, LessonMismatch>> {
+        let step = *self.steps.get(self.play_next)?;
+        self.play_next += 1;
+        let lesson = Arc::clone(&self.lesson);
+        let passage = match step {
+            StepPosition::Scene(scene) => Ok(ShownPart::Scene(lesson.scenes[scene].title.clone())),
+            StepPosition::Part(scene, part) => match &lesson.scenes[scene].parts[part] {
+                ScenePart::Text(paragraph) => self.play_paragraph(paragraph, host),
+                ScenePart::Question(question) => Ok(ShownPart::Question(question.clone())),
+                ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => unreachable!("only text and questions"),
             },
-            Position::Line(scene, part, line) => {
-                let Part::Done(block) = &demo.scenes[scene].parts[part] else { unreachable!("only a block has lines") };
-                self.act(block, line, host)
+            StepPosition::Line(scene, part, line) => {
+                let ScenePart::Commands(block) = &lesson.scenes[scene].parts[part] else {
+                    unreachable!("only a block has lines")
+                };
+                self.play_line(block, line, host)
             }
         };
-        let told = told.and_then(|told| self.unless_broken(told, host));
-        Some(told.and_then(|told| self.try_out(host).map(|()| told)))
+        let passage = passage.and_then(|passage| self.check_violation(passage, host));
+        Some(passage.and_then(|passage| self.run_asides(host).map(|()| passage)))
     }
 
-    /// Tries the asides that follow the last beat.
-    fn try_out(&mut self, host: &mut dyn LessonHost) -> Result<(), Mismatch> {
-        let demo = Arc::clone(&self.demo);
+    /// Runs the asides that follow the last step.
+    fn run_asides(&mut self, host: &mut dyn LessonHost) -> Result<(), LessonMismatch> {
+        let lesson = Arc::clone(&self.lesson);
         // They are in the order of the beats that they follow.
-        let first = self.asides.partition_point(|(after, ..)| *after < self.next);
-        let here = self.asides[first..].iter().take_while(|(after, ..)| *after == self.next);
+        let first = self.asides.partition_point(|(after, ..)| *after < self.play_next);
+        let here = self.asides[first..].iter().take_while(|(after, ..)| *after == self.play_next);
         for (_, scene, part) in here.copied().collect::<Vec<(usize, usize, usize)>>() {
-            let Part::Aside(block) = &demo.scenes[scene].parts[part] else { unreachable!("only asides are kept") };
-            let mut copy = host.copy();
-            if copy.is_none() && !block.lines.iter().all(only_asks) {
+            let ScenePart::HiddenCommands(block) = &lesson.scenes[scene].parts[part] else {
+                unreachable!("only asides are kept")
+            };
+            let mut copy = host.fork();
+            if copy.is_none() && !block.lines.iter().all(is_read_only) {
                 continue;
             }
             for at in 0..block.lines.len() {
                 match &mut copy {
-                    Some(copy) => self.act(block, at, copy),
-                    None => self.act(block, at, host),
+                    Some(copy) => self.play_line(block, at, copy),
+                    None => self.play_line(block, at, host),
                 }?;
             }
         }
         Ok(())
     }
 
-    /// The demo's text with the answers that were taken.
-    pub fn updated(&self) -> String {
-        let mut source = self.demo.source.clone();
-        for (range, answer) in self.answers.iter().rev() {
-            source.replace_range(range.clone(), &format!("{answer}\n"));
+    /// The lesson's source with the recorded outputs.
+    pub fn updated_source(&self) -> String {
+        let mut source = self.lesson.source.clone();
+        for (range, output) in self.outputs.iter().rev() {
+            source.replace_range(range.clone(), &format!("{output}\n"));
         }
         source
     }
 
-    fn mismatch(&self, line: usize, expected: String, seen: String, host: &dyn LessonHost) -> Mismatch {
-        let seed = host.is_exact().then_some(self.demo.seed);
-        Mismatch { file: self.demo.file.clone(), line, expected, seen, seed }
+    fn mismatch(&self, line: usize, expected: String, actual: String, host: &dyn LessonHost) -> LessonMismatch {
+        let seed = host.is_deterministic().then_some(self.lesson.seed);
+        LessonMismatch { file: self.lesson.file.clone(), line, expected, actual, seed }
     }
 
     /// Plays a paragraph, whose claims have to be true.
-    fn tell(&self, paragraph: &Paragraph, host: &mut dyn LessonHost) -> Result<Passage, Mismatch> {
+    fn play_paragraph(&self, paragraph: &Paragraph, host: &mut dyn LessonHost) -> Result<ShownPart, LessonMismatch> {
         for span in &paragraph.spans {
-            let Span::Claim(claim, text) = span else { continue };
+            let TextSpan::Claim(claim, text) = span else { continue };
             let mut verdict = host.check(claim);
-            let end = host.elapsed() + host.patience();
-            while !verdict.holds && !host.is_exact() && host.elapsed() < end {
-                host.pass(AGAIN_AFTER);
+            let end = host.elapsed() + host.match_timeout();
+            while !verdict.holds && !host.is_deterministic() && host.elapsed() < end {
+                host.advance_time(RETRY_INTERVAL);
                 verdict = host.check(claim);
             }
             if !verdict.holds {
-                return Err(self.mismatch(paragraph.line, text.clone(), verdict.seen, host));
+                return Err(self.mismatch(paragraph.line, text.clone(), verdict.observed, host));
             }
         }
-        Ok(Passage::Text(paragraph.clone()))
+        Ok(ShownPart::Text(paragraph.clone()))
     }
 
     /// Plays a line of a block; the last one's answer is compared.
-    fn act(&mut self, block: &Block, at: usize, host: &mut dyn LessonHost) -> Result<Passage, Mismatch> {
+    fn play_line(
+        &mut self,
+        block: &CommandBlock,
+        at: usize,
+        host: &mut dyn LessonHost,
+    ) -> Result<ShownPart, LessonMismatch> {
         let line = &block.lines[at];
         let expected = block.expected.as_ref().filter(|_| at + 1 == block.lines.len());
-        let Action::Command(command) = &line.action else {
-            if let Action::Pass(time) = &line.action {
-                host.pass(*time);
+        let LineAction::Command(command) = &line.action else {
+            if let LineAction::Advance(time) = &line.action {
+                host.advance_time(*time);
             }
-            return Ok(Passage::Did { line: line.clone(), answer: String::new() });
+            return Ok(ShownPart::Command { line: line.clone(), output: String::new() });
         };
-        let ask = |host: &mut dyn LessonHost| {
-            let answer = answer_of(host.execute((**command).clone()));
-            if !line.is_refused {
-                return answer;
+        let execute = |host: &mut dyn LessonHost| {
+            let output = reply_text(host.execute((**command).clone()));
+            if !line.must_fail {
+                return output;
             }
-            match answer {
+            match output {
                 Err(reason) => Ok(reason),
-                Ok(answer) => Err(format!("it was not refused: {answer}")),
+                Ok(output) => Err(format!("it was not refused: {output}")),
             }
         };
-        let mut answer = ask(host);
-        let end = host.elapsed() + host.patience();
-        let is_as = |answer: &Result<String, String>, host: &dyn LessonHost| {
-            let agrees = |answer: &str| expected.is_none_or(|expected| host.agrees(line, answer, &expected.text));
-            answer.as_ref().is_ok_and(|answer| agrees(answer))
+        let mut output = execute(host);
+        let end = host.elapsed() + host.match_timeout();
+        let is_expected = |output: &Result<String, String>, host: &dyn LessonHost| {
+            let agrees =
+                |output: &str| expected.is_none_or(|expected| host.output_matches(line, output, &expected.text));
+            output.as_ref().is_ok_and(|output| agrees(output))
         };
-        while !host.is_exact() && command.is_question() && !is_as(&answer, host) && host.elapsed() < end {
-            host.pass(AGAIN_AFTER);
-            answer = ask(host);
+        while !host.is_deterministic() && command.is_query() && !is_expected(&output, host) && host.elapsed() < end {
+            host.advance_time(RETRY_INTERVAL);
+            output = execute(host);
         }
-        let is_right = is_as(&answer, host);
-        match (answer, expected) {
+        let is_right = is_expected(&output, host);
+        match (output, expected) {
             (Err(reason), _) => Err(self.mismatch(line.number, line.text.clone(), reason, host)),
-            (Ok(answer), Some(expected)) if self.takes_answers => {
-                self.answers.push((expected.range.clone(), answer.clone()));
-                Ok(Passage::Did { line: line.clone(), answer })
+            (Ok(output), Some(expected)) if self.records_outputs => {
+                self.outputs.push((expected.range.clone(), output.clone()));
+                Ok(ShownPart::Command { line: line.clone(), output })
             }
-            (Ok(answer), Some(expected)) if !is_right => {
-                Err(self.mismatch(expected.line, expected.text.clone(), answer, host))
+            (Ok(output), Some(expected)) if !is_right => {
+                Err(self.mismatch(expected.line, expected.text.clone(), output, host))
             }
-            (Ok(answer), _) => Ok(Passage::Did { line: line.clone(), answer }),
+            (Ok(output), _) => Ok(ShownPart::Command { line: line.clone(), output }),
         }
     }
 }
 
 /// Whether a line changes nothing.
-fn only_asks(line: &Line) -> bool {
-    matches!(&line.action, Action::Command(command) if command.is_question() || matches!(**command, Command::Wait { .. }))
+fn is_read_only(line: &LessonLine) -> bool {
+    matches!(&line.action, LineAction::Command(command) if command.is_query() || matches!(**command, Command::Wait { .. }))
 }
 
-/// Whether two answers are the same to a reader: editors leave and take blanks at the ends of lines.
-pub(super) fn is_same(answer: &str, expected: &str) -> bool {
-    answer.lines().map(str::trim_end).eq(expected.lines().map(str::trim_end))
+/// Whether two outputs are equal apart from trailing whitespace.
+pub(super) fn is_same_output(output: &str, expected: &str) -> bool {
+    output.lines().map(str::trim_end).eq(expected.lines().map(str::trim_end))
 }
 
 /// A reply's text without trailing spaces, or its reason.
-fn answer_of(reply: Reply) -> Result<String, String> {
+fn reply_text(reply: Reply) -> Result<String, String> {
     match reply {
         Reply::Done { text, .. } => {
             let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
@@ -309,12 +325,12 @@ fn answer_of(reply: Reply) -> Result<String, String> {
     }
 }
 
-fn line_of(told: &Passage) -> usize {
-    match told {
-        Passage::Scene(_) => 1,
-        Passage::Text(paragraph) => paragraph.line,
-        Passage::Did { line, .. } => line.number,
-        Passage::Asked(question) => question.line,
+fn line_number(passage: &ShownPart) -> usize {
+    match passage {
+        ShownPart::Scene(_) => 1,
+        ShownPart::Text(paragraph) => paragraph.line,
+        ShownPart::Command { line, .. } => line.number,
+        ShownPart::Question(question) => question.line,
     }
 }
 
@@ -323,92 +339,93 @@ mod tests {
     use super::*;
     use crate::cluster::player::SimHost;
 
-    const DEMO: &str = "---\ntitle: The leader dies\nteaches: election\nneeds: 3 brokers\nseed: 7\n---\n\
+    const LESSON: &str = "---\ntitle: The leader dies\nteaches: election\nneeds: 3 brokers\nseed: 7\n---\n\
         Every partition has one leader.\n\n```kafkarium\ntopic create orders --partitions 1 --replicas 3\n\
         wait isr orders-0 = 1,2,3 --within 5s\n```\n\
         Nobody is missing: `under-replicated = 0`.\n\n```kafkarium\nkill leader of orders-0\n\
         wait leader orders-0 != none --within 10s\nexpect alive = 2\n----\nalive is 2.\n```\n";
 
-    fn play(source: &str) -> (Vec<Passage>, Option<Mismatch>, Player) {
-        let demo = Arc::new(Demo::parse("demos/a.md", source).unwrap_or_else(|mistake| panic!("{mistake}")));
-        let mut host = SimHost::of(&demo);
-        let mut player = Player::new(demo);
-        let mut told = Vec::new();
-        while let Some(beat) = player.next(&mut host) {
-            match beat {
-                Ok(beat) => told.push(beat),
-                Err(mismatch) => return (told, Some(mismatch), player),
+    fn play(source: &str) -> (Vec<ShownPart>, Option<LessonMismatch>, LessonPlayer) {
+        let lesson = Arc::new(Lesson::parse("demos/a.md", source).unwrap_or_else(|mistake| panic!("{mistake}")));
+        let mut host = SimHost::from_lesson(&lesson);
+        let mut player = LessonPlayer::new(lesson);
+        let mut passages = Vec::new();
+        while let Some(step) = player.play_next(&mut host) {
+            match step {
+                Ok(step) => passages.push(step),
+                Err(mismatch) => return (passages, Some(mismatch), player),
             }
         }
-        (told, None, player)
+        (passages, None, player)
     }
 
     #[test]
-    fn blanks_that_nobody_sees_make_no_difference() {
-        assert!(is_same("1 up\n2 up", "1 up  \n2 up\t"));
-        assert!(!is_same("1 up\n2 up", "1 up\n 2 up") && !is_same("1 up\n2 up", "1 up"));
+    fn trailing_whitespace_is_ignored() {
+        assert!(is_same_output("1 up\n2 up", "1 up  \n2 up\t"));
+        assert!(!is_same_output("1 up\n2 up", "1 up\n 2 up") && !is_same_output("1 up\n2 up", "1 up"));
     }
 
     #[test]
-    fn a_demo_that_is_true_is_played_to_its_end_twice_the_same() {
-        let (told, mismatch, player) = play(DEMO);
+    fn a_correct_lesson_plays_to_its_end_deterministically() {
+        let (passage, mismatch, player) = play(LESSON);
         assert_eq!((mismatch, player.progress()), (None, (8, 8)));
-        assert!(matches!(&told[0], Passage::Scene(title) if title == "The leader dies"));
-        assert!(matches!(&told[7], Passage::Did { answer, .. } if answer == "alive is 2."));
-        assert_eq!(told, play(DEMO).0);
+        assert!(matches!(&passage[0], ShownPart::Scene(title) if title == "The leader dies"));
+        assert!(matches!(&passage[7], ShownPart::Command { output, .. } if output == "alive is 2."));
+        assert_eq!(passage, play(LESSON).0);
     }
 
     #[test]
-    fn a_claim_an_answer_and_a_command_that_are_not_so_are_told_with_line_and_seed() {
-        let (_, mismatch, _) = play(&DEMO.replace("under-replicated = 0", "under-replicated = 1"));
-        let told = mismatch.expect("a claim that is not true").to_string();
+    fn a_wrong_claim_output_or_command_is_reported_with_line_and_seed() {
+        let (_, mismatch, _) = play(&LESSON.replace("under-replicated = 0", "under-replicated = 1"));
+        let passage = mismatch.expect("a claim that is not true").to_string();
         assert_eq!(
-            told,
+            passage,
             "demos/a.md:13: the cluster says otherwise\n  expected: under-replicated = 1\n  seen: under-replicated is 0\n  seed: 7"
         );
-        let (_, mismatch, _) = play(&DEMO.replace("alive is 2.", "alive is 3."));
+        let (_, mismatch, _) = play(&LESSON.replace("alive is 2.", "alive is 3."));
         let mismatch = mismatch.expect("another answer");
-        assert_eq!((mismatch.line, mismatch.seen.as_str()), (20, "alive is 2."));
+        assert_eq!((mismatch.line, mismatch.actual.as_str()), (20, "alive is 2."));
         let (_, mismatch, _) =
-            play(&DEMO.replace("expect alive = 2\n----\nalive is 2.", "! kill 7\n----\nthere is no broker 7"));
+            play(&LESSON.replace("expect alive = 2\n----\nalive is 2.", "! kill 7\n----\nthere is no broker 7"));
         assert_eq!(mismatch, None, "what has to be refused is");
-        let (_, mismatch, _) = play(&DEMO.replace("expect alive = 2", "! expect alive = 2"));
-        assert_eq!(mismatch.expect("it is done").seen, "it was not refused: alive is 2.");
-        let (told, mismatch, _) = play(&DEMO.replace("kill leader of orders-0", "kill 7"));
+        let (_, mismatch, _) = play(&LESSON.replace("expect alive = 2", "! expect alive = 2"));
+        assert_eq!(mismatch.expect("it is done").actual, "it was not refused: alive is 2.");
+        let (passage, mismatch, _) = play(&LESSON.replace("kill leader of orders-0", "kill 7"));
         let mismatch = mismatch.expect("no broker 7");
         assert_eq!((mismatch.line, mismatch.expected.as_str()), (16, "kill 7"));
-        assert_eq!(told.len(), 5, "nothing is played after it");
+        assert_eq!(passage.len(), 5, "nothing is played after it");
     }
 
     #[test]
     fn an_aside_is_tried_on_a_copy_and_changes_nothing() {
         let aside = "<!-- kafkarium\nkill 1\nkill 2\nrun 3s\nexpect alive = 1\n----\nalive is 1.\n-->\n\n```kafkarium\nkill leader";
-        let with_aside = DEMO.replace("```kafkarium\nkill leader", aside);
-        let (told, mismatch, player) = play(&with_aside);
+        let with_aside = LESSON.replace("```kafkarium\nkill leader", aside);
+        let (passage, mismatch, player) = play(&with_aside);
         assert_eq!((mismatch, player.progress()), (None, (8, 8)));
-        let texts = |told: &[Passage]| -> Vec<String> { told.iter().map(|told| format!("{told:?}")).collect() };
-        let unnumbered = |told: Vec<Passage>| texts(&told).iter().map(|text| text.len()).collect::<Vec<_>>();
-        assert_eq!(unnumbered(told), unnumbered(play(DEMO).0), "whoever watches sees the same");
-        let (told, mismatch, _) = play(&with_aside.replace("alive is 1.", "alive is 2."));
-        assert_eq!(mismatch.map(|mismatch| (mismatch.line, mismatch.seen)), Some((21, "alive is 1.".to_owned())));
-        assert_eq!(told.len(), 4, "the beat before it is not told");
-        let demo = Arc::new(Demo::parse("a.md", &with_aside.replace("alive is 1.", "no")).expect("a demo"));
-        let mut host = SimHost::of(&demo);
-        let mut player = Player::for_reader(demo);
-        while let Some(beat) = player.next(&mut host) {
-            beat.expect("a reader is not kept waiting for asides");
+        let texts =
+            |passage: &[ShownPart]| -> Vec<String> { passage.iter().map(|passage| format!("{passage:?}")).collect() };
+        let unnumbered = |passage: Vec<ShownPart>| texts(&passage).iter().map(|text| text.len()).collect::<Vec<_>>();
+        assert_eq!(unnumbered(passage), unnumbered(play(LESSON).0), "whoever watches sees the same");
+        let (passage, mismatch, _) = play(&with_aside.replace("alive is 1.", "alive is 2."));
+        assert_eq!(mismatch.map(|mismatch| (mismatch.line, mismatch.actual)), Some((21, "alive is 1.".to_owned())));
+        assert_eq!(passage.len(), 4, "the beat before it is not told");
+        let lesson = Arc::new(Lesson::parse("a.md", &with_aside.replace("alive is 1.", "no")).expect("a demo"));
+        let mut host = SimHost::from_lesson(&lesson);
+        let mut player = LessonPlayer::for_reader(lesson);
+        while let Some(step) = player.play_next(&mut host) {
+            step.expect("a reader is not kept waiting for asides");
         }
     }
 
     #[test]
-    fn answers_can_be_taken_from_the_cluster() {
-        let wrong = DEMO.replace("alive is 2.", "to be\nseen");
-        let demo = Arc::new(Demo::parse("a.md", &wrong).expect("a demo"));
-        let mut host = SimHost::of(&demo);
-        let mut player = Player::updating(demo);
-        while let Some(beat) = player.next(&mut host) {
-            beat.unwrap_or_else(|mismatch| panic!("{mismatch}"));
+    fn expected_outputs_can_be_updated_from_the_cluster() {
+        let wrong = LESSON.replace("alive is 2.", "to be\nseen");
+        let lesson = Arc::new(Lesson::parse("a.md", &wrong).expect("a demo"));
+        let mut host = SimHost::from_lesson(&lesson);
+        let mut player = LessonPlayer::updating(lesson);
+        while let Some(step) = player.play_next(&mut host) {
+            step.unwrap_or_else(|mismatch| panic!("{mismatch}"));
         }
-        assert_eq!(player.updated(), DEMO);
+        assert_eq!(player.updated_source(), LESSON);
     }
 }

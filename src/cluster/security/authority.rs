@@ -3,11 +3,11 @@
 //!
 //! Invariant: its key and certificate are in one file, which is written completely or not at all.
 //!
-//! Not here: the brokers' certificates (`showcase.rs`).
+//! Not here: the brokers' certificates (`cert_resolver.rs`).
 
 use super::certificate::{Purpose, Validity, certificate_pem, parameters};
 use super::files;
-use crate::common::admin::dial::x509;
+use crate::common::admin::net::x509;
 use jiff::{Span, Timestamp};
 use rcgen::{Issuer, KeyPair, PublicKeyData};
 use ring::rand::{SecureRandom, SystemRandom};
@@ -19,11 +19,11 @@ use std::io;
 use std::path::Path;
 
 /// A certificate is valid from this long before its creation: clients' clocks may be slow.
-const GRACE_H: i64 = 24;
+const BACKDATE_HOURS: i64 = 24;
 /// How long clients can trust the authority.
-const AUTHORITY_H: i64 = 10 * 365 * 24;
+const CA_VALIDITY_HOURS: i64 = 10 * 365 * 24;
 /// The longest time that clients take of a certificate (Apple's take 825 days).
-const MEMBER_H: i64 = 365 * 24;
+const CERT_VALIDITY_HOURS: i64 = 365 * 24;
 
 /// A certificate with its key.
 #[derive(Debug)]
@@ -39,9 +39,9 @@ impl Member {
     }
 }
 
-/// See the module. `Debug` does not show the key.
+/// A cluster's certificate authority, which issues the certificates of brokers and clients.
 #[derive(Debug)]
-pub struct Authority {
+pub struct CertAuthority {
     certificate: CertificateDer<'static>,
     issuer: Issuer<'static, KeyPair>,
 }
@@ -54,46 +54,46 @@ fn generate_key() -> KeyPair {
 /// The time from a day ago until this many hours from now.
 fn valid_for(hours: i64) -> Validity {
     let after = |hours: i64| Timestamp::now().checked_add(Span::new().hours(hours)).expect("this century");
-    Validity { from: after(-GRACE_H), until: after(hours) }
+    Validity { from: after(-BACKDATE_HOURS), until: after(hours) }
 }
 
-impl Authority {
+impl CertAuthority {
     /// A new one with a unique name, which shows if a client trusts the wrong one.
-    fn new() -> Authority {
+    fn new() -> CertAuthority {
         let mut number = [0; 4];
         SystemRandom::new().fill(&mut number).expect("the system has randomness");
         let name = format!("kafkarium {:08x}", u32::from_be_bytes(number));
-        let (params, key) = (parameters(&name, &[], Purpose::Authority, valid_for(AUTHORITY_H)), generate_key());
+        let (params, key) = (parameters(&name, &[], Purpose::Authority, valid_for(CA_VALIDITY_HOURS)), generate_key());
         let certificate = params.self_signed(&key).expect("valid parameters").into();
-        Authority { certificate, issuer: Issuer::new(params, key) }
+        CertAuthority { certificate, issuer: Issuer::new(params, key) }
     }
 
     /// Reads it from a file; creates a new one if there is none, or it has expired.
     ///
     /// # Errors
     /// The error of the disk, or that the file is damaged.
-    pub fn open(path: &Path) -> io::Result<Authority> {
+    pub fn open(path: &Path) -> io::Result<CertAuthority> {
         match fs::read(path) {
             Ok(text) => {
                 let damaged = || {
                     let advice = "it is damaged. Delete it to get a new CA, and give clients the new certificate";
                     io::Error::new(io::ErrorKind::InvalidData, format!("{}: {advice}", path.display()))
                 };
-                let found = Authority::read(&text).ok_or_else(damaged)?;
+                let found = CertAuthority::from_pem(&text).ok_or_else(damaged)?;
                 if !found.has_expired() {
                     return Ok(found);
                 }
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(files::about(path, &error)),
+            Err(error) => return Err(files::error_with_path(path, &error)),
         }
-        let made = Authority::new();
+        let made = CertAuthority::new();
         let text = certificate_pem(&made.certificate) + &made.issuer.key().serialize_pem();
-        files::write(path, text.as_bytes())?;
+        files::write_private(path, text.as_bytes())?;
         Ok(made)
     }
 
-    fn read(text: &[u8]) -> Option<Authority> {
+    fn from_pem(text: &[u8]) -> Option<CertAuthority> {
         let certificate = CertificateDer::from_pem_slice(text).ok()?;
         let key = KeyPair::try_from(&PrivatePkcs8KeyDer::from_pem_slice(text).ok()?).ok()?;
         // Brokers check clients against it.
@@ -103,7 +103,7 @@ impl Authority {
         }
         // This takes name and key identifier from the certificate, which clients compare with those in the issued ones.
         let issuer = Issuer::from_ca_cert_der(&certificate, key).ok()?;
-        Some(Authority { certificate, issuer })
+        Some(CertAuthority { certificate, issuer })
     }
 
     fn has_expired(&self) -> bool {
@@ -116,19 +116,20 @@ impl Authority {
         &self.certificate
     }
 
-    /// Certifies a new key. `validity`: a year from now by default.
-    pub fn vouch(&self, name: &str, hosts: &[String], purpose: Purpose, validity: Option<Validity>) -> Member {
+    /// Issues a certificate for a new key. `validity` is a year from now by default.
+    pub fn issue(&self, name: &str, hosts: &[String], purpose: Purpose, validity: Option<Validity>) -> Member {
         let key = generate_key();
-        let params = parameters(name, hosts, purpose, validity.unwrap_or_else(|| valid_for(MEMBER_H)));
+        let params = parameters(name, hosts, purpose, validity.unwrap_or_else(|| valid_for(CERT_VALIDITY_HOURS)));
         let certificate = params.signed_by(&key, &self.issuer).expect("valid parameters").into();
         Member { key, certificate }
     }
 
     /// Signs a certificate that expired a minute ago.
-    pub fn vouch_too_late(&self, name: &str, hosts: &[String], purpose: Purpose) -> Member {
+    pub fn issue_expired(&self, name: &str, hosts: &[String], purpose: Purpose) -> Member {
         let ago = |span: Span| Timestamp::now().checked_sub(span).expect("this century");
-        let validity = Validity { from: ago(Span::new().hours(MEMBER_H)), until: ago(Span::new().minutes(1)) };
-        self.vouch(name, hosts, purpose, Some(validity))
+        let validity =
+            Validity { from: ago(Span::new().hours(CERT_VALIDITY_HOURS)), until: ago(Span::new().minutes(1)) };
+        self.issue(name, hosts, purpose, Some(validity))
     }
 }
 
@@ -136,10 +137,10 @@ impl Authority {
 mod tests {
     use super::*;
     use crate::client::secret::Secret;
-    use crate::cluster::security::showcase::{ClientAuth, Showcase, Shown};
-    use crate::cluster::security::{store, subject};
-    use crate::common::admin::dial::tls::cryptography;
-    use crate::common::admin::settings::stores;
+    use crate::cluster::security::cert_resolver::{CertResolver, CertState, ClientAuth};
+    use crate::cluster::security::{keystore, subject};
+    use crate::common::admin::client_config::keystores;
+    use crate::common::admin::net::tls::crypto_provider;
     use rustls::pki_types::ServerName;
     use rustls::sign::{CertifiedKey, SingleCertAndKey};
     use rustls::{ClientConfig, ClientConnection, Error, ServerConnection};
@@ -156,30 +157,30 @@ mod tests {
     }
 
     /// Does a TLS handshake in memory, as a client that trusts an authority. Returns the client's identity.
-    fn meet(
-        trusted: &Authority,
-        showcase: &Showcase,
+    fn handshake(
+        trusted: &CertAuthority,
+        resolver: &CertResolver,
         name: &str,
         client: Option<Member>,
     ) -> Result<Option<String>, Error> {
         let mut roots = RootCertStore::empty();
         roots.add(trusted.certificate().clone()).expect("an authority");
-        let builder = ClientConfig::builder_with_provider(Arc::new(cryptography()))
+        let builder = ClientConfig::builder_with_provider(Arc::new(crypto_provider()))
             .with_safe_default_protocol_versions()
             .expect("versions")
             .with_root_certificates(roots);
         let config = match client {
-            Some(member) => {
+            Some(certified) => {
                 // Without a check that the key is the certificate's.
-                let key = cryptography().key_provider.load_private_key(member.private_key())?;
-                let own = SingleCertAndKey::from(CertifiedKey::new(vec![member.certificate], key));
+                let key = crypto_provider().key_provider.load_private_key(certified.private_key())?;
+                let own = SingleCertAndKey::from(CertifiedKey::new(vec![certified.certificate], key));
                 builder.with_client_cert_resolver(Arc::new(own))
             }
             None => builder.with_no_client_auth(),
         };
         let name = ServerName::try_from(name.to_owned()).expect("a name");
         let mut client = ClientConnection::new(Arc::new(config), name)?;
-        let mut server = ServerConnection::new(showcase.config())?;
+        let mut server = ServerConnection::new(resolver.config())?;
         for _ in 0..4 {
             let mut bytes = Vec::new();
             while client.wants_write() {
@@ -205,48 +206,48 @@ mod tests {
     }
 
     #[test]
-    fn clients_that_trust_the_authority_believe_a_broker_by_every_name_until_its_certificate_expires() {
-        let authority = Arc::new(Authority::new());
-        let showcase = Showcase::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::None);
+    fn clients_that_trust_the_ca_accept_every_broker_name_until_the_certificate_expires() {
+        let authority = Arc::new(CertAuthority::new());
+        let resolver = CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::None);
         for name in names() {
-            assert_eq!(meet(&authority, &showcase, &name, None), Ok(None), "{name}");
+            assert_eq!(handshake(&authority, &resolver, &name, None), Ok(None), "{name}");
         }
-        let refusal = |trusted: &Authority, name: &str| match meet(trusted, &showcase, name, None) {
+        let error_of = |trusted: &CertAuthority, name: &str| match handshake(trusted, &resolver, name, None) {
             Err(Error::InvalidCertificate(reason)) => reason,
             other => panic!("{other:?}"),
         };
-        assert!(matches!(refusal(&authority, "elsewhere"), CertificateError::NotValidForNameContext { .. }));
-        assert_eq!(refusal(&Authority::new(), "localhost"), CertificateError::UnknownIssuer);
-        showcase.replace(Shown::Expired);
-        assert!(matches!(refusal(&authority, "localhost"), CertificateError::ExpiredContext { .. }));
-        showcase.replace(Shown::Valid);
-        assert_eq!(meet(&authority, &showcase, "localhost", None), Ok(None));
+        assert!(matches!(error_of(&authority, "elsewhere"), CertificateError::NotValidForNameContext { .. }));
+        assert_eq!(error_of(&CertAuthority::new(), "localhost"), CertificateError::UnknownIssuer);
+        resolver.replace(CertState::Expired);
+        assert!(matches!(error_of(&authority, "localhost"), CertificateError::ExpiredContext { .. }));
+        resolver.replace(CertState::Valid);
+        assert_eq!(handshake(&authority, &resolver, "localhost", None), Ok(None));
     }
 
     #[test]
     fn a_broker_that_requires_a_certificate_takes_those_of_its_own_authority() {
-        let authority = Arc::new(Authority::new());
-        let show = |auth| Showcase::new(Arc::clone(&authority), "broker 1".to_owned(), names(), auth);
+        let authority = Arc::new(CertAuthority::new());
+        let show = |auth| CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), auth);
         let (required, requested) = (show(ClientAuth::Required), show(ClientAuth::Requested));
-        let vouch = |authority: &Authority| Some(authority.vouch("app", &[], Purpose::Client, None));
-        let known = meet(&authority, &required, "localhost", vouch(&authority));
+        let issue = |authority: &CertAuthority| Some(authority.issue("app", &[], Purpose::Client, None));
+        let known = handshake(&authority, &required, "localhost", issue(&authority));
         assert_eq!(known, Ok(Some("CN=app".to_owned())));
-        assert_eq!(meet(&authority, &required, "localhost", None), Err(Error::NoCertificatesPresented));
-        assert!(meet(&authority, &required, "localhost", vouch(&Authority::new())).is_err());
-        assert_eq!(meet(&authority, &requested, "localhost", None), Ok(None));
+        assert_eq!(handshake(&authority, &required, "localhost", None), Err(Error::NoCertificatesPresented));
+        assert!(handshake(&authority, &required, "localhost", issue(&CertAuthority::new())).is_err());
+        assert_eq!(handshake(&authority, &requested, "localhost", None), Ok(None));
     }
 
     #[test]
     fn it_is_the_same_at_every_start_and_its_key_is_the_owners_alone() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("authority.pem");
-        let made = Authority::open(&path).expect("made");
-        let again = Authority::open(&path).expect("read");
+        let made = CertAuthority::open(&path).expect("made");
+        let again = CertAuthority::open(&path).expect("read");
         assert_eq!(again.certificate(), made.certificate());
         assert!(!format!("{again:?}").contains(&format!("{:?}", again.issuer.key().serialized_der())));
         assert_eq!(fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
         fs::write(&path, "no certificate").expect("written");
-        let refused = Authority::open(&path).expect_err("damaged").to_string();
+        let refused = CertAuthority::open(&path).expect_err("damaged").to_string();
         assert!(refused.contains("authority.pem: it is damaged"), "{refused}");
     }
 
@@ -255,17 +256,17 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let (path, text) = (folder.path().join("authority.pem"), fixture("x509/ca.pem") + &fixture("x509/ca.key"));
         fs::write(&path, &text).expect("written");
-        Authority::open(&path).expect("read");
+        CertAuthority::open(&path).expect("read");
         assert_eq!(fs::read_to_string(&path).expect("there"), text);
-        assert!(Authority::read((fixture("x509/ca.pem") + &fixture("x509/leaf.key")).as_bytes()).is_none());
+        assert!(CertAuthority::from_pem((fixture("x509/ca.pem") + &fixture("x509/leaf.key")).as_bytes()).is_none());
     }
 
     /// Its key identifier is not the one that `rcgen` would compute. OpenSSL and Java find the issuer by it.
     #[test]
     fn a_ca_of_version_0_1_issues_certificates_with_its_key_identifier() {
-        let authority = Arc::new(Authority::read(fixture("authority-0.1.pem").as_bytes()).expect("read"));
-        let member = authority.vouch("app", &[], Purpose::Client, None);
-        let (ca, issued) = (x509::parse(authority.certificate()), x509::parse(&member.certificate));
+        let authority = Arc::new(CertAuthority::from_pem(fixture("authority-0.1.pem").as_bytes()).expect("read"));
+        let certified = authority.issue("app", &[], Purpose::Client, None);
+        let (ca, issued) = (x509::parse(authority.certificate()), x509::parse(&certified.certificate));
         let own = ca.expect("valid").iter_extensions().find_map(|extension| match extension.parsed_extension() {
             ParsedExtension::SubjectKeyIdentifier(id) => Some(id.0.to_vec()),
             _ => None,
@@ -275,15 +276,15 @@ mod tests {
             _ => None,
         });
         assert!(own.is_some() && own == named, "{own:?} {named:?}");
-        let showcase = Showcase::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::Required);
-        assert_eq!(meet(&authority, &showcase, "localhost", Some(member)), Ok(Some("CN=app".to_owned())));
+        let resolver = CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::Required);
+        assert_eq!(handshake(&authority, &resolver, "localhost", Some(certified)), Ok(Some("CN=app".to_owned())));
     }
 
     #[test]
     fn a_client_certificate_of_version_1_needs_the_ca_its_validity_and_its_key() {
-        let authority = Authority::read((fixture("x509/ca.pem") + &fixture("x509/ca.key")).as_bytes());
+        let authority = CertAuthority::from_pem((fixture("x509/ca.pem") + &fixture("x509/ca.key")).as_bytes());
         let authority = Arc::new(authority.expect("read"));
-        let showcase = Showcase::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::Requested);
+        let resolver = CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::Requested);
         for (certificate, key, expected) in [
             ("v1", "leaf", Ok(Some("CN=broker.example".to_owned()))),
             ("v1", "ca", Err(CertificateError::BadSignature)),
@@ -295,23 +296,23 @@ mod tests {
                 certificate: CertificateDer::from_pem_slice(fixture(&format!("x509/{certificate}.pem")).as_bytes())
                     .expect("PEM"),
             };
-            let result = meet(&authority, &showcase, "localhost", Some(client));
+            let result = handshake(&authority, &resolver, "localhost", Some(client));
             assert_eq!(result, expected.map_err(Error::from), "{certificate} with {key}");
         }
     }
 
     #[test]
     fn stores_hold_what_was_put_into_them() {
-        let authority = Authority::new();
-        let member = authority.vouch("app", &[], Purpose::Client, None);
-        let chain = [member.certificate.clone(), authority.certificate().clone()];
+        let authority = CertAuthority::new();
+        let certified = authority.issue("app", &[], Purpose::Client, None);
+        let chain = [certified.certificate.clone(), authority.certificate().clone()];
         let password = Secret::from("changeit");
-        let stored = store::identity("app", &member.key, &chain, "changeit");
-        let found = stores::identity(&stored, Some(&password), None).expect("opened");
-        assert_eq!((found.key, found.chain), (member.private_key(), chain.to_vec()));
-        let (trusted, ca) = (store::trusting(authority.certificate(), "changeit"), authority.certificate());
-        assert_eq!(stores::certificates(&trusted, Some(&password)), Ok(vec![ca.clone()]));
+        let stored = keystore::build_keystore("app", &certified.key, &chain, "changeit");
+        let found = keystores::identity(&stored, Some(&password), None).expect("opened");
+        assert_eq!((found.key, found.chain), (certified.private_key(), chain.to_vec()));
+        let (trusted, ca) = (keystore::build_truststore(authority.certificate(), "changeit"), authority.certificate());
+        assert_eq!(keystores::certificates(&trusted, Some(&password)), Ok(vec![ca.clone()]));
         assert!(trusted.windows(ca.len()).any(|bytes| bytes == ca.as_ref()), "Java reads it without a password");
-        assert!(stores::certificates(&trusted, Some(&Secret::from("another"))).is_err());
+        assert!(keystores::certificates(&trusted, Some(&Secret::from("another"))).is_err());
     }
 }

@@ -3,15 +3,15 @@
 //! Invariants: only the owner can read the files with keys and passwords, and `Debug` never prints them; without a secured listener none of this
 //! runs.
 //!
-//! Not here: connections (`hosts/live`), authorization (`engine/access`), and connections to other clusters (`admin/settings`).
+//! Not here: connections (`hosts/live`), authorization (`engine/access`), and connections to other clusters (`admin/client_config`).
 
 pub mod authority;
+pub mod cert_resolver;
 pub mod certificate;
+pub mod client_files;
 pub mod files;
-pub mod handout;
-pub mod identity;
-pub mod showcase;
-pub mod store;
+pub mod jwks;
+pub mod keystore;
 pub mod subject;
 pub mod users;
 mod verifier;

@@ -3,7 +3,7 @@
 //! `x509-parser` has another spelling. Java 17 reads every string type as UTF-8, which garbles some: the rules here are
 //! those of Java 25.
 
-use crate::common::admin::dial::x509;
+use crate::common::admin::net::x509;
 use x509_parser::asn1_rs::{Any, Class, Tag, ToDer};
 use x509_parser::num_bigint::BigUint;
 use x509_parser::x509::{AttributeTypeAndValue, X509Name};
@@ -22,7 +22,7 @@ const KEYWORDS: [(&str, &str); 9] = [
 ];
 
 /// The text of a value. `None`: Java writes its type in hexadecimal.
-fn text(value: &Any<'_>) -> Option<String> {
+fn decode_string(value: &Any<'_>) -> Option<String> {
     match value.tag() {
         _ if value.class() != Class::Universal => None,
         Tag::Utf8String => Some(String::from_utf8_lossy(value.data).into_owned()),
@@ -53,29 +53,35 @@ fn escaped(value: &str) -> String {
 }
 
 /// An object identifier with dots (X.690, section 8.19). The parser's own text is wrong for large numbers below arc 2.
-fn dotted(oid: &[u8]) -> Option<String> {
+fn format_oid(oid: &[u8]) -> Option<String> {
     let mut numbers = oid
         .split_inclusive(|byte| byte & 0x80 == 0)
         .map(|bytes| bytes.iter().fold(BigUint::default(), |number, byte| (number << 7_u8) + (byte & 0x7F)));
     let first = numbers.next()?;
     let root = (&first / 40_u8).min(BigUint::from(2_u8));
-    Some(numbers.fold(format!("{root}.{}", first - &root * 40_u8), |text, number| format!("{text}.{number}")))
+    Some(
+        numbers.fold(format!("{root}.{}", first - &root * 40_u8), |decode_string, number| {
+            format!("{decode_string}.{number}")
+        }),
+    )
 }
 
-fn attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
-    let oid = dotted(attribute.attr_type().as_bytes())?;
+fn format_attribute(format_attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
+    let oid = format_oid(format_attribute.attr_type().as_bytes())?;
     let keyword = KEYWORDS.iter().find(|(known, _)| *known == oid).map(|(_, keyword)| *keyword);
-    Some(match keyword.zip(text(attribute.attr_value())) {
-        Some((keyword, text)) => format!("{keyword}={}", escaped(&text)),
+    Some(match keyword.zip(decode_string(format_attribute.attr_value())) {
+        Some((keyword, decode_string)) => format!("{keyword}={}", escaped(&decode_string)),
         // RFC 2253, section 2.4.
-        None => format!("{}=#{}", keyword.unwrap_or(&oid), hex::encode(attribute.attr_value().to_der_vec().ok()?)),
+        None => {
+            format!("{}=#{}", keyword.unwrap_or(&oid), hex::encode(format_attribute.attr_value().to_der_vec().ok()?))
+        }
     })
 }
 
 fn format_name(name: &X509Name<'_>) -> Option<String> {
     let mut parts = Vec::new();
     for part in name.iter() {
-        parts.push(part.iter().map(attribute).collect::<Option<Vec<_>>>()?.join("+"));
+        parts.push(part.iter().map(format_attribute).collect::<Option<Vec<_>>>()?.join("+"));
     }
     parts.reverse();
     Some(parts.join(","))

@@ -5,11 +5,11 @@
 
 use super::files;
 use crate::client::secret::Secret;
-use crate::common::admin::dial::direct::Direct;
-use crate::common::admin::{accounts, acls};
+use crate::common::admin::net::blocking::BlockingConnection;
+use crate::common::admin::{acls, scram_users};
 use crate::common::language::access::AclFilter;
-use crate::engine::access::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD};
-use crate::engine::access::delegation::TokenKey;
+use crate::engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use crate::engine::access::delegation::TokenSecretKey;
 use crate::protocol::error::ErrorCode;
 use crate::sorted::SortedMap;
 use base64::Engine;
@@ -29,7 +29,7 @@ pub const USERS: [(&str, &str); 3] = [
 ];
 
 /// The rights of users, for resources of any name. `admin` is a super user (`super.users`).
-const RIGHTS: [(&str, ResourceType, Operation); 7] = [
+const DEFAULT_ACLS: [(&str, ResourceType, Operation); 7] = [
     ("app", ResourceType::Topic, Operation::All),
     ("app", ResourceType::Group, Operation::All),
     ("app", ResourceType::TransactionalId, Operation::All),
@@ -47,7 +47,7 @@ const ITERATIONS: NonZeroU32 = NonZeroU32::new(4_096).expect("more than none");
 const PASSWORD_BYTES: usize = 18;
 
 /// An unpredictable password, without characters that are special in a shell or a configuration.
-pub fn password() -> Secret {
+pub fn generate_password() -> Secret {
     let mut bytes = [0; PASSWORD_BYTES];
     SystemRandom::new().fill(&mut bytes).expect("the system has randomness");
     // Neither `-` at the beginning, which a program may take for an option.
@@ -58,18 +58,18 @@ pub fn password() -> Secret {
 ///
 /// # Errors
 /// The error of the disk, or that the file is invalid.
-pub fn open(path: &Path) -> io::Result<SortedMap<String, Secret>> {
-    let kept: SortedMap<String, String> = match fs::read(path) {
-        Ok(text) => serde_json::from_slice(&text).map_err(|error| files::about(path, &error.into()))?,
+pub fn load_passwords(path: &Path) -> io::Result<SortedMap<String, Secret>> {
+    let stored: SortedMap<String, String> = match fs::read(path) {
+        Ok(text) => serde_json::from_slice(&text).map_err(|error| files::error_with_path(path, &error.into()))?,
         Err(error) if error.kind() == io::ErrorKind::NotFound => SortedMap::new(),
-        Err(error) => return Err(files::about(path, &error)),
+        Err(error) => return Err(files::error_with_path(path, &error)),
     };
-    let mut all = kept.clone();
+    let mut all = stored.clone();
     for (user, _) in USERS {
-        all.entry(user.to_owned()).or_insert_with(|| password().reveal().to_owned());
+        all.entry(user.to_owned()).or_insert_with(|| generate_password().reveal().to_owned());
     }
-    if all != kept {
-        files::write(path, &serde_json::to_vec_pretty(&all)?)?;
+    if all != stored {
+        files::write_private(path, &serde_json::to_vec_pretty(&all)?)?;
     }
     Ok(all.iter().map(|(user, password)| (user.clone(), Secret::from(password.as_str()))).collect())
 }
@@ -78,15 +78,15 @@ pub fn open(path: &Path) -> io::Result<SortedMap<String, Secret>> {
 ///
 /// # Errors
 /// The error of the disk.
-pub fn token_key(path: &Path) -> io::Result<Option<TokenKey>> {
+pub fn load_token_key(path: &Path) -> io::Result<Option<TokenSecretKey>> {
     match fs::read_to_string(path) {
-        Ok(text) => Ok(TokenKey::new(text.trim())),
+        Ok(text) => Ok(TokenSecretKey::new(text.trim())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let key = password();
-            files::write(path, key.reveal().as_bytes())?;
-            Ok(TokenKey::new(key.reveal()))
+            let key = generate_password();
+            files::write_private(path, key.reveal().as_bytes())?;
+            Ok(TokenSecretKey::new(key.reveal()))
         }
-        Err(error) => Err(files::about(path, &error)),
+        Err(error) => Err(files::error_with_path(path, &error)),
     }
 }
 
@@ -94,9 +94,9 @@ pub fn token_key(path: &Path) -> io::Result<Option<TokenKey>> {
 ///
 /// # Errors
 /// Why the cluster does not.
-pub fn admit(user: &str, password: &Secret, direct: &mut Direct) -> Result<(), String> {
-    for mechanism in accounts::MECHANISMS {
-        accounts::set_password(user, mechanism, ITERATIONS, password, direct)?;
+pub fn set_credentials(user: &str, password: &Secret, direct: &mut BlockingConnection) -> Result<(), String> {
+    for mechanism in scram_users::MECHANISMS {
+        scram_users::set_password(user, mechanism, ITERATIONS, password, direct)?;
     }
     Ok(())
 }
@@ -105,27 +105,27 @@ pub fn admit(user: &str, password: &Secret, direct: &mut Direct) -> Result<(), S
 ///
 /// # Errors
 /// Why the cluster does not, or that there is no such user.
-pub fn lock(user: &str, direct: &mut Direct) -> Result<(), String> {
-    accounts::forget(user, &accounts::MECHANISMS, direct)
+pub fn delete_credentials(user: &str, direct: &mut BlockingConnection) -> Result<(), String> {
+    scram_users::delete_credentials(user, &scram_users::MECHANISMS, direct)
 }
 
-/// Admits all users that have a password here, and gives rights to those that the cluster does not know yet.
+/// Sets the credentials of all users with a password, and creates the ACLs of those that are new to the cluster.
 ///
 /// # Errors
 /// Why the cluster does not.
-pub fn admit_all(passwords: &SortedMap<String, Secret>, direct: &mut Direct) -> Result<(), String> {
-    let known = accounts::credentials(direct)?;
+pub fn provision_users(passwords: &SortedMap<String, Secret>, direct: &mut BlockingConnection) -> Result<(), String> {
+    let known = scram_users::describe_credentials(direct)?;
     // A locked user cannot log in, and is known by its rights.
-    let described = direct.ask(&acls::description(&AclFilter::default(), None))?;
+    let described = direct.send(&acls::describe_request(&AclFilter::default(), None))?;
     let acls = || described.resources.iter().flat_map(|resource| &resource.acls);
     let is_new = |user: &str| {
         !known.iter().any(|credential| credential.user == user)
             && !acls().any(|acl| acl.principal.strip_prefix("User:") == Some(user))
     };
     let right = |(user, kind, operation): &(&str, ResourceType, Operation)| {
-        acls::creation(&Acl {
+        acls::to_acl_creation(&Acl {
             resource: *kind,
-            name: if *kind == ResourceType::Cluster { CLUSTER } else { WILDCARD }.to_owned(),
+            name: if *kind == ResourceType::Cluster { CLUSTER_NAME } else { WILDCARD }.to_owned(),
             pattern: PatternType::Literal,
             principal: format!("User:{user}"),
             host: WILDCARD.to_owned(),
@@ -133,16 +133,16 @@ pub fn admit_all(passwords: &SortedMap<String, Secret>, direct: &mut Direct) -> 
             permission: Permission::Allow,
         })
     };
-    let rights: Vec<_> = RIGHTS.iter().filter(|(user, ..)| is_new(user)).map(right).collect();
+    let rights: Vec<_> = DEFAULT_ACLS.iter().filter(|(user, ..)| is_new(user)).map(right).collect();
     if !rights.is_empty() {
         // First: a user that can log in before that would be refused.
-        let answer = direct.ask(&CreateAclsRequest::default().with_creations(rights))?;
-        for result in answer.results {
+        let response = direct.send(&CreateAclsRequest::default().with_creations(rights))?;
+        for result in response.results {
             match ErrorCode::from_code(result.error_code) {
                 ErrorCode::None => {}
                 error => return Err(format!("rights are not given: {error}")),
             }
         }
     }
-    passwords.iter().try_for_each(|(user, password)| admit(user, password, direct))
+    passwords.iter().try_for_each(|(user, password)| set_credentials(user, password, direct))
 }

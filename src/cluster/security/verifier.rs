@@ -1,10 +1,10 @@
 //! Checks the certificates of clients against the cluster's CA: version 3 with `rustls`, version 1 with
-//! `admin/dial/x509.rs`.
+//! `admin/net/x509.rs`.
 //!
 //! Invariant: an accepted certificate has a subject that can be written as a principal.
 
 use super::subject::distinguished_name;
-use crate::common::admin::dial::x509;
+use crate::common::admin::net::x509;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -14,7 +14,7 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 use std::slice;
 use std::sync::Arc;
 
-/// See the module.
+/// Accepts the client certificates that the cluster's CA has signed.
 #[derive(Debug)]
 pub struct ClientVerifier {
     ca: CertificateDer<'static>,

@@ -1,12 +1,12 @@
-//! Finds the tables of a query: topics, CSV files, or tables about the cluster ([`own`](super::own)). SQLite reports
+//! Finds the tables of a query: topics, CSV files, or tables about the cluster ([`system_tables`](super::system_tables)). SQLite reports
 //! unknown names one by one.
 //!
 //! Invariants: a name has to match exactly. SQLite ignores case, so names that differ only in case cannot be used
 //! together.
 
-use super::{Shared, Trouble, own, sheet, told};
-use crate::common::admin::copies::{self, Topic, Which};
-use crate::common::admin::remote::Remote;
+use super::{QueryError, SessionShared, csv_table, system_tables, system_vtab};
+use crate::common::admin::tcp_transport::TcpTransport;
+use crate::common::admin::topic_copy::{self, OffsetSpec, TopicInfo};
 use crate::sorted::{SortedMap, SortedSet};
 use rusqlite::vtab::escape_double_quote;
 use rusqlite::{Connection, Error};
@@ -14,51 +14,51 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// How similar two names are at least if one is taken for a typo of the other.
-const ALIKE: f64 = 0.75;
+const TYPO_SIMILARITY_MIN: f64 = 0.75;
 
-/// What SQLite says where it finds no table, before the name.
-const MISSING: &str = "no such table: ";
+/// The prefix of SQLite's error message for an unknown table.
+const NO_SUCH_TABLE: &str = "no such table: ";
 
-/// See the module.
+/// Resolves the table names of a query, and creates the tables on first use.
 pub(super) struct Catalogue {
-    remote: Remote,
-    shared: Arc<Shared>,
+    remote: TcpTransport,
+    shared: Arc<SessionShared>,
     /// Topics of the cluster, once they were requested.
-    known: Option<SortedMap<String, Topic>>,
+    topics: Option<SortedMap<String, TopicInfo>>,
     /// Topics that are tables by now.
     tables: SortedSet<String>,
     /// A statement has run since their ends were requested.
     is_stale: bool,
 }
 
-/// An error in the words that SQLite found for it.
-pub(super) fn words(error: &Error) -> String {
+/// SQLite's own message for an error.
+pub(super) fn error_message(error: &Error) -> String {
     match error {
-        Error::SqliteFailure(_, Some(words)) => words.clone(),
+        Error::SqliteFailure(_, Some(message)) => message.clone(),
         Error::SqlInputError { msg, .. } => msg.clone(),
         other => other.to_string(),
     }
 }
 
-/// A name as SQL has it, whatever is in it.
-pub(super) fn quoted(name: &str) -> String {
+/// Quotes a name as an SQL identifier.
+pub(super) fn quote_identifier(name: &str) -> String {
     format!("\"{}\"", escape_double_quote(name))
 }
 
 impl Catalogue {
-    pub fn new(remote: Remote, shared: Arc<Shared>) -> Catalogue {
-        Catalogue { remote, shared, known: None, tables: SortedSet::new(), is_stale: false }
+    pub fn new(remote: TcpTransport, shared: Arc<SessionShared>) -> Catalogue {
+        Catalogue { remote, shared, topics: None, tables: SortedSet::new(), is_stale: false }
     }
 
     /// The topics of the cluster.
     ///
     /// # Errors
     /// If no broker returns them.
-    pub fn topics(&mut self) -> Result<&SortedMap<String, Topic>, Trouble> {
-        if self.known.is_none() {
-            self.known = Some(copies::cluster(&mut self.remote).map_err(Trouble::Unreached)?.topics);
+    pub fn topics(&mut self) -> Result<&SortedMap<String, TopicInfo>, QueryError> {
+        if self.topics.is_none() {
+            self.topics = Some(topic_copy::describe_cluster(&mut self.remote).map_err(QueryError::Unreachable)?.topics);
         }
-        Ok(self.known.as_ref().expect("just asked"))
+        Ok(self.topics.as_ref().expect("just asked"))
     }
 
     /// Topics that are tables by now.
@@ -67,7 +67,7 @@ impl Catalogue {
     }
 
     /// The connection for requests.
-    pub fn remote(&mut self) -> &mut Remote {
+    pub fn remote(&mut self) -> &mut TcpTransport {
         &mut self.remote
     }
 
@@ -75,33 +75,35 @@ impl Catalogue {
     ///
     /// # Errors
     /// What is wrong with the statement, with a solution if there is one.
-    pub fn mend(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), Trouble> {
-        let words = words(error);
-        let Some(name) = words.strip_prefix(MISSING) else { return Err(self.explain(sql, words.clone()).into()) };
-        if own::is_one(name) {
+    pub fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
+        let message = error_message(error);
+        let Some(name) = message.strip_prefix(NO_SUCH_TABLE) else {
+            return Err(self.add_hint(sql, message.clone()).into());
+        };
+        if system_tables::is_system_table(name) {
             self.topics()?;
-            return told::add(db, name).map_err(Trouble::from);
+            return system_vtab::add_table(db, name).map_err(QueryError::from);
         }
         let is_file = Path::new(name).is_file();
         if !is_file && self.topics()?.contains_key(name) {
             return self.add_topic(db, sql, name);
         }
         if is_file {
-            return sheet::load(db, name, Path::new(name)).map_err(|reason| format!("{name}: {reason}").into());
+            return csv_table::load(db, name, Path::new(name)).map_err(|reason| format!("{name}: {reason}").into());
         }
-        let known = self.topics()?.keys().cloned().chain(own::names().map(str::to_owned));
+        let known = self.topics()?.keys().cloned().chain(system_tables::table_names().map(str::to_owned));
         let nearest =
             known.map(|known| (strsim::jaro_winkler(name, &known), known)).max_by(|(a, _), (b, _)| a.total_cmp(b));
-        let nearest = nearest.filter(|(likeness, _)| *likeness > ALIKE);
+        let nearest = nearest.filter(|(likeness, _)| *likeness > TYPO_SIMILARITY_MIN);
         let hint = nearest.map(|(_, nearest)| format!(": did you mean {nearest}?")).unwrap_or_default();
         let kind = if name.ends_with(".csv") || name.ends_with(".tsv") { "file" } else { "topic" };
         Err(format!("there is no {kind} {name}{hint}").into())
     }
 
-    fn add_topic(&mut self, db: &Connection, sql: &str, name: &str) -> Result<(), Trouble> {
+    fn add_topic(&mut self, db: &Connection, sql: &str, name: &str) -> Result<(), QueryError> {
         if self.tables.contains(name) {
             // It is a table already: the statement has named it in parts.
-            return Err(format!("put a name with dots in double quotes: {}", quoted(name)).into());
+            return Err(format!("put a name with dots in double quotes: {}", quote_identifier(name)).into());
         }
         let is_same =
             |other: &&String| *other != name && other.eq_ignore_ascii_case(name) && sql.contains(other.as_str());
@@ -109,8 +111,8 @@ impl Catalogue {
             return Err(format!("SQLite takes {name} and {other} for one name: ask for one at a time").into());
         }
         self.tables.insert(name.to_owned());
-        self.look(&[name.to_owned()])?;
-        db.execute_batch(&format!("create virtual table temp.{} using topic", quoted(name)))?;
+        self.fetch_offsets(&[name.to_owned()])?;
+        db.execute_batch(&format!("create virtual table temp.{} using topic", quote_identifier(name)))?;
         Ok(())
     }
 
@@ -118,15 +120,15 @@ impl Catalogue {
     ///
     /// # Errors
     /// If a leader does not return them.
-    pub fn look_again(&mut self) -> Result<(), String> {
+    pub fn refresh_offsets(&mut self) -> Result<(), String> {
         let names: Vec<String> = self.tables.iter().cloned().collect();
         let is_stale = std::mem::replace(&mut self.is_stale, true);
-        if names.is_empty() || !is_stale { Ok(()) } else { self.look(&names) }
+        if names.is_empty() || !is_stale { Ok(()) } else { self.fetch_offsets(&names) }
     }
 
-    fn look(&mut self, names: &[String]) -> Result<(), String> {
-        let first = copies::offsets(names, Which::First, &mut self.remote)?;
-        let ends = copies::offsets(names, Which::End, &mut self.remote)?;
+    fn fetch_offsets(&mut self, names: &[String]) -> Result<(), String> {
+        let first = topic_copy::list_offsets(names, OffsetSpec::Earliest, &mut self.remote)?;
+        let ends = topic_copy::list_offsets(names, OffsetSpec::LastStable, &mut self.remote)?;
         self.shared.set_ends(ends.into_iter().map(|(at, end)| {
             let first = first.get(&at).copied().unwrap_or(0);
             (at, (first, end))
@@ -135,26 +137,26 @@ impl Catalogue {
     }
 
     /// The error for a missing column, with the JSON field that may be meant.
-    fn with_field(&self, words: String) -> String {
-        let Some(name) = words.strip_prefix("no such column: ").filter(|_| !self.tables.is_empty()) else {
-            return words;
+    fn add_field_hint(&self, message: String) -> String {
+        let Some(name) = message.strip_prefix("no such column: ").filter(|_| !self.tables.is_empty()) else {
+            return message;
         };
         let (table, field) = name.rsplit_once('.').unwrap_or(("", name));
         let before = if ["", "value", "key", "headers"].contains(&table) { String::new() } else { format!("{table}.") };
-        format!("{words}: a field of a record's JSON is {before}value->>'{}'", field.replace('\'', "''"))
+        format!("{message}: a field of a record's JSON is {before}value->>'{}'", field.replace('\'', "''"))
     }
 
     /// An error, with the topic whose name has to be quoted, if there is one.
-    fn explain(&mut self, sql: &str, words: String) -> String {
-        let is_plain = |name: &str| name.chars().all(|sign| sign.is_ascii_alphanumeric() || sign == '_');
+    fn add_hint(&mut self, sql: &str, message: String) -> String {
+        let is_plain = |name: &str| name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_');
         let is_bare = |name: &&String| {
             let mut places = sql.match_indices(name.as_str());
             !is_plain(name) && places.any(|(at, _)| !sql[..at].ends_with(['"', '`', '[', '\'']))
         };
         let longest = self.topics().ok().and_then(|topics| topics.keys().filter(is_bare).max_by_key(|name| name.len()));
         match longest {
-            Some(name) => format!("{words}: put a name with dots or dashes in double quotes: \"{name}\""),
-            None => self.with_field(words),
+            Some(name) => format!("{message}: put a name with dots or dashes in double quotes: \"{name}\""),
+            None => self.add_field_hint(message),
         }
     }
 }

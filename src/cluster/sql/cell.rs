@@ -3,18 +3,18 @@
 use rusqlite::types::ValueRef;
 use std::fmt::Write;
 
-/// A cell as people read it: one line, with nothing in it that a terminal would obey.
-pub fn shown(cell: ValueRef<'_>) -> String {
+/// Formats a cell as one line, with control characters escaped.
+pub fn format_cell(cell: ValueRef<'_>) -> String {
     let bytes = match cell {
         ValueRef::Null => return "null".to_owned(),
-        ValueRef::Integer(number) => return number.to_string(),
-        ValueRef::Real(number) => return format!("{number:?}"),
+        ValueRef::Integer(to_number) => return to_number.to_string(),
+        ValueRef::Real(to_number) => return format!("{to_number:?}"),
         ValueRef::Text(bytes) | ValueRef::Blob(bytes) => bytes,
     };
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
-        for sign in chunk.valid().chars() {
-            if sign.is_control() { text.extend(sign.escape_default()) } else { text.push(sign) }
+        for character in chunk.valid().chars() {
+            if character.is_control() { text.extend(character.escape_default()) } else { text.push(character) }
         }
         for byte in chunk.invalid() {
             write!(text, "\\x{byte:02x}").expect("a string takes everything");
@@ -24,7 +24,7 @@ pub fn shown(cell: ValueRef<'_>) -> String {
 }
 
 /// Its number, also where it is written as text.
-pub fn number(cell: ValueRef<'_>) -> Option<f64> {
+pub fn to_number(cell: ValueRef<'_>) -> Option<f64> {
     let number = match cell {
         ValueRef::Integer(number) => number as f64,
         ValueRef::Real(number) => number,
@@ -39,9 +39,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cell_is_one_line_that_no_terminal_obeys() {
-        assert_eq!(shown(ValueRef::Text("a\nb\u{1b}[2Jé".as_bytes())), "a\\nb\\u{1b}[2Jé");
-        assert_eq!(shown(ValueRef::Blob(b"a\xff")), "a\\xff");
-        assert_eq!([ValueRef::Null, ValueRef::Real(1.0)].map(shown), ["null", "1.0"]);
+    fn a_cell_is_one_line_without_control_characters() {
+        assert_eq!(format_cell(ValueRef::Text("a\nb\u{1b}[2Jé".as_bytes())), "a\\nb\\u{1b}[2Jé");
+        assert_eq!(format_cell(ValueRef::Blob(b"a\xff")), "a\\xff");
+        assert_eq!([ValueRef::Null, ValueRef::Real(1.0)].map(format_cell), ["null", "1.0"]);
     }
 }

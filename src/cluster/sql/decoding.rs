@@ -1,8 +1,8 @@
 //! Decodes the bytes of records to text for SQL, also with schemas.
 
 use super::lock;
-use super::sight::Sight;
-use crate::common::schemas::lexicon::Lexicon;
+use super::monitor::QueryMonitor;
+use crate::common::schemas::cache::SchemaCache;
 use crate::common::schemas::wire;
 use bytes::Bytes;
 use rusqlite::ToSql;
@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex};
 
 /// A part of a record that is bytes to Kafka.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Part {
+pub enum RecordPart {
     Key,
     Value,
 }
@@ -41,23 +41,23 @@ impl ToSql for Cell<'_> {
     }
 }
 
-/// Makes cells of bytes.
-pub trait Decoding: Debug + Send + Sync {
+/// Decodes the keys and values of records into cells.
+pub trait Decoder: Debug + Send + Sync {
     /// What this part of a record of a topic is.
-    fn decode<'a>(&self, topic: &str, part: Part, bytes: &'a [u8]) -> Cell<'a>;
+    fn decode<'a>(&self, topic: &str, part: RecordPart, bytes: &'a [u8]) -> Cell<'a>;
 
     /// How many values name a schema that cannot decode them, and the first error.
-    fn misfits(&self) -> Option<(u64, String)> {
+    fn schema_errors(&self) -> Option<(u64, String)> {
         None
     }
 }
 
 /// UTF-8 is text, and everything else bytes.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Plain;
+pub struct PlainDecoder;
 
-impl Decoding for Plain {
-    fn decode<'a>(&self, _topic: &str, _part: Part, bytes: &'a [u8]) -> Cell<'a> {
+impl Decoder for PlainDecoder {
+    fn decode<'a>(&self, _topic: &str, _part: RecordPart, bytes: &'a [u8]) -> Cell<'a> {
         match std::str::from_utf8(bytes) {
             Ok(text) => Cell::Text(Cow::Borrowed(text)),
             Err(_) => Cell::Blob(Cow::Borrowed(bytes)),
@@ -65,38 +65,40 @@ impl Decoding for Plain {
     }
 }
 
-/// Data that names a schema becomes JSON. Everything else is as in [`Plain`], also data that does not fit its schema: it stays the same if it is written to
+/// Data that names a schema becomes JSON. Everything else is as in [`PlainDecoder`], also data that does not fit its schema: it stays the same if it is written to
 /// another topic.
 #[derive(Debug)]
-pub struct BySchema {
-    lexicon: Arc<Lexicon>,
-    misfits: Mutex<Option<(u64, String)>>,
+pub struct SchemaDecoder {
+    schemas: Arc<SchemaCache>,
+    schema_errors: Mutex<Option<(u64, String)>>,
 }
 
-impl Decoding for BySchema {
-    fn decode<'a>(&self, topic: &str, part: Part, bytes: &'a [u8]) -> Cell<'a> {
-        match self.lexicon.read(bytes) {
+impl Decoder for SchemaDecoder {
+    fn decode<'a>(&self, topic: &str, part: RecordPart, bytes: &'a [u8]) -> Cell<'a> {
+        match self.schemas.decode(bytes) {
             Some(Ok(text)) => return Cell::Text(Cow::Owned(text)),
             // A key may be a number that begins like that.
-            Some(Err(why)) if part == Part::Value => lock(&self.misfits).get_or_insert((0, why)).0 += 1,
+            Some(Err(reason)) if part == RecordPart::Value => {
+                lock(&self.schema_errors).get_or_insert((0, reason)).0 += 1
+            }
             _ => {}
         }
-        Plain.decode(topic, part, bytes)
+        PlainDecoder.decode(topic, part, bytes)
     }
 
-    fn misfits(&self) -> Option<(u64, String)> {
-        lock(&self.misfits).clone()
+    fn schema_errors(&self) -> Option<(u64, String)> {
+        lock(&self.schema_errors).clone()
     }
 }
 
-/// By the schemas of a registry, if one is known.
-pub fn by(lexicon: Option<Arc<Lexicon>>) -> Arc<dyn Decoding> {
-    let by_schema = |lexicon| Arc::new(BySchema { lexicon, misfits: Mutex::default() }) as Arc<dyn Decoding>;
-    lexicon.map_or_else(|| Arc::new(Plain) as Arc<dyn Decoding>, by_schema)
+/// A decoder that uses a schema registry if there is one.
+pub fn decoder_for(schemas: Option<Arc<SchemaCache>>) -> Arc<dyn Decoder> {
+    let by_schema = |schemas| Arc::new(SchemaDecoder { schemas, schema_errors: Mutex::default() }) as Arc<dyn Decoder>;
+    schemas.map_or_else(|| Arc::new(PlainDecoder) as Arc<dyn Decoder>, by_schema)
 }
 
 /// Headers as a JSON object in their order, each value as text, or as `{"hex": …}` where it is none. A name may come more than once.
-pub(super) fn headers(headers: &[(String, Option<Bytes>)]) -> Option<String> {
+pub(super) fn headers_to_json(headers: &[(String, Option<Bytes>)]) -> Option<String> {
     let entry = |(name, value): &(String, Option<Bytes>)| {
         let value = match value.as_deref().map(|bytes| (bytes, std::str::from_utf8(bytes))) {
             None => json!(null),
@@ -111,16 +113,16 @@ pub(super) fn headers(headers: &[(String, Option<Bytes>)]) -> Option<String> {
 }
 
 /// Counts a value that `->` and `->>` can read nothing from.
-pub(super) fn note_json(cell: &Cell<'_>, sight: &Sight) {
+pub(super) fn check_json(cell: &Cell<'_>, monitor: &QueryMonitor) {
     let (is_json, bytes) = match cell {
         Cell::Null => (true, &[][..]),
         Cell::Text(text) => (serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(), text.as_bytes()),
         Cell::Blob(bytes) => (false, &**bytes),
     };
-    if wire::split(bytes).is_some() {
-        sight.met_schema();
+    if wire::split_header(bytes).is_some() {
+        monitor.count_schema_value();
     }
-    sight.looked_at(is_json);
+    monitor.count_value(is_json);
 }
 
 #[cfg(test)]
@@ -129,15 +131,15 @@ mod tests {
 
     #[test]
     fn bytes_that_are_text_are_text() {
-        assert_eq!(Plain.decode("t", Part::Value, b"{\"a\":1}"), Cell::Text("{\"a\":1}".into()));
-        assert_eq!(Plain.decode("t", Part::Key, b"\xff\x00"), Cell::Blob(Cow::Borrowed(b"\xff\x00")));
+        assert_eq!(PlainDecoder.decode("t", RecordPart::Value, b"{\"a\":1}"), Cell::Text("{\"a\":1}".into()));
+        assert_eq!(PlainDecoder.decode("t", RecordPart::Key, b"\xff\x00"), Cell::Blob(Cow::Borrowed(b"\xff\x00")));
     }
 
     #[test]
     fn headers_keep_their_order_and_all_of_their_values() {
         let header = |name: &str, value: Option<&'static [u8]>| (name.to_owned(), value.map(Bytes::from_static));
         let some = [header("b", Some(b"1")), header("a", None), header("b", Some(b"\xff")), header("\"", Some(b""))];
-        assert_eq!(headers(&some).as_deref(), Some(r#"{"b":"1","a":null,"b":{"hex":"ff"},"\"":""}"#));
-        assert_eq!(headers(&[]), None);
+        assert_eq!(headers_to_json(&some).as_deref(), Some(r#"{"b":"1","a":null,"b":{"hex":"ff"},"\"":""}"#));
+        assert_eq!(headers_to_json(&[]), None);
     }
 }

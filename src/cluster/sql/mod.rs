@@ -4,44 +4,42 @@
 //! for a join or waiting to be written is bounded or in a file. Values are passed to SQLite as values, so the content of a record is never parsed as
 //! SQL.
 //!
-//! SQLite blocks and a client does not, so a query runs on a thread of its caller, and the [`Session`] has another thread for its clients.
+//! SQLite blocks and a client does not, so a query runs on a thread of its caller, and the [`SqlSession`] has another thread for its clients.
 //!
 //! Not here: the output of results.
 
 mod catalogue;
 pub mod cell;
+mod csv_table;
 pub mod decoding;
-mod each;
-mod feed;
 pub mod follow;
 mod functions;
-pub mod inquiry;
 mod joins;
-pub mod own;
+mod json_each;
+mod monitor;
 mod range;
-mod sheet;
-mod sight;
+pub mod repeating_query;
 mod spool;
+pub mod system_tables;
+mod system_vtab;
 mod table;
-mod told;
-mod writing;
+mod topic_reader;
+mod writer;
 
+pub use monitor::{QueryMonitor, QueryProgress};
 pub use rusqlite::types::ValueRef;
-pub use sight::{Progress, Sight};
 
 use crate::client::metadata::TopicPartition;
 use crate::client::producer::ProducerRecord;
-use crate::common::admin::dial::access::Access;
-use crate::common::admin::remote::Remote;
+use crate::common::admin::net::config::ConnectionConfig;
+use crate::common::admin::tcp_transport::TcpTransport;
 use crate::common::admin::wall_ms;
 use crate::protocol::records::Record;
 use crate::sorted::SortedMap;
-use catalogue::{Catalogue, words};
-use decoding::Decoding;
-use feed::{Ends, Feed};
-use joins::Kept;
-use own::Witness;
-use range::Range;
+use catalogue::{Catalogue, error_message};
+use decoding::Decoder;
+use joins::MaterializedTopics;
+use range::ScanRange;
 use rusqlite::fallible_iterator::FallibleIterator;
 use rusqlite::vtab::Module;
 use rusqlite::{Batch, Connection, Statement};
@@ -51,13 +49,15 @@ use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use system_tables::EventSource;
+use system_vtab::SystemTableCache;
 use table::TopicTable;
 use tokio::runtime::{Handle, Runtime};
-use told::Teller;
-use writing::Writer;
+use topic_reader::{OffsetBounds, TopicReader};
+use writer::RecordWriter;
 
 /// A topic as a module of SQLite.
-const TOPIC: Module<TopicTable> = Module::update_module();
+const TOPIC_MODULE: Module<TopicTable> = Module::update_module();
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // Consistent after every operation, even if a thread panicked.
@@ -65,7 +65,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Records that replace those of a topic, each with its partition.
-type Stand = Arc<Vec<(i32, Record)>>;
+type RecordOverride = Arc<Vec<(i32, Record)>>;
 
 /// Where inserted records go.
 #[derive(Debug, Default)]
@@ -74,18 +74,18 @@ enum Outbox {
     #[default]
     Empty,
     /// To the cluster, in transactions of their own.
-    Cluster(Writer),
+    Cluster(RecordWriter),
     /// To the caller of the statement.
-    Gathered(Vec<ProducerRecord>),
+    Collected(Vec<ProducerRecord>),
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct StatementState {
     /// Where the partitions of each topic begin and end for the query.
-    ends: SortedMap<String, Ends>,
+    ends: SortedMap<String, OffsetBounds>,
     spools: SortedMap<String, Arc<Mutex<Spool>>>,
     /// Topics of which a query sees these records alone.
-    stands: SortedMap<String, Stand>,
+    overrides: SortedMap<String, RecordOverride>,
     outbox: Outbox,
     /// Records that were inserted so far.
     inserted: u64,
@@ -93,17 +93,17 @@ struct State {
 
 /// What the tables of a session have in common.
 #[derive(Debug)]
-struct Shared {
-    access: Access,
+struct SessionShared {
+    access: ConnectionConfig,
     runtime: Handle,
-    decoding: Arc<dyn Decoding>,
-    sight: Arc<Sight>,
+    decoder: Arc<dyn Decoder>,
+    monitor: Arc<QueryMonitor>,
     reads_json: AtomicBool,
     now_ms: AtomicI64,
-    state: Mutex<State>,
+    state: Mutex<StatementState>,
 }
 
-impl Shared {
+impl SessionShared {
     /// The moment at which the query began, in milliseconds since 1970.
     fn now_ms(&self) -> i64 {
         self.now_ms.load(Ordering::Relaxed)
@@ -119,7 +119,7 @@ impl Shared {
     }
 
     /// Prepares another statement.
-    fn begin(&self, sql: &str) {
+    fn begin_statement(&self, sql: &str) {
         self.set_clock();
         let reads_json = ["->", "json_each", "json_tree"].iter().any(|name| sql.to_ascii_lowercase().contains(name));
         self.reads_json.store(reads_json, Ordering::Relaxed);
@@ -135,22 +135,22 @@ impl Shared {
         }
     }
 
-    fn ends(&self, topic: &str) -> Ends {
+    fn ends(&self, topic: &str) -> OffsetBounds {
         lock(&self.state).ends.get(topic).cloned().unwrap_or_default()
     }
 
     /// About how many records a topic has.
-    fn rows(&self, topic: &str) -> i64 {
+    fn row_estimate(&self, topic: &str) -> i64 {
         self.ends(topic).values().map(|(first, end)| end - first).sum()
     }
 
-    fn stand(&self, topic: &str) -> Option<Stand> {
-        lock(&self.state).stands.get(topic).cloned()
+    fn record_override(&self, topic: &str) -> Option<RecordOverride> {
+        lock(&self.state).overrides.get(topic).cloned()
     }
 
     /// Starts to read a topic within a range.
-    fn feed(&self, topic: &str, range: &Range) -> Feed {
-        Feed::open(&self.runtime, self.access.clone(), &self.ends(topic), range, &self.sight)
+    fn open_reader(&self, topic: &str, range: &ScanRange) -> TopicReader {
+        TopicReader::open(&self.runtime, self.access.clone(), &self.ends(topic), range, &self.monitor)
     }
 
     /// The full topic, stored to be read repeatedly.
@@ -158,7 +158,7 @@ impl Shared {
         if let Some(spool) = lock(&self.state).spools.get(topic) {
             return Ok(Arc::clone(spool));
         }
-        let spool = Spool::fill(topic, self.feed(topic, &Range::default()), self)?;
+        let spool = Spool::fill(topic, self.open_reader(topic, &ScanRange::default()), self)?;
         let spool = Arc::new(Mutex::new(spool));
         lock(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
         Ok(spool)
@@ -171,14 +171,14 @@ impl Shared {
         }
         let partitions = i32::try_from(self.ends(&record.topic).len()).unwrap_or(i32::MAX);
         let mut state = lock(&self.state);
-        writing::place(&mut record, partitions, state.inserted)?;
+        writer::assign_partition(&mut record, partitions, state.inserted)?;
         state.inserted += 1;
         if matches!(state.outbox, Outbox::Empty) {
-            state.outbox = Outbox::Cluster(Writer::open(&self.runtime, self.access.clone()));
+            state.outbox = Outbox::Cluster(RecordWriter::open(&self.runtime, self.access.clone()));
         }
         let is_taken = match &mut state.outbox {
             Outbox::Cluster(writer) => writer.write(record),
-            Outbox::Gathered(records) => {
+            Outbox::Collected(records) => {
                 records.push(record);
                 true
             }
@@ -186,20 +186,20 @@ impl Shared {
         };
         drop(state);
         // A writer that has failed returns the reason.
-        if is_taken { Ok(()) } else { self.finish().map(drop) }
+        if is_taken { Ok(()) } else { self.commit_writes().map(drop) }
     }
 
     /// Waits until all inserted records are committed, and returns how many there were.
-    fn finish(&self) -> Result<Option<u64>, String> {
+    fn commit_writes(&self) -> Result<Option<u64>, String> {
         match std::mem::take(&mut lock(&self.state).outbox) {
-            Outbox::Empty | Outbox::Gathered(_) => Ok(None),
+            Outbox::Empty | Outbox::Collected(_) => Ok(None),
             Outbox::Cluster(writer) => writer.finish(&self.runtime).map(Some),
         }
     }
 }
 
-/// The output for the rows of a result.
-pub trait Rows {
+/// Receives the rows of a result.
+pub trait RowSink {
     /// A result with these columns begins.
     ///
     /// # Errors
@@ -219,143 +219,150 @@ pub trait Rows {
     fn end(&mut self) -> io::Result<()>;
 
     /// Reports how many records were written to topics.
-    fn written(&mut self, records: u64);
+    fn on_written(&mut self, records: u64);
 }
 
 /// Why a query failed.
 #[derive(Debug, thiserror::Error)]
-pub enum Trouble {
+pub enum QueryError {
     /// The query, a file or the cluster; in words.
     #[error("{0}")]
     Query(String),
     /// No broker returns the topics, for this reason.
     #[error("{0}")]
-    Unreached(String),
+    Unreachable(String),
     /// Its result cannot be shown.
     #[error(transparent)]
     Output(#[from] io::Error),
 }
 
-impl From<String> for Trouble {
-    fn from(reason: String) -> Trouble {
-        Trouble::Query(reason)
+impl From<String> for QueryError {
+    fn from(reason: String) -> QueryError {
+        QueryError::Query(reason)
     }
 }
 
-impl From<rusqlite::Error> for Trouble {
-    fn from(error: rusqlite::Error) -> Trouble {
-        let words = words(&error);
-        Trouble::Query(if words.contains("malformed JSON") {
+impl From<rusqlite::Error> for QueryError {
+    fn from(error: rusqlite::Error) -> QueryError {
+        let message = error_message(&error);
+        QueryError::Query(if message.contains("malformed JSON") {
             format!(
-                "{words}: not every value is JSON. Add `where json_valid(value)`, or write value->>'FIELD', which gives null for others"
+                "{message}: not every value is JSON. Add `where json_valid(value)`, or write value->>'FIELD', which gives null for others"
             )
         } else {
-            words
+            message
         })
     }
 }
 
 /// A database with the topics of a cluster.
-pub struct Session {
+pub struct SqlSession {
     catalogue: Catalogue,
     db: Connection,
-    shared: Arc<Shared>,
-    teller: Arc<Teller>,
+    shared: Arc<SessionShared>,
+    system_tables: Arc<SystemTableCache>,
     // The last to go: the others have tasks on it.
     _runtime: Runtime,
 }
 
-impl Session {
+impl SqlSession {
     /// Opens a database in a file, or in a temporary one. It sends no request to the cluster yet.
     ///
     /// # Errors
     /// If the file is no database, or cannot be opened.
     pub fn open(
-        access: Access,
+        access: ConnectionConfig,
         file: Option<&Path>,
-        decoding: Arc<dyn Decoding>,
-        sight: Arc<Sight>,
-    ) -> Result<Session, String> {
+        decoder: Arc<dyn Decoder>,
+        monitor: Arc<QueryMonitor>,
+    ) -> Result<SqlSession, String> {
         let failed = |error: io::Error| error.to_string();
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(failed)?;
-        let remote = Remote::open(access.clone()).map_err(failed)?;
-        let teller = Arc::new(Teller::new(access.clone()));
-        let shared = Arc::new(Shared {
+        let remote = TcpTransport::open(access.clone()).map_err(failed)?;
+        let system_tables = Arc::new(SystemTableCache::new(access.clone()));
+        let shared = Arc::new(SessionShared {
             access,
             runtime: runtime.handle().clone(),
-            decoding,
-            sight,
+            decoder,
+            monitor,
             reads_json: AtomicBool::new(false),
             now_ms: AtomicI64::new(0),
             state: Mutex::default(),
         });
         let open = || {
             let db = Connection::open(file.unwrap_or(Path::new("")))?;
-            db.create_module(c"topic", &TOPIC, Some(AssertUnwindSafe(Arc::clone(&shared))))?;
+            db.create_module(c"topic", &TOPIC_MODULE, Some(AssertUnwindSafe(Arc::clone(&shared))))?;
             functions::register(&db, &shared)?;
-            each::register(&db)?;
-            told::register(&db, &teller)?;
+            json_each::register(&db)?;
+            system_vtab::register(&db, &system_tables)?;
             // Fails at once if it is no database.
             db.query_row("select count(*) from sqlite_schema", [], |_| Ok(()))?;
             Ok(db)
         };
         let db = open().map_err(|error: rusqlite::Error| match file {
-            Some(file) => format!("{}: {}", file.display(), words(&error)),
-            None => words(&error),
+            Some(file) => format!("{}: {}", file.display(), error_message(&error)),
+            None => error_message(&error),
         })?;
-        Ok(Session { catalogue: Catalogue::new(remote, Arc::clone(&shared)), db, shared, teller, _runtime: runtime })
+        Ok(SqlSession {
+            catalogue: Catalogue::new(remote, Arc::clone(&shared)),
+            db,
+            shared,
+            system_tables,
+            _runtime: runtime,
+        })
     }
 
     /// Sets the source of the table `kafkarium_facts`.
-    pub fn set_witness(&mut self, witness: Witness) {
-        self.teller.set_witness(witness);
+    pub fn set_event_source(&mut self, event_source: EventSource) {
+        self.system_tables.set_event_source(event_source);
     }
 
-    /// Runs statements one after another and shows their results. Its [`Sight`] can end it early, with a partial result.
+    /// Runs statements one after another and shows their results. Its [`QueryMonitor`] can end it early, with a partial result.
     ///
     /// # Errors
     /// Why the first one that failed did.
-    pub fn run(&mut self, sql: &str, rows: &mut dyn Rows) -> Result<(), Trouble> {
-        self.run_those(sql, rows, |_| true)
+    pub fn run(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
+        self.run_checked(sql, rows, |_| true)
     }
 
     /// The same, but it refuses statements that change something.
     ///
     /// # Errors
     /// Why the first one that failed did.
-    pub fn ask(&mut self, sql: &str, rows: &mut dyn Rows) -> Result<(), Trouble> {
-        self.run_those(sql, rows, |statement| statement.readonly())
+    pub fn run_read_only(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
+        self.run_checked(sql, rows, |statement| statement.readonly())
     }
 
-    fn run_those(
+    fn run_checked(
         &mut self,
         sql: &str,
-        rows: &mut dyn Rows,
+        rows: &mut dyn RowSink,
         may_run: fn(&Statement<'_>) -> bool,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), QueryError> {
         let mut batch = Batch::new(&self.db, sql);
-        while !self.shared.sight.is_partial() {
-            self.teller.forget();
+        while !self.shared.monitor.is_partial() {
+            self.system_tables.clear();
             let Some(statement) = prepare(&mut batch, &self.db, sql, &mut self.catalogue)? else { break };
             if !may_run(&statement) {
-                return Err(Trouble::Query(
+                return Err(QueryError::Query(
                     "this query is read-only: `kafkarium sql` writes to topics and tables".to_owned(),
                 ));
             }
-            self.shared.begin(sql);
-            self.catalogue.look_again().map_err(Trouble::Query)?;
+            self.shared.begin_statement(sql);
+            self.catalogue.refresh_offsets().map_err(QueryError::Query)?;
             let text = statement.expanded_sql().unwrap_or_default();
-            let mut kept = Kept::of(&self.db, &self.shared, self.catalogue.tables(), &text)?;
-            let told = execute(statement, rows);
-            kept.put_back(&self.db)?;
-            if told.is_err() {
+            let mut materialized =
+                MaterializedTopics::for_statement(&self.db, &self.shared, self.catalogue.tables(), &text)?;
+            let result = execute(statement, rows);
+            materialized.restore(&self.db)?;
+            if result.is_err() {
                 // Uncommitted records must not be committed later.
-                self.shared.begin(sql);
+                self.shared.begin_statement(sql);
             }
-            told?;
-            if let Some(written) = self.shared.finish().map_err(Trouble::Query)? {
-                rows.written(written);
+            result?;
+            if let Some(written) = self.shared.commit_writes().map_err(QueryError::Query)? {
+                rows.on_written(written);
             }
         }
         Ok(())
@@ -368,23 +375,23 @@ fn prepare<'db>(
     db: &'db Connection,
     sql: &str,
     catalogue: &mut Catalogue,
-) -> Result<Option<Statement<'db>>, Trouble> {
+) -> Result<Option<Statement<'db>>, QueryError> {
     loop {
         match batch.next() {
             Ok(statement) => return Ok(statement),
-            Err(error) => catalogue.mend(db, sql, &error)?,
+            Err(error) => catalogue.add_missing_table(db, sql, &error)?,
         }
     }
 }
 
-fn execute(mut statement: Statement<'_>, out: &mut dyn Rows) -> Result<(), Trouble> {
+fn execute(mut statement: Statement<'_>, out: &mut dyn RowSink) -> Result<(), QueryError> {
     let columns: Vec<String> = statement.column_names().map(str::to_owned).collect();
     if !columns.is_empty() {
         out.begin(&columns)?;
     }
     let mut rows = statement.query([])?;
     while let Some(row) = rows.next()? {
-        let cells: rusqlite::Result<Vec<ValueRef<'_>>> = (0..columns.len()).map(|place| row.get_ref(place)).collect();
+        let cells: rusqlite::Result<Vec<ValueRef<'_>>> = (0..columns.len()).map(|index| row.get_ref(index)).collect();
         out.row(&cells?)?;
     }
     if !columns.is_empty() {

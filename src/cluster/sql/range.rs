@@ -14,48 +14,48 @@ const PARTITION: i32 = 0;
 const OFFSET: i32 = 1;
 const TIMESTAMP: i32 = 2;
 
-/// Numbers from one on, and before another.
+/// A half-open interval of integers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Span {
+pub struct Interval {
     /// The first.
     pub from: i64,
     /// The first that is too large.
     pub to: i64,
 }
 
-impl Span {
-    const ALL: Span = Span { from: i64::MIN, to: i64::MAX };
-    const NONE: Span = Span { from: 0, to: 0 };
+impl Interval {
+    const ALL: Interval = Interval { from: i64::MIN, to: i64::MAX };
+    const NONE: Interval = Interval { from: 0, to: 0 };
 
-    fn narrow(&mut self, other: Span) {
-        *self = Span { from: self.from.max(other.from), to: self.to.min(other.to) };
+    fn intersect(&mut self, other: Interval) {
+        *self = Interval { from: self.from.max(other.from), to: self.to.min(other.to) };
     }
 
     /// Whether a number is among them.
-    pub fn has(self, number: i64) -> bool {
+    pub fn contains(self, number: i64) -> bool {
         (self.from..self.to).contains(&number)
     }
 }
 
-/// What is read of a topic.
+/// The partitions, offsets and time of a topic that a query reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Range {
-    pub partitions: Span,
+pub struct ScanRange {
+    pub partitions: Interval,
     /// Only these of them.
-    pub only: Option<SortedSet<i64>>,
-    pub offsets: Span,
+    pub partition_set: Option<SortedSet<i64>>,
+    pub offsets: Interval,
     /// Records from this time on, in milliseconds since 1970.
     pub since_ms: i64,
 }
 
-impl Default for Range {
-    fn default() -> Range {
-        Range { partitions: Span::ALL, only: None, offsets: Span::ALL, since_ms: 0 }
+impl Default for ScanRange {
+    fn default() -> ScanRange {
+        ScanRange { partitions: Interval::ALL, partition_set: None, offsets: Interval::ALL, since_ms: 0 }
     }
 }
 
-/// A condition as two signs, for SQLite to keep until the query runs; `None` where it limits no reader.
-pub fn code(column: i32, operator: &IndexConstraintOp) -> Option<[char; 2]> {
+/// Encodes a constraint as two characters for SQLite's index string; `None` if it cannot narrow a scan.
+pub fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Option<[char; 2]> {
     let column = match column {
         PARTITION => 'p',
         OFFSET => 'o',
@@ -74,47 +74,47 @@ pub fn code(column: i32, operator: &IndexConstraintOp) -> Option<[char; 2]> {
 }
 
 /// The integers that compare like this with a number.
-fn span(operator: char, number: f64) -> Span {
+fn real_interval(operator: char, number: f64) -> Interval {
     // A cast from a float stops at the ends of what there is.
     let (floor, ceil) = (number.floor() as i64, number.ceil() as i64);
     let after = floor.saturating_add(1);
     match operator {
-        '>' => Span { from: after, to: i64::MAX },
-        ']' => Span { from: ceil, to: i64::MAX },
-        '<' => Span { from: i64::MIN, to: ceil },
-        '[' => Span { from: i64::MIN, to: after },
-        _ if floor == ceil => Span { from: floor, to: after },
-        _ => Span::NONE,
+        '>' => Interval { from: after, to: i64::MAX },
+        ']' => Interval { from: ceil, to: i64::MAX },
+        '<' => Interval { from: i64::MIN, to: ceil },
+        '[' => Interval { from: i64::MIN, to: after },
+        _ if floor == ceil => Interval { from: floor, to: after },
+        _ => Interval::NONE,
     }
 }
 
 /// The same for an integer, exactly.
-fn whole_span(operator: char, number: i64) -> Span {
+fn integer_interval(operator: char, number: i64) -> Interval {
     let after = number.saturating_add(1);
     match operator {
-        '>' => Span { from: after, to: i64::MAX },
-        ']' => Span { from: number, to: i64::MAX },
-        '<' => Span { from: i64::MIN, to: number },
-        '[' => Span { from: i64::MIN, to: after },
-        _ => Span { from: number, to: after },
+        '>' => Interval { from: after, to: i64::MAX },
+        ']' => Interval { from: number, to: i64::MAX },
+        '<' => Interval { from: i64::MIN, to: number },
+        '[' => Interval { from: i64::MIN, to: after },
+        _ => Interval { from: number, to: after },
     }
 }
 
-impl Range {
+impl ScanRange {
     /// Leaves out what does not meet a condition.
     ///
     /// # Errors
     /// If a time is compared with text that is no number: that would be true or false for every record.
-    pub fn limit(&mut self, [column, operator]: [char; 2], value: ValueRef<'_>) -> Result<(), String> {
+    pub fn apply_constraint(&mut self, [column, operator]: [char; 2], value: ValueRef<'_>) -> Result<(), String> {
         let numbers = match value {
             // No value compares with null.
-            ValueRef::Null => Span::NONE,
-            ValueRef::Integer(number) => whole_span(operator, number),
-            ValueRef::Real(number) => span(operator, number),
+            ValueRef::Null => Interval::NONE,
+            ValueRef::Integer(number) => integer_interval(operator, number),
+            ValueRef::Real(number) => real_interval(operator, number),
             ValueRef::Text(text) => {
                 let text = String::from_utf8_lossy(text);
                 match text.trim().parse::<f64>() {
-                    Ok(number) => span(operator, number),
+                    Ok(number) => real_interval(operator, number),
                     Err(_) if column == 't' => {
                         return Err(format!(
                             "timestamp is in milliseconds since 1970, and '{text}' is no number: \
@@ -127,30 +127,30 @@ impl Range {
             ValueRef::Blob(_) => return Ok(()),
         };
         match column {
-            'p' => self.partitions.narrow(numbers),
-            'o' => self.offsets.narrow(numbers),
-            _ if numbers == Span::NONE => self.offsets = Span::NONE,
+            'p' => self.partitions.intersect(numbers),
+            'o' => self.offsets.intersect(numbers),
+            _ if numbers == Interval::NONE => self.offsets = Interval::NONE,
             _ => self.since_ms = self.since_ms.max(numbers.from),
         }
         Ok(())
     }
 
     /// Leaves out what is none of several values.
-    pub fn limit_to(&mut self, column: char, values: &[i64]) {
-        let ends = Span {
+    pub fn apply_in_constraint(&mut self, column: char, values: &[i64]) {
+        let ends = Interval {
             from: values.iter().copied().min().unwrap_or(0),
             to: values.iter().copied().max().map_or(0, |last| last.saturating_add(1)),
         };
         match column {
             'p' => {
-                self.partitions.narrow(ends);
+                self.partitions.intersect(ends);
                 let values: SortedSet<i64> = values.iter().copied().collect();
-                self.only = Some(match self.only.take() {
+                self.partition_set = Some(match self.partition_set.take() {
                     Some(only) => only.intersection(&values).copied().collect(),
                     None => values,
                 });
             }
-            'o' => self.offsets.narrow(ends),
+            'o' => self.offsets.intersect(ends),
             _ => self.since_ms = self.since_ms.max(ends.from),
         }
     }
@@ -158,7 +158,7 @@ impl Range {
     /// Whether anything of a partition is read.
     pub fn has_partition(&self, partition: i32) -> bool {
         let number = i64::from(partition);
-        self.partitions.has(number) && self.only.as_ref().is_none_or(|only| only.contains(&number))
+        self.partitions.contains(number) && self.partition_set.as_ref().is_none_or(|only| only.contains(&number))
     }
 }
 
@@ -166,10 +166,10 @@ impl Range {
 mod tests {
     use super::*;
 
-    fn limited(conditions: &[([char; 2], ValueRef<'_>)]) -> Range {
-        let mut range = Range::default();
+    fn limited(conditions: &[([char; 2], ValueRef<'_>)]) -> ScanRange {
+        let mut range = ScanRange::default();
         for (code, value) in conditions {
-            range.limit(*code, *value).expect("a number");
+            range.apply_constraint(*code, *value).expect("a number");
         }
         range
     }
@@ -178,27 +178,28 @@ mod tests {
     fn conditions_leave_what_meets_them() {
         let number = ValueRef::Integer;
         let range = limited(&[(['o', '>'], number(5)), (['o', '['], number(9)), (['p', '='], number(2))]);
-        assert_eq!(range.offsets, Span { from: 6, to: 10 });
+        assert_eq!(range.offsets, Interval { from: 6, to: 10 });
         assert_eq!([1, 2, 3].map(|partition| range.has_partition(partition)), [false, true, false]);
         let range = limited(&[(['t', ']'], number(100)), (['t', '<'], number(200)), (['o', '>'], ValueRef::Real(2.5))]);
         assert_eq!((range.since_ms, range.offsets.from), (100, 3));
-        assert_eq!(limited(&[(['o', '='], ValueRef::Real(2.5))]).offsets, Span::NONE);
-        assert_eq!(limited(&[(['t', '>'], ValueRef::Null)]).offsets, Span::NONE);
+        assert_eq!(limited(&[(['o', '='], ValueRef::Real(2.5))]).offsets, Interval::NONE);
+        assert_eq!(limited(&[(['t', '>'], ValueRef::Null)]).offsets, Interval::NONE);
         assert_eq!(limited(&[(['o', '<'], ValueRef::Text(b"7"))]).offsets.to, 7);
     }
 
     #[test]
     fn one_of_several_is_enough() {
-        let mut range = Range::default();
-        range.limit_to('p', &[3, 1]);
-        range.limit_to('o', &[40, 7]);
+        let mut range = ScanRange::default();
+        range.apply_in_constraint('p', &[3, 1]);
+        range.apply_in_constraint('o', &[40, 7]);
         assert_eq!([0, 1, 2, 3].map(|partition| range.has_partition(partition)), [false, true, false, true]);
-        assert_eq!(range.offsets, Span { from: 7, to: 41 });
+        assert_eq!(range.offsets, Interval { from: 7, to: 41 });
     }
 
     #[test]
     fn a_time_is_a_number() {
-        let refused = Range::default().limit(['t', '>'], ValueRef::Text(b"2026-01-31")).expect_err("text");
+        let refused =
+            ScanRange::default().apply_constraint(['t', '>'], ValueRef::Text(b"2026-01-31")).expect_err("text");
         assert!(refused.contains("unixepoch("), "{refused}");
     }
 }

@@ -3,18 +3,18 @@
 //!
 //! Invariant: the memory is bounded, because SQLite uses a file, which is deleted at the end.
 
-use super::decoding::{Cell, Part};
-use super::feed::Feed;
-use super::{Shared, table::Row};
+use super::decoding::{Cell, RecordPart};
+use super::topic_reader::TopicReader;
+use super::{SessionShared, table::RecordRow};
 use bytes::Bytes;
 use rusqlite::types::Value;
 use rusqlite::{Connection, params};
 use std::fmt;
 
 /// Rows that are fetched at once.
-const PAGE: usize = 500;
+const PAGE_ROWS: usize = 500;
 
-/// See the module.
+/// A topic's records in a temporary database, for joins that read them repeatedly.
 pub(super) struct Spool {
     db: Connection,
     has_index: bool,
@@ -35,7 +35,7 @@ pub(super) struct SpoolPosition {
     pub row: i64,
 }
 
-fn wrong(error: &rusqlite::Error) -> String {
+fn temp_file_error(error: &rusqlite::Error) -> String {
     format!("a temporary file: {error}")
 }
 
@@ -44,24 +44,24 @@ impl Spool {
     ///
     /// # Errors
     /// Why the topic cannot be read, or the file not written.
-    pub fn fill(topic: &str, mut feed: Feed, shared: &Shared) -> Result<Spool, String> {
+    pub fn fill(topic: &str, mut reader: TopicReader, shared: &SessionShared) -> Result<Spool, String> {
         // Without a name it is a private temporary file.
-        let db = Connection::open("").map_err(|error| wrong(&error))?;
+        let db = Connection::open("").map_err(|error| temp_file_error(&error))?;
         let make = "pragma journal_mode = off; pragma synchronous = off;
             create table record (key text, partition, offset, timestamp, raw_key, raw_value, headers); begin";
-        db.execute_batch(make).map_err(|error| wrong(&error))?;
+        db.execute_batch(make).map_err(|error| temp_file_error(&error))?;
         let insert = "insert into record values (?1, ?2, ?3, ?4, ?5, ?6, ?7)";
-        while let Some((partition, records)) = feed.next()? {
-            let mut statement = db.prepare_cached(insert).map_err(|error| wrong(&error))?;
+        while let Some((partition, records)) = reader.next()? {
+            let mut statement = db.prepare_cached(insert).map_err(|error| temp_file_error(&error))?;
             for record in records {
                 let (raw_key, raw_value) = (record.key.as_deref(), record.value.as_deref());
-                let key = raw_key.map_or(Cell::Null, |bytes| shared.decoding.decode(topic, Part::Key, bytes));
-                let headers = super::decoding::headers(&record.headers);
+                let key = raw_key.map_or(Cell::Null, |bytes| shared.decoder.decode(topic, RecordPart::Key, bytes));
+                let headers = super::decoding::headers_to_json(&record.headers);
                 let row = params![key, partition, record.offset, record.timestamp, raw_key, raw_value, headers];
-                statement.execute(row).map_err(|error| wrong(&error))?;
+                statement.execute(row).map_err(|error| temp_file_error(&error))?;
             }
         }
-        db.execute_batch("commit").map_err(|error| wrong(&error))?;
+        db.execute_batch("commit").map_err(|error| temp_file_error(&error))?;
         Ok(Spool { db, has_index: false })
     }
 
@@ -69,25 +69,25 @@ impl Spool {
     ///
     /// # Errors
     /// If the file cannot be read.
-    pub fn page(&mut self, place: &mut SpoolPosition) -> Result<Vec<Row>, String> {
-        self.try_page(place).map_err(|error| wrong(&error))
+    pub fn next_page(&mut self, position: &mut SpoolPosition) -> Result<Vec<RecordRow>, String> {
+        self.read_page(position).map_err(|error| temp_file_error(&error))
     }
 
-    fn try_page(&mut self, place: &mut SpoolPosition) -> rusqlite::Result<Vec<Row>> {
-        if place.key.is_some() && !self.has_index {
+    fn read_page(&mut self, position: &mut SpoolPosition) -> rusqlite::Result<Vec<RecordRow>> {
+        if position.key.is_some() && !self.has_index {
             self.db.execute_batch("create index by_key on record (key)")?;
             self.has_index = true;
         }
-        let condition = if place.key.is_some() { "key = ?2 and" } else { "?2 is null and" };
+        let condition = if position.key.is_some() { "key = ?2 and" } else { "?2 is null and" };
         let columns = "rowid, partition, offset, timestamp, raw_key, raw_value, headers";
-        let sql = format!("select {columns} from record where {condition} rowid > ?1 order by rowid limit {PAGE}");
+        let sql = format!("select {columns} from record where {condition} rowid > ?1 order by rowid limit {PAGE_ROWS}");
         let mut statement = self.db.prepare_cached(&sql)?;
-        let mut rows = statement.query(params![place.row, place.key])?;
+        let mut rows = statement.query(params![position.row, position.key])?;
         let mut page = Vec::new();
         while let Some(row) = rows.next()? {
-            place.row = row.get(0)?;
+            position.row = row.get(0)?;
             let bytes = |column| Ok::<_, rusqlite::Error>(row.get::<_, Option<Vec<u8>>>(column)?.map(Bytes::from));
-            page.push(Row::new(row.get(1)?, row.get(2)?, row.get(3)?, bytes(4)?, bytes(5)?, row.get(6)?));
+            page.push(RecordRow::new(row.get(1)?, row.get(2)?, row.get(3)?, bytes(4)?, bytes(5)?, row.get(6)?));
         }
         Ok(page)
     }

@@ -1,13 +1,13 @@
 //! A topic as a virtual table of SQLite: `partition, offset, timestamp, key, value, headers, topic`.
 //!
 //! A query that reads the topic once gets its records directly from the cluster. For a join that reads it repeatedly,
-//! they are stored ([`spool`](super::spool)). Inserted rows are written as records ([`writing`](super::writing)).
+//! they are stored ([`spool`](super::spool)). Inserted rows are written as records ([`writer`](super::writer)).
 
-use super::decoding::{self, Cell, Part};
-use super::feed::Feed;
-use super::range::{self, Range};
+use super::decoding::{self, Cell, RecordPart};
+use super::range::{self, ScanRange};
 use super::spool::{Spool, SpoolPosition};
-use super::{Shared, lock, writing};
+use super::topic_reader::TopicReader;
+use super::{SessionShared, lock, writer};
 use crate::protocol::records::Record;
 use bytes::Bytes;
 use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
@@ -27,20 +27,20 @@ use std::sync::{Arc, Mutex};
 /// The columns, in the order of the numbers below.
 const DECLARATION: &CStr = c"create table topic (\"partition\" integer, \"offset\" integer, \"timestamp\" integer, \"key\" text, \"value\" text, \
     \"headers\" text, \"topic\" text)";
-const KEY: i32 = 3;
-const HEADERS: i32 = 5;
+const KEY_COLUMN: i32 = 3;
+const HEADERS_COLUMN: i32 = 5;
 /// Marks a condition on the key, whose value another table of a join gives.
 const BY_KEY: [char; 2] = ['k', '='];
 /// The flag that headers are wanted.
-const WANTS_HEADERS: c_int = 1;
+const NEEDS_HEADERS: c_int = 1;
 
-fn failed(reason: impl Into<String>) -> Error {
+fn module_error(reason: impl Into<String>) -> Error {
     Error::ModuleError(reason.into())
 }
 
 /// A record, as far as a query wants it.
 #[derive(Debug)]
-pub(super) struct Row {
+pub(super) struct RecordRow {
     partition: i32,
     offset: i64,
     timestamp: i64,
@@ -48,10 +48,10 @@ pub(super) struct Row {
     value: Option<Bytes>,
     headers: Option<String>,
     /// Whether its value was checked for JSON.
-    is_noted: Flag<bool>,
+    is_json_checked: Flag<bool>,
 }
 
-impl Row {
+impl RecordRow {
     /// A row of what a record has.
     pub fn new(
         partition: i32,
@@ -60,13 +60,13 @@ impl Row {
         key: Option<Bytes>,
         value: Option<Bytes>,
         headers: Option<String>,
-    ) -> Row {
-        Row { partition, offset, timestamp, key, value, headers, is_noted: Flag::new(false) }
+    ) -> RecordRow {
+        RecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: Flag::new(false) }
     }
 
-    pub fn of(partition: i32, record: Record, wants_headers: bool) -> Row {
-        let headers = if wants_headers { decoding::headers(&record.headers) } else { None };
-        Row::new(partition, record.offset, record.timestamp, record.key, record.value, headers)
+    pub fn from_record(partition: i32, record: Record, needs_headers: bool) -> RecordRow {
+        let headers = if needs_headers { decoding::headers_to_json(&record.headers) } else { None };
+        RecordRow::new(partition, record.offset, record.timestamp, record.key, record.value, headers)
     }
 }
 
@@ -75,7 +75,7 @@ pub(super) struct TopicTable {
     /// SQLite's own part; it has to be the first.
     base: ffi::sqlite3_vtab,
     topic: Arc<str>,
-    shared: Arc<Shared>,
+    shared: Arc<SessionShared>,
 }
 
 // SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on one thread at a time.
@@ -83,12 +83,12 @@ unsafe impl Send for TopicTable {}
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab`, as the trait wants it.
 unsafe impl VTab for TopicTable {
-    type Aux = AssertUnwindSafe<Arc<Shared>>;
+    type Aux = AssertUnwindSafe<Arc<SessionShared>>;
     type Cursor<'a> = TopicCursor;
 
     fn connect(
         _db: &mut VTabConnection,
-        shared: Option<&AssertUnwindSafe<Arc<Shared>>>,
+        shared: Option<&AssertUnwindSafe<Arc<SessionShared>>>,
         _module: &str,
         _database: &str,
         table: &str,
@@ -100,26 +100,31 @@ unsafe impl VTab for TopicTable {
 
     fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
         // A topic may be empty when a continuous query is prepared.
-        let mut rows = self.shared.rows(&self.topic).max(1_000) as f64;
+        let mut rows = self.shared.row_estimate(&self.topic).max(1_000) as f64;
         let mut cost = rows + 1_000.0;
-        let wanted: Vec<(usize, i32, IndexConstraintOp)> = info
+        let constraints: Vec<(usize, i32, IndexConstraintOp)> = info
             .constraints()
             .enumerate()
             .filter(|(_, condition)| condition.is_usable())
-            .map(|(place, condition)| (place, condition.column(), condition.operator()))
+            .map(|(index, condition)| (index, condition.column(), condition.operator()))
             .collect();
         let (mut codes, mut last) = (String::new(), 0);
-        for (place, column, operator) in wanted {
+        for (index, column, operator) in constraints {
             let is_equal = operator == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ;
-            let is_in = is_equal && info.is_in_constraint(place)?;
-            let mut code = range::code(column, &operator);
+            let is_in = is_equal && info.is_in_constraint(index)?;
+            let mut code = range::encode_constraint(column, &operator);
             // A known key is compared while reading; the key of a join needs an index.
-            if column == KEY && is_equal && !is_in && !codes.contains(BY_KEY[0]) && info.rhs_value(place)?.is_none() {
-                code = (info.collation(place)? == "BINARY").then_some(BY_KEY);
+            if column == KEY_COLUMN
+                && is_equal
+                && !is_in
+                && !codes.contains(BY_KEY[0])
+                && info.rhs_value(index)?.is_none()
+            {
+                code = (info.collation(index)? == "BINARY").then_some(BY_KEY);
             }
             let Some(mut code) = code else { continue };
             if is_in {
-                info.set_in_constraint(place, true)?;
+                info.set_in_constraint(index, true)?;
                 code[1] = '*';
             }
             (rows, cost) = match code {
@@ -129,11 +134,11 @@ unsafe impl VTab for TopicTable {
             };
             codes.extend(code);
             last += 1;
-            info.constraint_usage(place).set_argv_index(last);
+            info.constraint_usage(index).set_argv_index(last);
         }
         // With the topic: a plan has other names for it.
         info.set_idx_str(&format!("{codes} {}", self.topic))?;
-        info.set_idx_num(if info.col_used() & (1 << HEADERS) == 0 { 0 } else { WANTS_HEADERS });
+        info.set_idx_num(if info.col_used() & (1 << HEADERS_COLUMN) == 0 { 0 } else { NEEDS_HEADERS });
         info.set_estimated_rows((rows as i64).max(1));
         info.set_estimated_cost(cost);
         Ok(true)
@@ -144,9 +149,9 @@ unsafe impl VTab for TopicTable {
             base: ffi::sqlite3_vtab_cursor::default(),
             topic: Arc::clone(&self.topic),
             shared: Arc::clone(&self.shared),
-            source: Source::Nothing,
-            wants_headers: false,
-            begun: 0,
+            source: RowSource::Empty,
+            needs_headers: false,
+            scan_count: 0,
             rows: Vec::new(),
             row: None,
         })
@@ -159,7 +164,7 @@ impl CreateVTab for TopicTable {
 
 impl UpdateVTab for TopicTable {
     fn delete(&mut self, _row: ValueRef<'_>) -> Result<()> {
-        Err(failed(format!(
+        Err(module_error(format!(
             "records of {} cannot be deleted one by one: insert a null value for their key",
             self.topic
         )))
@@ -168,86 +173,86 @@ impl UpdateVTab for TopicTable {
     fn insert(&mut self, values: &Inserts<'_>) -> Result<i64> {
         // Behind the old and the new row number come the columns.
         let cells: Vec<ValueRef<'_>> = values.iter().skip(2).collect();
-        let record = writing::record(&self.topic, &cells).map_err(failed)?;
-        self.shared.write(record).map_err(failed)?;
+        let record = writer::row_to_record(&self.topic, &cells).map_err(module_error)?;
+        self.shared.write(record).map_err(module_error)?;
         Ok(0)
     }
 
     fn update(&mut self, _values: &Updates<'_>) -> Result<()> {
-        Err(failed(format!("records of {} do not change: insert new ones", self.topic)))
+        Err(module_error(format!("records of {} do not change: insert new ones", self.topic)))
     }
 }
 
 /// Where rows come from.
 #[derive(Debug)]
-enum Source {
-    Nothing,
-    Cluster(Feed),
-    Kept(Arc<Mutex<Spool>>, SpoolPosition),
+enum RowSource {
+    Empty,
+    Cluster(TopicReader),
+    Spooled(Arc<Mutex<Spool>>, SpoolPosition),
 }
 
-/// A place in a topic.
+/// A cursor over the records of a topic.
 #[repr(C)]
 pub(super) struct TopicCursor {
     /// SQLite's own part; it has to be the first.
     base: ffi::sqlite3_vtab_cursor,
     topic: Arc<str>,
-    shared: Arc<Shared>,
-    source: Source,
-    wants_headers: bool,
-    /// How often it was begun.
-    begun: u32,
+    shared: Arc<SessionShared>,
+    source: RowSource,
+    needs_headers: bool,
+    /// How many scans this cursor has started.
+    scan_count: u32,
     /// Rows that were read and not returned yet, the last first.
-    rows: Vec<Row>,
-    row: Option<Row>,
+    rows: Vec<RecordRow>,
+    row: Option<RecordRow>,
 }
 
 impl TopicCursor {
     /// The part of the topic that conditions leave, and the key that a join wants.
-    fn limits(codes: &str, values: &Filters<'_>) -> Result<(Range, Option<Value>)> {
-        let (mut range, mut key) = (Range::default(), None);
+    fn parse_constraints(codes: &str, values: &Filters<'_>) -> Result<(ScanRange, Option<Value>)> {
+        let (mut range, mut key) = (ScanRange::default(), None);
         let signs: Vec<char> = codes.split(' ').next().unwrap_or_default().chars().collect();
-        for (place, code) in signs.chunks_exact(2).enumerate() {
+        for (index, code) in signs.chunks_exact(2).enumerate() {
             let code = [code[0], code[1]];
             if code == BY_KEY {
-                key = Some(values.get::<Value>(place)?);
+                key = Some(values.get::<Value>(index)?);
             } else if code[1] == '*' {
-                let mut wanted = Vec::new();
-                let mut each = values.in_values(place)?;
-                let mut is_whole = true;
+                let mut numbers = Vec::new();
+                let mut each = values.in_values(index)?;
+                let mut all_integers = true;
                 while let Some(value) = each.next()? {
                     match value.get_raw() {
-                        ValueRef::Integer(number) => wanted.push(number),
+                        ValueRef::Integer(number) => numbers.push(number),
                         ValueRef::Null => {}
-                        _ => is_whole = false,
+                        _ => all_integers = false,
                     }
                 }
-                if is_whole {
-                    range.limit_to(code[0], &wanted);
+                if all_integers {
+                    range.apply_in_constraint(code[0], &numbers);
                 }
             } else {
-                let value = values.iter().nth(place).unwrap_or(ValueRef::Null);
-                range.limit(code, value).map_err(failed)?;
+                let value = values.iter().nth(index).unwrap_or(ValueRef::Null);
+                range.apply_constraint(code, value).map_err(module_error)?;
             }
         }
         Ok((range, key))
     }
 
-    fn cell<'a>(&self, part: Part, bytes: Option<&'a [u8]>) -> Cell<'a> {
-        bytes.map_or(Cell::Null, |bytes| self.shared.decoding.decode(&self.topic, part, bytes))
+    fn cell<'a>(&self, part: RecordPart, bytes: Option<&'a [u8]>) -> Cell<'a> {
+        bytes.map_or(Cell::Null, |bytes| self.shared.decoder.decode(&self.topic, part, bytes))
     }
 
     fn fetch(&mut self) -> std::result::Result<(), String> {
-        let wants_headers = self.wants_headers;
+        let needs_headers = self.needs_headers;
         self.rows = match &mut self.source {
-            Source::Nothing => Vec::new(),
-            Source::Cluster(feed) => match feed.next()? {
+            RowSource::Empty => Vec::new(),
+            RowSource::Cluster(feed) => match feed.next()? {
                 Some((partition, records)) => {
-                    records.into_iter().map(|record| Row::of(partition, record, wants_headers)).collect()
+                    records.into_iter().map(|record| RecordRow::from_record(partition, record, needs_headers)).collect()
                 }
                 None => Vec::new(),
             },
-            Source::Kept(spool, place) => lock(spool).page(place)?,
+            RowSource::Spooled(spool, position) => lock(spool).next_page(position)?,
         };
         self.rows.reverse();
         Ok(())
@@ -258,32 +263,34 @@ impl TopicCursor {
 unsafe impl VTabCursor for TopicCursor {
     fn filter(&mut self, flags: c_int, codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
         let codes = codes.map(CStr::to_str).transpose()?;
-        let (range, key) = TopicCursor::limits(codes.unwrap_or_default(), values)?;
-        self.wants_headers = flags & WANTS_HEADERS != 0;
-        self.begun += 1;
+        let (range, key) = TopicCursor::parse_constraints(codes.unwrap_or_default(), values)?;
+        self.needs_headers = flags & NEEDS_HEADERS != 0;
+        self.scan_count += 1;
         self.rows.clear();
-        self.source = match self.shared.stand(&self.topic) {
+        self.source = match self.shared.record_override(&self.topic) {
             Some(records) => {
-                let row = |(partition, record): &(i32, Record)| Row::of(*partition, record.clone(), self.wants_headers);
+                let row = |(partition, record): &(i32, Record)| {
+                    RecordRow::from_record(*partition, record.clone(), self.needs_headers)
+                };
                 self.rows = records.iter().rev().map(row).collect();
-                Source::Nothing
+                RowSource::Empty
             }
-            None if key == Some(Value::Null) => Source::Nothing,
-            None if key.is_some() || self.begun > 1 => {
-                Source::Kept(self.shared.spool(&self.topic).map_err(failed)?, SpoolPosition { key, row: 0 })
+            None if key == Some(Value::Null) => RowSource::Empty,
+            None if key.is_some() || self.scan_count > 1 => {
+                RowSource::Spooled(self.shared.spool(&self.topic).map_err(module_error)?, SpoolPosition { key, row: 0 })
             }
-            None => Source::Cluster(self.shared.feed(&self.topic, &range)),
+            None => RowSource::Cluster(self.shared.open_reader(&self.topic, &range)),
         };
         self.next()
     }
 
     fn next(&mut self) -> Result<()> {
         if self.rows.is_empty() {
-            self.fetch().map_err(failed)?;
+            self.fetch().map_err(module_error)?;
         }
         self.row = self.rows.pop();
         if self.row.is_some() {
-            self.shared.sight.was_read();
+            self.shared.monitor.count_record();
         }
         Ok(())
     }
@@ -298,21 +305,21 @@ unsafe impl VTabCursor for TopicCursor {
             0 => context.set_result(row.partition),
             1 => context.set_result(row.offset),
             2 => context.set_result(row.timestamp),
-            KEY => context.set_result(self.cell(Part::Key, row.key.as_deref())),
+            KEY_COLUMN => context.set_result(self.cell(RecordPart::Key, row.key.as_deref())),
             4 => {
-                let cell = self.cell(Part::Value, row.value.as_deref());
-                if self.shared.reads_json() && !row.is_noted.replace(true) {
-                    decoding::note_json(&cell, &self.shared.sight);
+                let cell = self.cell(RecordPart::Value, row.value.as_deref());
+                if self.shared.reads_json() && !row.is_json_checked.replace(true) {
+                    decoding::check_json(&cell, &self.shared.monitor);
                 }
                 context.set_result(cell)
             }
-            HEADERS => context.set_result(row.headers.as_deref()),
+            HEADERS_COLUMN => context.set_result(row.headers.as_deref()),
             _ => context.set_result(&*self.topic),
         }
     }
 
     fn rowid(&self) -> Result<i64> {
-        let place = |row: &Row| (i64::from(row.partition) << 44) ^ row.offset;
-        Ok(self.row.as_ref().map_or(0, place))
+        let row_id = |row: &RecordRow| (i64::from(row.partition) << 44) ^ row.offset;
+        Ok(self.row.as_ref().map_or(0, row_id))
     }
 }

@@ -4,13 +4,13 @@
 //! Invariants: a step counts as persisted when every directory that it wrote to has persisted it, and all earlier steps. The first directory knows how many
 //! there are, so one that is missing counts as lost, not as empty. Notes about losses are read from every directory, and removed in all.
 //!
-//! Not here: the choice of a log's directory (`engine/replica/dirs.rs`).
+//! Not here: the choice of a log's directory (`engine/replica/log_dirs.rs`).
 
 use crate::cluster::store::disk::DiskStore;
-use crate::cluster::store::memory::no_such;
-use crate::cluster::store::{Crash, Notify, StoreError, StoreNote, StoreOptions, unpoisoned};
-use crate::engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp, dir_of_value};
-use crate::engine::lost::Losses;
+use crate::cluster::store::memory::no_such_log;
+use crate::cluster::store::{CrashKind, StoreError, StoreEvent, StoreListener, StoreOptions, lock_unpoisoned};
+use crate::engine::data_loss::StoreLosses;
+use crate::engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp, dir_of_meta_key};
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::{LogDir, LogId};
 use bytes::Bytes;
@@ -20,10 +20,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 /// The named value with the number of directories.
-const COUNT: &str = "log-dir/1/count";
+const DIR_COUNT_KEY: &str = "log-dir/1/count";
 
 /// The folder of a log directory, in that of its broker.
-pub fn folder_of(directory: &Path, dir: LogDir) -> PathBuf {
+pub fn log_dir_path(directory: &Path, dir: LogDir) -> PathBuf {
     match dir {
         LogDir::FIRST => directory.to_owned(),
         LogDir(number) => directory.join(format!("log-dir-{number}")),
@@ -31,8 +31,9 @@ pub fn folder_of(directory: &Path, dir: LogDir) -> PathBuf {
 }
 
 /// The folders of all log directories that a broker has.
-pub fn existing(directory: &Path) -> impl Iterator<Item = PathBuf> {
-    let others = LogDir::all(LogDir::MAX).skip(1).map(|dir| folder_of(directory, dir)).filter(|folder| folder.exists());
+pub fn existing_dirs(directory: &Path) -> impl Iterator<Item = PathBuf> {
+    let others =
+        LogDir::all(LogDir::MAX).skip(1).map(|dir| log_dir_path(directory, dir)).filter(|folder| folder.exists());
     std::iter::once(directory.to_owned()).chain(others)
 }
 
@@ -43,7 +44,7 @@ fn is_empty(folder: &Path) -> bool {
 
 /// The steps that are not persisted yet.
 #[derive(Debug, Default)]
-struct Progress {
+struct PersistProgress {
     /// By directory, in order.
     waiting: Vec<VecDeque<u64>>,
     /// The last step of all.
@@ -52,11 +53,11 @@ struct Progress {
     reported: u64,
 }
 
-impl Progress {
+impl PersistProgress {
     /// A directory has persisted everything up to a step. Returns the step to report, if there is one.
-    fn persisted(&mut self, place: usize, seq: u64) -> Option<u64> {
-        while self.waiting[place].front().is_some_and(|first| *first <= seq) {
-            self.waiting[place].pop_front();
+    fn mark_persisted(&mut self, index: usize, seq: u64) -> Option<u64> {
+        while self.waiting[index].front().is_some_and(|first| *first <= seq) {
+            self.waiting[index].pop_front();
         }
         let first = self.waiting.iter().filter_map(VecDeque::front).min();
         let safe = first.map_or(self.last, |first| first - 1);
@@ -67,12 +68,12 @@ impl Progress {
     }
 }
 
-/// See the module.
+/// A broker's store with one [`DiskStore`] for each log directory.
 pub struct DirStores {
     stores: Vec<DiskStore>,
     /// The directories that were written to since the last persist.
     written: Vec<bool>,
-    progress: Arc<Mutex<Progress>>,
+    progress: Arc<Mutex<PersistProgress>>,
 }
 
 impl DirStores {
@@ -80,9 +81,9 @@ impl DirStores {
     ///
     /// # Errors
     /// If one cannot be read, or is in use.
-    pub fn open(directory: &Path, options: &StoreOptions, notify: &Notify) -> Result<DirStores, StoreError> {
+    pub fn open(directory: &Path, options: &StoreOptions, notify: &StoreListener) -> Result<DirStores, StoreError> {
         let count = usize::from(options.log_dirs);
-        let progress = Progress { waiting: vec![VecDeque::new(); count], ..Progress::default() };
+        let progress = PersistProgress { waiting: vec![VecDeque::new(); count], ..PersistProgress::default() };
         let progress = Arc::new(Mutex::new(progress));
         let mut stores = DirStores { stores: Vec::new(), written: vec![false; count], progress };
         // They may share a disk, and do share the memory.
@@ -91,58 +92,68 @@ impl DirStores {
         let options =
             StoreOptions { tail_bytes, hot_bytes, cached_bytes: options.cached_bytes / part, ..options.clone() };
         for dir in LogDir::all(options.log_dirs) {
-            let folder = folder_of(directory, dir);
+            let folder = log_dir_path(directory, dir);
             let is_new = dir != LogDir::FIRST && is_empty(&folder);
-            let is_missing = is_new && dir.0 <= stores.known_count();
+            let is_missing = is_new && dir.0 <= stores.stored_dir_count();
             if is_missing {
-                stores.note_missing(dir, &folder)?;
+                stores.record_missing(dir, &folder)?;
             }
-            let mut store = DiskStore::open(&folder, options.clone(), stores.notes_of(dir, notify))?;
+            let mut store = DiskStore::open(&folder, options.clone(), stores.notifier_for(dir, notify))?;
             if is_new && !is_missing {
                 store.set_clean();
             }
             stores.stores.push(store);
         }
-        if stores.known_count() != options.log_dirs {
-            stores.write(StorageOp::PutMeta { key: COUNT.to_owned(), value: Bytes::from(vec![options.log_dirs]) });
+        if stores.stored_dir_count() != options.log_dirs {
+            stores.write(StorageOp::PutMeta {
+                key: DIR_COUNT_KEY.to_owned(),
+                value: Bytes::from(vec![options.log_dirs]),
+            });
         }
         Ok(stores)
     }
 
     /// How many directories there were at the last start; 0 before the first.
-    fn known_count(&self) -> u8 {
-        self.stores.first().and_then(|first| first.meta(COUNT)).and_then(|value| value.first().copied()).unwrap_or(0)
+    fn stored_dir_count(&self) -> u8 {
+        self.stores
+            .first()
+            .and_then(|first| first.meta(DIR_COUNT_KEY))
+            .and_then(|value| value.first().copied())
+            .unwrap_or(0)
     }
 
     /// Stores the note in the first directory, before the missing one gets files and is not empty any more.
-    fn note_missing(&mut self, dir: LogDir, folder: &Path) -> Result<(), StoreError> {
-        let why = format!("log directory {} was empty: {}", dir.0, folder.display());
+    fn record_missing(&mut self, dir: LogDir, folder: &Path) -> Result<(), StoreError> {
+        let reason = format!("log directory {} was empty: {}", dir.0, folder.display());
         let first = &mut self.stores[0];
-        Losses { everything: Some(why), ..Losses::default() }.to_ops().into_iter().for_each(|op| first.write(op));
+        StoreLosses { everything: Some(reason), ..StoreLosses::default() }
+            .to_ops()
+            .into_iter()
+            .for_each(|op| first.write(op));
         first.sync_at_start()
     }
 
-    fn write_in(&mut self, place: usize, op: StorageOp) {
-        if let Some(store) = self.stores.get_mut(place) {
+    fn write_in(&mut self, index: usize, op: StorageOp) {
+        if let Some(store) = self.stores.get_mut(index) {
             store.write(op);
-            self.written[place] = true;
+            self.written[index] = true;
         }
     }
 
-    /// Takes the notes of a directory's threads.
-    fn notes_of(&self, dir: LogDir, notify: &Notify) -> Notify {
+    /// The callback for the events of a directory's threads.
+    fn notifier_for(&self, dir: LogDir, notify: &StoreListener) -> StoreListener {
         let (progress, notify) = (Arc::clone(&self.progress), Arc::clone(notify));
-        Arc::new(move |note| match note {
-            StoreNote::Persisted { seq } => {
+        Arc::new(move |event| match event {
+            StoreEvent::Persisted { seq } => {
                 // Reported under the lock, so that the numbers arrive in order.
-                let mut progress = unpoisoned(&progress);
-                if let Some(seq) = progress.persisted(dir.place(), seq) {
-                    notify(StoreNote::Persisted { seq });
+                let mut progress = lock_unpoisoned(&progress);
+                if let Some(seq) = progress.mark_persisted(dir.index(), seq) {
+                    notify(StoreEvent::Persisted { seq });
                 }
             }
-            StoreNote::HasRoom => notify(StoreNote::HasRoom),
-            StoreNote::Failed { reason } => {
-                notify(StoreNote::Failed { reason: format!("log directory {}: {reason}", dir.0) })
+            StoreEvent::HasCapacity => notify(StoreEvent::HasCapacity),
+            StoreEvent::Failed { reason } => {
+                notify(StoreEvent::Failed { reason: format!("log directory {}: {reason}", dir.0) })
             }
         })
     }
@@ -150,16 +161,16 @@ impl DirStores {
     /// As `BrokerStore::persist`.
     pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
         let written: Vec<usize> =
-            (0..self.stores.len()).filter(|place| std::mem::take(&mut self.written[*place])).collect();
+            (0..self.stores.len()).filter(|index| std::mem::take(&mut self.written[*index])).collect();
         {
-            let mut progress = unpoisoned(&self.progress);
+            let mut progress = lock_unpoisoned(&self.progress);
             progress.last = seq;
-            written.iter().for_each(|place| progress.waiting[*place].push_back(seq));
+            written.iter().for_each(|index| progress.waiting[*index].push_back(seq));
         }
         let mut is_safe = false;
-        for place in written {
-            if self.stores[place].persist(seq, sync) {
-                is_safe |= unpoisoned(&self.progress).persisted(place, seq) == Some(seq);
+        for index in written {
+            if self.stores[index].persist(seq, sync) {
+                is_safe |= lock_unpoisoned(&self.progress).mark_persisted(index, seq) == Some(seq);
             }
         }
         is_safe
@@ -178,7 +189,7 @@ impl DirStores {
     ///
     /// # Errors
     /// If the files cannot be truncated.
-    pub fn crash(self, how: Crash) -> Result<Vec<LogInfo>, StoreError> {
+    pub fn crash(self, how: CrashKind) -> Result<Vec<LogInfo>, StoreError> {
         let crashed: Result<Vec<Vec<LogInfo>>, StoreError> =
             self.stores.into_iter().map(|store| store.crash(how)).collect();
         Ok(crashed?.concat())
@@ -188,8 +199,8 @@ impl DirStores {
         &self.stores
     }
 
-    fn of(&self, log: LogId) -> Result<&DiskStore, ReadError> {
-        self.stores.get(log.dir().place()).ok_or_else(|| no_such(log))
+    fn store_of(&self, log: LogId) -> Result<&DiskStore, ReadError> {
+        self.stores.get(log.dir().index()).ok_or_else(|| no_such_log(log))
     }
 }
 
@@ -199,7 +210,7 @@ impl LogRead for DirStores {
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
-        self.of(log)?.read(log, from, max_bytes)
+        self.store_of(log)?.read(log, from, max_bytes)
     }
 
     fn scan(
@@ -208,12 +219,12 @@ impl LogRead for DirStores {
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
-        self.of(log)?.scan(log, from, visit)
+        self.store_of(log)?.scan(log, from, visit)
     }
 
     fn meta(&self, key: &str) -> Option<Bytes> {
-        match dir_of_value(key) {
-            Some(dir) => self.stores.get(dir.place())?.meta(key),
+        match dir_of_meta_key(key) {
+            Some(dir) => self.stores.get(dir.index())?.meta(key),
             None => self.stores.iter().find_map(|store| store.meta(key)),
         }
     }
@@ -225,8 +236,8 @@ impl LogRead for DirStores {
         keys
     }
 
-    fn has_room(&self) -> bool {
-        self.stores.iter().all(DiskStore::has_room)
+    fn has_capacity(&self) -> bool {
+        self.stores.iter().all(DiskStore::has_capacity)
     }
 
     fn was_clean(&self) -> bool {
@@ -237,8 +248,8 @@ impl LogRead for DirStores {
 impl LogStore for DirStores {
     fn write(&mut self, op: StorageOp) {
         match op.dir() {
-            Some(dir) => self.write_in(dir.place(), op),
-            None => (0..self.stores.len()).for_each(|place| self.write_in(place, op.clone())),
+            Some(dir) => self.write_in(dir.index(), op),
+            None => (0..self.stores.len()).for_each(|index| self.write_in(index, op.clone())),
         }
     }
 }
@@ -251,18 +262,18 @@ mod tests {
     use std::sync::mpsc::{Receiver, channel};
     use std::time::Duration;
 
-    fn open(directory: &Path) -> (DirStores, Receiver<StoreNote>) {
-        let (told, notes) = channel();
-        let told = Mutex::new(told);
-        let notify: Notify = Arc::new(move |note| drop(unpoisoned(&told).send(note)));
+    fn open(directory: &Path) -> (DirStores, Receiver<StoreEvent>) {
+        let (sender, events) = channel();
+        let sender = Mutex::new(sender);
+        let notify: StoreListener = Arc::new(move |event| drop(lock_unpoisoned(&sender).send(event)));
         let options = StoreOptions { log_dirs: 3, ..StoreOptions::default() };
-        (DirStores::open(directory, &options, &notify).expect("opens"), notes)
+        (DirStores::open(directory, &options, &notify).expect("opens"), events)
     }
 
-    fn await_seq(notes: &Receiver<StoreNote>, wanted: u64) {
-        while notes.recv_timeout(Duration::from_secs(30)).expect("persisted") != (StoreNote::Persisted { seq: wanted })
-        {
-        }
+    fn await_seq(events: &Receiver<StoreEvent>, expected: u64) {
+        while events.recv_timeout(Duration::from_secs(30)).expect("persisted")
+            != (StoreEvent::Persisted { seq: expected })
+        {}
     }
 
     fn log_in(dir: u8) -> LogId {
@@ -281,10 +292,10 @@ mod tests {
 
     #[test]
     fn a_step_is_persisted_when_every_directory_has_it() {
-        let mut progress = Progress { waiting: vec![[1, 2].into(), [2, 3].into()], last: 3, reported: 0 };
-        assert_eq!((progress.persisted(1, 2), progress.persisted(0, 1)), (None, Some(1)));
+        let mut progress = PersistProgress { waiting: vec![[1, 2].into(), [2, 3].into()], last: 3, reported: 0 };
+        assert_eq!((progress.mark_persisted(1, 2), progress.mark_persisted(0, 1)), (None, Some(1)));
         assert_eq!(
-            (progress.persisted(0, 2), progress.persisted(1, 3), progress.persisted(1, 3)),
+            (progress.mark_persisted(0, 2), progress.mark_persisted(1, 3), progress.mark_persisted(1, 3)),
             (Some(2), Some(3), None)
         );
     }
@@ -292,37 +303,37 @@ mod tests {
     #[test]
     fn each_log_is_in_its_directory_and_is_found_again() {
         let directory = tempfile::tempdir().expect("a folder");
-        let (mut store, notes) = open(directory.path());
+        let (mut store, events) = open(directory.path());
         write_everywhere(&mut store);
         if !store.persist(1, true) {
-            await_seq(&notes, 1);
+            await_seq(&events, 1);
         }
-        store.crash(Crash::PowerLoss).expect("ends");
+        store.crash(CrashKind::PowerLoss).expect("ends");
         let (store, _notes) = open(directory.path());
         assert_eq!(store.logs().iter().map(|info| info.log).collect::<Vec<_>>(), [log_in(1), log_in(2), log_in(3)]);
-        for (place, dir) in (1..=3).enumerate() {
+        for (index, dir) in (1..=3).enumerate() {
             assert_eq!(store.read(log_in(dir), 0, 1).expect("readable").len(), 1);
             assert_eq!(store.meta(&format!("log/{}/epochs", log_in(dir).0)), Some(Bytes::from(vec![dir])));
-            assert_eq!(store.stores[place].logs().len(), 1, "the others do not have it");
+            assert_eq!(store.stores[index].logs().len(), 1, "the others do not have it");
         }
-        assert_eq!(Losses::noted(&store), Losses::default());
+        assert_eq!(StoreLosses::read(&store), StoreLosses::default());
         store.close().expect("closes");
         assert!(open(directory.path()).0.was_clean());
     }
 
     #[test]
-    fn a_directory_that_is_missing_is_noted_as_lost() {
+    fn a_missing_directory_is_recorded_as_lost() {
         let directory = tempfile::tempdir().expect("a folder");
-        let (mut store, notes) = open(directory.path());
+        let (mut store, events) = open(directory.path());
         write_everywhere(&mut store);
         if !store.persist(1, false) {
-            await_seq(&notes, 1);
+            await_seq(&events, 1);
         }
         store.close().expect("closes");
-        std::fs::remove_dir_all(folder_of(directory.path(), LogDir(2))).expect("removed");
+        std::fs::remove_dir_all(log_dir_path(directory.path(), LogDir(2))).expect("removed");
         let (store, _notes) = open(directory.path());
-        let why = Losses::noted(&store).everything.expect("a loss");
-        assert!(why.contains("log directory 2"), "{why}");
+        let reason = StoreLosses::read(&store).everything.expect("a loss");
+        assert!(reason.contains("log directory 2"), "{reason}");
         assert_eq!(store.logs().len(), 2);
     }
 }

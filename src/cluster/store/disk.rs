@@ -6,17 +6,19 @@
 //!
 //! Not here: the threads (`storage_thread.rs`).
 
-use crate::cluster::store::backlog::{Journal, Sync};
-use crate::cluster::store::faults::Shared;
-use crate::cluster::store::memory::no_such;
-use crate::cluster::store::recovery::{self, Recovered};
-use crate::cluster::store::redb::{DatabaseError, Tables};
-use crate::cluster::store::rewritten::Piece;
-use crate::cluster::store::storage_thread::{FlushThread, Job, StorageThread};
-use crate::cluster::store::tail::{OpNumber, Spilled, Tail, TailLog, size_of, take_within, visit_headers};
-use crate::cluster::store::waiting::op_bytes;
-use crate::cluster::store::{Crash, DiskControl, Durability, Notify, StoreError, StoreOptions};
-use crate::cluster::store::{panic_message, unpoisoned};
+use crate::cluster::store::backlog::{Journal, SyncScope};
+use crate::cluster::store::faults::StoreShared;
+use crate::cluster::store::full_segment::op_bytes;
+use crate::cluster::store::memory::no_such_log;
+use crate::cluster::store::overlay::LogPiece;
+use crate::cluster::store::recovery::{self, RecoveredStore};
+use crate::cluster::store::redb::{DatabaseError, LogDatabase};
+use crate::cluster::store::storage_thread::{FlushThread, JournalJob, JournalThread};
+use crate::cluster::store::tail::{
+    CachedLog, OpNumber, SpilledBatch, StoreCache, batch_bytes, collect_within, visit_headers,
+};
+use crate::cluster::store::{CrashKind, DiskControl, Durability, StoreError, StoreListener, StoreOptions};
+use crate::cluster::store::{lock_unpoisoned, panic_message};
 use crate::engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp};
 use crate::protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use crate::protocol::ids::LogId;
@@ -35,25 +37,25 @@ const INLINE_BYTES: u64 = 32 * 1024;
 /// ... while no more than this waits for a flush: with more, the disk is busy and a write may have to wait for it.
 const INLINE_BACKLOG_BYTES: u64 = 2 * 1024 * 1024;
 /// The most room that is kept for followers while clients wait, in bytes.
-const FOLLOWERS_ROOM: u64 = 288 * 1024 * 1024;
+const FOLLOWER_RESERVE_BYTES: u64 = 288 * 1024 * 1024;
 
 /// A broker's store with files.
 pub struct DiskStore {
     directory: PathBuf,
     options: StoreOptions,
-    tail: Tail,
+    tail: StoreCache,
     last_op: OpNumber,
     /// Bytes of batches written since the store was opened.
     written_bytes: u64,
     /// Writes since the last persist.
     unpersisted: Vec<StorageOp>,
     was_clean: bool,
-    tables: Arc<Tables>,
-    shared: Arc<Shared>,
+    tables: Arc<LogDatabase>,
+    shared: Arc<StoreShared>,
     journal: Arc<Mutex<Journal>>,
-    jobs: Sender<Job>,
+    jobs: Sender<JournalJob>,
     threads: Vec<JoinHandle<()>>,
-    notify: Notify,
+    notify: StoreListener,
 }
 
 impl DiskStore {
@@ -61,11 +63,11 @@ impl DiskStore {
     ///
     /// # Errors
     /// If it cannot be read, or is in use.
-    pub fn open(directory: &Path, options: StoreOptions, notify: Notify) -> Result<DiskStore, StoreError> {
+    pub fn open(directory: &Path, options: StoreOptions, notify: StoreListener) -> Result<DiskStore, StoreError> {
         let recovered = recovery::recover(directory, &options)?;
-        let Recovered { tables, rows, flushed_op, tail, waiting, last_of_logs, places, .. } = recovered;
-        let Recovered { last_op, current, generation, was_clean, .. } = recovered;
-        let shared = Arc::new(Shared::over(places));
+        let RecoveredStore { tables, rows, flushed_op, tail, waiting, last_of_logs, locations, .. } = recovered;
+        let RecoveredStore { last_op, current, generation, was_clean, .. } = recovered;
+        let shared = Arc::new(StoreShared::new(locations));
         shared.flushed_op.store(flushed_op, Ordering::Release);
         // Recovery has synced what may have been acknowledged.
         shared.synced_op.store(last_op, Ordering::Release);
@@ -77,7 +79,7 @@ impl DiskStore {
         let journal = Arc::new(Mutex::new(journal));
         let (jobs, jobs_receiver) = channel();
         let (tasks, tasks_receiver) = channel();
-        let storage = StorageThread {
+        let storage = JournalThread {
             jobs: jobs_receiver,
             tasks,
             journal: Arc::clone(&journal),
@@ -100,7 +102,7 @@ impl DiskStore {
                 if let Err(panic) = catch_unwind(AssertUnwindSafe(body)) {
                     shared.fail(&format!("{name}: {}", panic_message(panic.as_ref())), &notify);
                     // This ends the wait for a flush.
-                    drop(jobs.send(Job::Flushed(Vec::new())));
+                    drop(jobs.send(JournalJob::Flushed(Vec::new())));
                 }
             };
             let thread = std::thread::Builder::new().name(name.to_owned()).spawn(guarded);
@@ -132,7 +134,7 @@ impl DiskStore {
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
         self.tail.evict(self.options.hot_bytes, flushed, self.shared.journaled_op.load(Ordering::Acquire));
         if self.tail.needs_flush() {
-            self.shared.wants_flush.store(true, Ordering::Release);
+            self.shared.flush_requested.store(true, Ordering::Release);
         }
         let ops = match self.persist_inline(ops, sync) {
             Ok(is_safe) => return is_safe,
@@ -140,7 +142,7 @@ impl DiskStore {
         };
         self.shared.outstanding.fetch_add(1, Ordering::AcqRel);
         // The thread ends only with this store.
-        drop(self.jobs.send(Job::Group { ops, seq, sync }));
+        drop(self.jobs.send(JournalJob::Group { ops, seq, sync }));
         false
     }
 
@@ -158,14 +160,14 @@ impl DiskStore {
         if journal.waiting_bytes() > INLINE_BACKLOG_BYTES {
             return Err(ops);
         }
-        let begins = journal.may_rest();
-        let written = journal.append(ops, Sync::Nothing, &self.options, &self.shared);
+        let begins = journal.may_idle();
+        let written = journal.append(ops, SyncScope::Nothing, &self.options, &self.shared);
         let is_due = journal.waiting_bytes() >= self.options.backlog_bytes;
         drop(journal);
         match written {
             Ok(()) => {
                 if begins || is_due {
-                    drop(self.jobs.send(Job::Armed));
+                    drop(self.jobs.send(JournalJob::Wake));
                 }
                 Ok(true)
             }
@@ -182,8 +184,8 @@ impl DiskStore {
     /// The disk's error.
     pub fn sync_at_start(&mut self) -> Result<(), StoreError> {
         let ops = std::mem::take(&mut self.unpersisted);
-        let written = unpoisoned(&self.journal).append(ops, Sync::Votes, &self.options, &self.shared);
-        drop(self.jobs.send(Job::Armed));
+        let written = lock_unpoisoned(&self.journal).append(ops, SyncScope::Votes, &self.options, &self.shared);
+        drop(self.jobs.send(JournalJob::Wake));
         written.map_err(|error| StoreError::Io { path: self.directory.clone(), error })
     }
 
@@ -197,7 +199,7 @@ impl DiskStore {
     /// # Errors
     /// If the disk has failed; the store is as after a crash then.
     pub fn close(mut self) -> Result<(), StoreError> {
-        drop(self.jobs.send(Job::Stop { orderly: true }));
+        drop(self.jobs.send(JournalJob::Stop { orderly: true }));
         self.join();
         if let Some(reason) = self.shared.failure() {
             return Err(StoreError::Failed { reason });
@@ -211,16 +213,16 @@ impl DiskStore {
     ///
     /// # Errors
     /// If the files cannot be truncated.
-    pub fn crash(mut self, how: Crash) -> Result<Vec<LogInfo>, StoreError> {
+    pub fn crash(mut self, how: CrashKind) -> Result<Vec<LogInfo>, StoreError> {
         self.shared.abandon();
-        drop(self.jobs.send(Job::Stop { orderly: false }));
+        drop(self.jobs.send(JournalJob::Stop { orderly: false }));
         self.join();
         let left = match how {
-            Crash::Kill => self.shared.journaled_op.load(Ordering::Acquire),
-            Crash::PowerLoss => {
+            CrashKind::Kill => self.shared.journaled_op.load(Ordering::Acquire),
+            CrashKind::PowerLoss => {
                 let failed = |error| StoreError::Io { path: self.directory.clone(), error };
-                let mut flushing = unpoisoned(&self.shared.flushing);
-                let mut journal = unpoisoned(&self.journal);
+                let mut flushing = lock_unpoisoned(&self.shared.flushing);
+                let mut journal = lock_unpoisoned(&self.journal);
                 let synced = self.shared.synced_op.load(Ordering::Acquire);
                 // Writes before synced votes count as written by the operating system in time.
                 let segments = flushing.iter_mut().chain(journal.segments_mut());
@@ -258,32 +260,33 @@ impl DiskStore {
     }
 
     /// Whether clients may write: they wait earlier than followers, whose records some leader has already accepted.
-    pub fn has_room_for_clients(&self) -> bool {
-        let room = self.room_bytes();
-        self.has_room_within(room - (room / 8 * 3).min(FOLLOWERS_ROOM)) && self.do_syncs_keep_up()
+    pub fn has_client_capacity(&self) -> bool {
+        let capacity = self.capacity_bytes();
+        self.has_capacity_within(capacity - (capacity / 8 * 3).min(FOLLOWER_RESERVE_BYTES))
+            && self.are_syncs_keeping_up()
     }
 
-    fn do_syncs_keep_up(&self) -> bool {
+    fn are_syncs_keeping_up(&self) -> bool {
         let keep_up = || self.shared.unsynced_bytes.load(Ordering::SeqCst) < self.options.unsynced_bytes;
         if keep_up() {
             return true;
         }
-        self.shared.wants_room.store(true, Ordering::SeqCst);
+        self.shared.awaits_capacity.store(true, Ordering::SeqCst);
         // A sync may have ended before that.
         keep_up()
     }
 
-    fn room_bytes(&self) -> u64 {
-        self.options.tail_bytes.min(self.shared.room_bytes.load(Ordering::Acquire))
+    fn capacity_bytes(&self) -> u64 {
+        self.options.tail_bytes.min(self.shared.capacity_bytes.load(Ordering::Acquire))
     }
 
-    fn has_room_within(&self, limit: u64) -> bool {
+    fn has_capacity_within(&self, limit: u64) -> bool {
         if self.unflushed_bytes() < limit {
             return true;
         }
-        let was_waiting = self.shared.wants_room.swap(true, Ordering::SeqCst);
-        if !self.shared.wants_flush.swap(true, Ordering::AcqRel) || !was_waiting {
-            drop(self.jobs.send(Job::Armed));
+        let was_waiting = self.shared.awaits_capacity.swap(true, Ordering::SeqCst);
+        if !self.shared.flush_requested.swap(true, Ordering::AcqRel) || !was_waiting {
+            drop(self.jobs.send(JournalJob::Wake));
         }
         // A flush may have ended before `wants_room` was set.
         self.unflushed_bytes() < limit
@@ -293,28 +296,28 @@ impl DiskStore {
         self.written_bytes.saturating_sub(self.shared.flushed_bytes.load(Ordering::Acquire))
     }
 
-    /// Adds the batches of a log that end within a stretch of offsets and are not in memory, as [`Tables::read`] does.
-    fn read_beneath(
+    /// Adds the batches of a log that end within an offset range and are not in memory, as [`Tables::read`] does.
+    fn read_cold(
         &self,
         log: LogId,
-        found: &TailLog,
-        stretch: &Range<i64>,
+        found: &CachedLog,
+        range: &Range<i64>,
         max_bytes: usize,
         into: &mut Vec<Batch>,
     ) -> Result<bool, DatabaseError> {
-        let flushed = stretch.start..stretch.end.min(found.cold_end);
+        let flushed = range.start..range.end.min(found.cold_end);
         if !flushed.is_empty() && !self.tables.read(log, flushed, max_bytes, into)? {
             return Ok(false);
         }
         let mut taken: usize = into.iter().map(Batch::size).sum();
-        for spilled in found.spilled_in(stretch) {
+        for spilled in found.spilled_in(range) {
             let size = usize::try_from(spilled.size).expect("a size in memory");
             taken = taken.saturating_add(size);
             if taken > max_bytes && !into.is_empty() {
                 return Ok(false);
             }
-            match self.shared.places.read(spilled.op, size).map_err(in_journal)? {
-                Some(bytes) => into.push(whole(spilled, &bytes)?),
+            match self.shared.locations.read(spilled.op, size).map_err(journal_error)? {
+                Some(bytes) => into.push(parse_spilled(spilled, &bytes)?),
                 // It was flushed meanwhile.
                 None => drop(self.tables.read(log, offsets_of(spilled), usize::MAX, into)?),
             }
@@ -322,20 +325,20 @@ impl DiskStore {
         Ok(true)
     }
 
-    /// Visits the headers of the batches of a log that end within a stretch of offsets and are not in memory.
-    fn scan_beneath(
+    /// Visits the headers of the batches of a log that end within an offset range and are not in memory.
+    fn scan_cold(
         &self,
         log: LogId,
-        found: &TailLog,
-        stretch: &Range<i64>,
+        found: &CachedLog,
+        range: &Range<i64>,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>, DatabaseError> {
-        let flushed = stretch.start..stretch.end.min(found.cold_end);
+        let flushed = range.start..range.end.min(found.cold_end);
         if !flushed.is_empty() && self.tables.scan(log, flushed, visit)?.is_break() {
             return Ok(ControlFlow::Break(()));
         }
-        for spilled in found.spilled_in(stretch) {
-            let broke = match self.shared.places.read(spilled.op, HEADER_SIZE).map_err(in_journal)? {
+        for spilled in found.spilled_in(range) {
+            let broke = match self.shared.locations.read(spilled.op, HEADER_SIZE).map_err(journal_error)? {
                 Some(bytes) => {
                     let header = BatchHeader::parse(bytes.first_chunk().expect("as long as a header"));
                     if header.base_offset != spilled.base_offset || header.next_offset() != spilled.next_offset {
@@ -358,7 +361,7 @@ impl Drop for DiskStore {
     fn drop(&mut self) {
         if !self.threads.is_empty() {
             self.shared.abandon();
-            drop(self.jobs.send(Job::Stop { orderly: false }));
+            drop(self.jobs.send(JournalJob::Stop { orderly: false }));
             self.join();
         }
     }
@@ -366,22 +369,22 @@ impl Drop for DiskStore {
 
 impl DiskStore {
     fn read_batches(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
-        let found = self.tail.log(log).ok_or_else(|| no_such(log))?;
+        let found = self.tail.log(log).ok_or_else(|| no_such_log(log))?;
         let from = from.max(found.extent.start);
         let mut batches = Vec::new();
         if found.is_cold_at(from) {
-            self.shared.check_reads().map_err(|error| ReadError::of_disk(log, error.to_string()))?;
+            self.shared.check_reads().map_err(|error| ReadError::disk_failure(log, error.to_string()))?;
             for piece in found.overlay.pieces(from..found.hot_start) {
                 let complete = match piece {
-                    Piece::Beneath(stretch) => self.read_beneath(log, found, &stretch, max_bytes, &mut batches),
-                    Piece::Over(run) => Ok(take_within(run.iter(), max_bytes, &mut batches)),
+                    LogPiece::Cold(range) => self.read_cold(log, found, &range, max_bytes, &mut batches),
+                    LogPiece::Overlay(run) => Ok(collect_within(run.iter(), max_bytes, &mut batches)),
                 };
-                if !complete.map_err(|error| refused(log, &error))? {
+                if !complete.map_err(|error| read_error(log, &error))? {
                     return Ok(batches);
                 }
             }
         }
-        take_within(found.hot_from(from), max_bytes, &mut batches);
+        collect_within(found.hot_from(from), max_bytes, &mut batches);
         Ok(batches)
     }
 }
@@ -393,7 +396,7 @@ impl LogRead for DiskStore {
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
         let batches = self.read_batches(log, from, max_bytes)?;
-        self.shared.read_bytes.fetch_add(batches.iter().map(size_of).sum(), Ordering::Relaxed);
+        self.shared.read_bytes.fetch_add(batches.iter().map(batch_bytes).sum(), Ordering::Relaxed);
         Ok(batches)
     }
 
@@ -403,16 +406,16 @@ impl LogRead for DiskStore {
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
-        let found = self.tail.log(log).ok_or_else(|| no_such(log))?;
+        let found = self.tail.log(log).ok_or_else(|| no_such_log(log))?;
         let from = from.max(found.extent.start);
         if found.is_cold_at(from) {
-            self.shared.check_reads().map_err(|error| ReadError::of_disk(log, error.to_string()))?;
+            self.shared.check_reads().map_err(|error| ReadError::disk_failure(log, error.to_string()))?;
             for piece in found.overlay.pieces(from..found.hot_start) {
                 let broke = match piece {
-                    Piece::Beneath(stretch) => self.scan_beneath(log, found, &stretch, visit),
-                    Piece::Over(run) => Ok(visit_headers(run.iter(), visit)),
+                    LogPiece::Cold(range) => self.scan_cold(log, found, &range, visit),
+                    LogPiece::Overlay(run) => Ok(visit_headers(run.iter(), visit)),
                 };
-                if broke.map_err(|error| refused(log, &error))?.is_break() {
+                if broke.map_err(|error| read_error(log, &error))?.is_break() {
                     return Ok(());
                 }
             }
@@ -429,8 +432,8 @@ impl LogRead for DiskStore {
         self.tail.meta_keys(prefix)
     }
 
-    fn has_room(&self) -> bool {
-        self.has_room_within(self.room_bytes())
+    fn has_capacity(&self) -> bool {
+        self.has_capacity_within(self.capacity_bytes())
     }
 
     fn was_clean(&self) -> bool {
@@ -444,29 +447,29 @@ impl LogStore for DiskStore {
         self.written_bytes += op_bytes(&op);
         self.tail.apply(&op, self.last_op);
         if let Some(log) = op.log() {
-            self.shared.starts.note(&op, self.last_op, self.tail.log(log));
+            self.shared.starts.record(&op, self.last_op, self.tail.log(log));
         }
         self.unpersisted.push(op);
     }
 }
 
-fn offsets_of(spilled: &Spilled) -> Range<i64> {
+fn offsets_of(spilled: &SpilledBatch) -> Range<i64> {
     spilled.base_offset..spilled.next_offset
 }
 
 /// The batch at a place in the journal, if it is the expected one.
-fn whole(spilled: &Spilled, bytes: &Bytes) -> Result<Batch, DatabaseError> {
+fn parse_spilled(spilled: &SpilledBatch, bytes: &Bytes) -> Result<Batch, DatabaseError> {
     let batch = Batch::parse(bytes, 0).ok().filter(|batch| {
         batch.header.base_offset == spilled.base_offset && batch.size() == bytes.len() && batch.crc_is_valid()
     });
     batch.ok_or_else(|| DatabaseError::Hole(offsets_of(spilled)))
 }
 
-fn in_journal(error: io::Error) -> DatabaseError {
+fn journal_error(error: io::Error) -> DatabaseError {
     DatabaseError::Redb(redb::Error::Io(error))
 }
 
-fn refused(log: LogId, error: &DatabaseError) -> ReadError {
+fn read_error(log: LogId, error: &DatabaseError) -> ReadError {
     let damaged = match error {
         DatabaseError::Hole(offsets) => Some(offsets.clone()),
         DatabaseError::Redb(_) | DatabaseError::Damaged(_) => None,
@@ -477,14 +480,14 @@ fn refused(log: LogId, error: &DatabaseError) -> ReadError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::store::StoreNote;
+    use crate::cluster::store::StoreEvent;
     use crate::protocol::ids::{PartitionId, TopicId};
     use crate::protocol::records::BatchBuilder;
     use std::sync::mpsc::channel;
     use std::time::Duration;
 
-    fn open(directory: &Path) -> (DiskStore, std::sync::mpsc::Receiver<StoreNote>) {
-        let (told, notes) = channel();
+    fn open(directory: &Path) -> (DiskStore, std::sync::mpsc::Receiver<StoreEvent>) {
+        let (sender, events) = channel();
         let options = StoreOptions {
             hot_bytes: 0,
             flush_bytes: 1,
@@ -492,15 +495,15 @@ mod tests {
             flush_interval: Duration::from_secs(3_600),
             ..StoreOptions::default()
         };
-        let told = Mutex::new(told);
-        let notify = Arc::new(move |note| drop(told.lock().expect("not poisoned").send(note)));
-        (DiskStore::open(directory, options, notify).expect("opens"), notes)
+        let sender = Mutex::new(sender);
+        let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
+        (DiskStore::open(directory, options, notify).expect("opens"), events)
     }
 
     #[test]
-    fn who_reads_what_has_left_the_memory_keeps_the_broker_busy_too() {
+    fn cold_reads_count_as_load() {
         let directory = tempfile::tempdir().expect("a folder");
-        let (mut store, notes) = open(directory.path());
+        let (mut store, events) = open(directory.path());
         let log = LogId(0);
         let partition = PartitionId::new(TopicId::METADATA, 0);
         store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
@@ -509,24 +512,27 @@ mod tests {
             batch.header.base_offset = i64::try_from(seq).expect("small") - 1;
             store.write(StorageOp::Append { log, batch });
             if !store.persist(seq, false) {
-                notes.recv_timeout(Duration::from_secs(30)).expect("persisted");
+                events.recv_timeout(Duration::from_secs(30)).expect("persisted");
             }
         }
         store.shared.read_bytes.store(0, Ordering::Relaxed);
         let read = store.read(log, 0, 1).expect("readable");
         assert_eq!(read.len(), 1);
-        assert_eq!(store.shared.read_bytes.load(Ordering::Relaxed), size_of(&read[0]));
+        assert_eq!(store.shared.read_bytes.load(Ordering::Relaxed), batch_bytes(&read[0]));
     }
 
     #[test]
-    fn making_nothing_safe_leaves_nothing_to_be_flushed() {
+    fn an_empty_persist_leaves_nothing_to_flush() {
         let directory = tempfile::tempdir().expect("a folder");
-        let (mut store, notes) = open(directory.path());
+        let (mut store, events) = open(directory.path());
         for (seq, sync) in [(1, false), (2, true)] {
             if !store.persist(seq, sync) {
-                assert_eq!(notes.recv_timeout(Duration::from_secs(30)), Ok(StoreNote::Persisted { seq }));
+                assert_eq!(events.recv_timeout(Duration::from_secs(30)), Ok(StoreEvent::Persisted { seq }));
             }
-            assert!(unpoisoned(&store.journal).is_empty(), "a segment without writes would hide those of the next");
+            assert!(
+                lock_unpoisoned(&store.journal).is_empty(),
+                "a segment without writes would hide those of the next"
+            );
         }
     }
 }

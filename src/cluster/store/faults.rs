@@ -8,13 +8,13 @@
 
 use crate::cluster::store::dirs;
 use crate::cluster::store::files::DataFile;
-use crate::cluster::store::journal::{Places, Replay, Segment, SegmentHead};
-use crate::cluster::store::recovery::DATABASE;
-use crate::cluster::store::redb::{LogRow, Tables};
+use crate::cluster::store::journal::{Segment, SegmentHead, SegmentReplay, WriteLocations};
+use crate::cluster::store::lock_unpoisoned;
+use crate::cluster::store::recovery::DATABASE_FILE;
+use crate::cluster::store::redb::{LogDatabase, LogRow};
+use crate::cluster::store::start_offsets::StartOffsets;
 use crate::cluster::store::tail::OpNumber;
-use crate::cluster::store::trimmed::Starts;
-use crate::cluster::store::unpoisoned;
-use crate::cluster::store::{Notify, StoreError, StoreNote, StoreOptions};
+use crate::cluster::store::{StoreError, StoreEvent, StoreListener, StoreOptions};
 use crate::protocol::ids::{PartitionId, TopicId};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ use std::time::Duration;
 
 /// What a store's threads and its owner share.
 #[derive(Debug, Default)]
-pub struct Shared {
+pub struct StoreShared {
     /// The last write that is in the journal.
     pub journaled_op: AtomicU64,
     /// The last write that survives a power loss.
@@ -40,19 +40,19 @@ pub struct Shared {
     /// Groups given to the journal's thread and not yet answered.
     pub outstanding: AtomicU64,
     /// Whether the broker waits for room.
-    pub wants_room: AtomicBool,
+    pub awaits_capacity: AtomicBool,
     /// Waiting writes have to be flushed, even if the broker is busy.
-    pub wants_flush: AtomicBool,
+    pub flush_requested: AtomicBool,
     /// Bytes of batches that may wait on the disk, as far as that is known.
-    pub room_bytes: AtomicU64,
+    pub capacity_bytes: AtomicU64,
     /// Bytes of batches in full segments that are not synced, of those written since the store was opened.
     pub unsynced_bytes: AtomicU64,
     /// Bytes of batches that were read since the last check.
     pub read_bytes: AtomicU64,
     /// Where the journal has the waiting writes.
-    pub places: Places,
+    pub locations: WriteLocations,
     /// New log start offsets.
-    pub starts: Starts,
+    pub starts: StartOffsets,
     /// Segments that are being flushed.
     pub flushing: Mutex<Vec<Segment>>,
     abandoned: AtomicBool,
@@ -63,10 +63,10 @@ pub struct Shared {
     is_failing: AtomicBool,
 }
 
-impl Shared {
+impl StoreShared {
     /// The state over a journal that already has writes.
-    pub fn over(places: Places) -> Shared {
-        Shared { places, room_bytes: AtomicU64::new(u64::MAX), ..Shared::default() }
+    pub fn new(locations: WriteLocations) -> StoreShared {
+        StoreShared { locations, capacity_bytes: AtomicU64::new(u64::MAX), ..StoreShared::default() }
     }
 
     /// Whether the disk has failed.
@@ -76,16 +76,16 @@ impl Shared {
 
     /// Why the disk has failed, if it has.
     pub fn failure(&self) -> Option<String> {
-        unpoisoned(&self.failed).clone()
+        lock_unpoisoned(&self.failed).clone()
     }
 
     /// Notes that the disk has failed, and reports it once.
-    pub fn fail(&self, reason: &str, notify: &Notify) {
+    pub fn fail(&self, reason: &str, notify: &StoreListener) {
         if self.is_abandoned() || self.has_failed.swap(true, Ordering::AcqRel) {
             return;
         }
-        *unpoisoned(&self.failed) = Some(reason.to_owned());
-        notify(StoreNote::Failed { reason: reason.to_owned() });
+        *lock_unpoisoned(&self.failed) = Some(reason.to_owned());
+        notify(StoreEvent::Failed { reason: reason.to_owned() });
     }
 
     /// Simulates the end of the process: nothing more is written.
@@ -113,7 +113,7 @@ impl Shared {
 
     /// # Errors
     /// If the disk is full or fails (faults).
-    pub fn check_room(&self) -> io::Result<()> {
+    pub fn check_writes(&self) -> io::Result<()> {
         self.check_reads()?;
         if self.is_full.load(Ordering::Relaxed) { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
     }
@@ -125,19 +125,19 @@ impl Shared {
     }
 
     /// A flush is done.
-    pub fn flushed(&self, last_op: OpNumber, bytes: u64, notify: &Notify) {
+    pub fn on_flushed(&self, last_op: OpNumber, bytes: u64, notify: &StoreListener) {
         self.flushed_op.store(last_op, Ordering::Release);
         self.synced_op.fetch_max(last_op, Ordering::AcqRel);
         self.flushed_bytes.fetch_add(bytes, Ordering::AcqRel);
         self.flushes.fetch_add(1, Ordering::Relaxed);
-        self.wants_flush.store(false, Ordering::Release);
-        self.offer_room(notify);
+        self.flush_requested.store(false, Ordering::Release);
+        self.notify_capacity(notify);
     }
 
-    /// A broker that waits for room checks again.
-    pub fn offer_room(&self, notify: &Notify) {
-        if self.wants_room.swap(false, Ordering::SeqCst) {
-            notify(StoreNote::HasRoom);
+    /// Notifies a broker that waits for capacity.
+    pub fn notify_capacity(&self, notify: &StoreListener) {
+        if self.awaits_capacity.swap(false, Ordering::SeqCst) {
+            notify(StoreEvent::HasCapacity);
         }
     }
 
@@ -163,7 +163,7 @@ impl Shared {
 /// # Errors
 /// The disk's error.
 pub fn corrupt_tail(directory: &Path) -> io::Result<bool> {
-    for folder in dirs::existing(directory) {
+    for folder in dirs::existing_dirs(directory) {
         if corrupt_newest(&folder)? {
             return Ok(true);
         }
@@ -206,7 +206,7 @@ pub fn corrupt_flushed(
     partition: Option<PartitionId>,
     offset: Option<i64>,
 ) -> Result<Option<DamagedBatch>, StoreError> {
-    for folder in dirs::existing(directory) {
+    for folder in dirs::existing_dirs(directory) {
         if let Some(damaged) = corrupt_flushed_in(&folder, partition, offset)? {
             return Ok(Some(damaged));
         }
@@ -219,16 +219,16 @@ fn corrupt_flushed_in(
     partition: Option<PartitionId>,
     offset: Option<i64>,
 ) -> Result<Option<DamagedBatch>, StoreError> {
-    let path = directory.join(DATABASE);
+    let path = directory.join(DATABASE_FILE);
     let failed = |error| StoreError::Database { path: path.clone(), error };
-    let tables = Tables::open(&path, StoreOptions::default().cache_bytes).map_err(failed)?;
+    let tables = LogDatabase::open(&path, StoreOptions::default().cache_bytes).map_err(failed)?;
     let rows = tables.load().map_err(failed)?.rows;
-    let is_meant = |row: &LogRow| match partition {
+    let is_target = |row: &LogRow| match partition {
         Some(partition) => row.partition == partition,
         None => row.partition.topic != TopicId::METADATA,
     };
-    let meant = rows.into_iter().filter(|(_, row)| is_meant(row)).max_by_key(|(_, row)| row.end_position);
-    let Some((log, row)) = meant else { return Ok(None) };
+    let target = rows.into_iter().filter(|(_, row)| is_target(row)).max_by_key(|(_, row)| row.end_position);
+    let Some((log, row)) = target else { return Ok(None) };
     let damaged = tables.corrupt(log, offset).map_err(failed)?;
     Ok(damaged.map(|base_offset| DamagedBatch { topic: row.topic, partition: row.partition.partition, base_offset }))
 }
@@ -247,8 +247,8 @@ pub(super) fn corrupt_segment(path: &Path) -> io::Result<bool> {
 }
 
 /// Reads a segment, if it has records.
-fn read_segment(path: &Path) -> io::Result<Option<Replay>> {
-    let replay = Replay::read(path).map_err(io::Error::other)?;
+fn read_segment(path: &Path) -> io::Result<Option<SegmentReplay>> {
+    let replay = SegmentReplay::read(path).map_err(io::Error::other)?;
     Ok(replay.filter(|replay| !replay.records.is_empty()))
 }
 

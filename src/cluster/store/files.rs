@@ -4,7 +4,7 @@
 //! Invariants: new files and folders are for their owner only, because logs have SCRAM keys and delegation tokens. Other
 //! modules change a data folder only through this one (the test `tidy` checks it).
 
-use crate::cluster::store::unpoisoned;
+use crate::cluster::store::lock_unpoisoned;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt, PermissionsExt};
@@ -42,7 +42,7 @@ pub(super) fn change<T>(path: &Path, call: impl FnOnce() -> io::Result<T>) -> io
     let observer = observers.iter().find(|(folder, _)| path.starts_with(folder)).map(|(_, found)| Arc::clone(found));
     drop(observers);
     let Some(observer) = observer else { return call() };
-    let mut observer = unpoisoned(&observer);
+    let mut observer = lock_unpoisoned(&observer);
     let result = call();
     observer();
     result

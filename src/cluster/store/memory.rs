@@ -8,7 +8,9 @@
 //!
 //! Not here: the calls of `mark_synced`, and the deletion of old records at the memory limit, which retention does.
 
-use crate::cluster::store::tail::{HotBatch, OpNumber, Tail, TailLog, meta_prefix, take_within, visit_headers};
+use crate::cluster::store::tail::{
+    CachedLog, HotBatch, OpNumber, StoreCache, collect_within, meta_prefix, visit_headers,
+};
 use crate::engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp};
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::LogId;
@@ -18,7 +20,7 @@ use std::ops::{ControlFlow, Range};
 /// A store in memory. A clone shares the batches and nothing else.
 #[derive(Debug, Clone, Default)]
 pub struct MemoryStore {
-    tail: Tail,
+    tail: StoreCache,
     written: OpNumber,
     synced: OpNumber,
     undo: Vec<Undo>,
@@ -32,7 +34,7 @@ enum Undo {
     /// The log ended here before.
     End(LogId, i64),
     /// The log was this, or did not exist.
-    Log(LogId, Option<Box<TailLog>>),
+    Log(LogId, Option<Box<CachedLog>>),
     /// The batches that others have replaced.
     Rewrite(LogId, Range<i64>, Vec<HotBatch>),
     /// The value was this, or did not exist.
@@ -63,7 +65,7 @@ impl MemoryStore {
             match undo {
                 // The tail truncates the log, whose start was not above this end.
                 Undo::End(log, end_offset) => self.tail.apply(&StorageOp::Truncate { log, end_offset }, 0),
-                Undo::Rewrite(log, stretch, batches) => self.tail.put_back(log, stretch, batches),
+                Undo::Rewrite(log, range, batches) => self.tail.restore_hot(log, range, batches),
                 Undo::Log(log, Some(state)) => self.tail.put_log(log, *state),
                 Undo::Log(log, None) => drop(self.tail.take_log(log)),
                 Undo::Meta(key, value) => self.tail.set_meta(key, value),
@@ -99,22 +101,22 @@ impl MemoryStore {
     }
 
     fn inverse(&self, op: &StorageOp) -> Undo {
-        let whole = |log: &LogId| Undo::Log(*log, self.tail.log(*log).cloned().map(Box::new));
+        let restore_log = |log: &LogId| Undo::Log(*log, self.tail.log(*log).cloned().map(Box::new));
         match op {
             StorageOp::Append { log, .. } => match self.tail.log(*log) {
                 Some(found) => Undo::End(*log, found.extent.end),
                 None => Undo::Log(*log, None),
             },
             StorageOp::Rewrite { log, first_offset, end_offset, .. } => {
-                let stretch = *first_offset..*end_offset;
-                let batches = self.tail.log(*log).map(|found| found.hot_in(&stretch).cloned().collect());
-                Undo::Rewrite(*log, stretch, batches.unwrap_or_default())
+                let range = *first_offset..*end_offset;
+                let batches = self.tail.log(*log).map(|found| found.hot_in(&range).cloned().collect());
+                Undo::Rewrite(*log, range, batches.unwrap_or_default())
             }
             StorageOp::CreateLog { log, .. }
             | StorageOp::DeleteLog { log }
             | StorageOp::Truncate { log, .. }
             | StorageOp::Trim { log, .. }
-            | StorageOp::Reset { log, .. } => whole(log),
+            | StorageOp::Reset { log, .. } => restore_log(log),
             StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => {
                 Undo::Meta(key.clone(), self.tail.meta(key))
             }
@@ -128,9 +130,9 @@ impl LogRead for MemoryStore {
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
-        let found = self.tail.log(log).ok_or_else(|| no_such(log))?;
+        let found = self.tail.log(log).ok_or_else(|| no_such_log(log))?;
         let mut batches = Vec::new();
-        take_within(found.hot_from(from.max(found.extent.start)), max_bytes, &mut batches);
+        collect_within(found.hot_from(from.max(found.extent.start)), max_bytes, &mut batches);
         Ok(batches)
     }
 
@@ -140,7 +142,7 @@ impl LogRead for MemoryStore {
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
-        let found = self.tail.log(log).ok_or_else(|| no_such(log))?;
+        let found = self.tail.log(log).ok_or_else(|| no_such_log(log))?;
         let _ = visit_headers(found.hot_from(from.max(found.extent.start)), visit);
         Ok(())
     }
@@ -153,7 +155,7 @@ impl LogRead for MemoryStore {
         self.tail.meta_keys(prefix)
     }
 
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         // An eighth beyond the limit, so that retention can work without stopping the producers.
         self.limit_bytes.is_none_or(|limit| self.excess_bytes() <= limit / 8)
     }
@@ -183,6 +185,6 @@ impl LogStore for MemoryStore {
 }
 
 /// The error for a log that does not exist.
-pub(super) fn no_such(log: LogId) -> ReadError {
-    ReadError::of_disk(log, "there is no such log".to_owned())
+pub(super) fn no_such_log(log: LogId) -> ReadError {
+    ReadError::disk_failure(log, "there is no such log".to_owned())
 }

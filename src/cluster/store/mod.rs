@@ -10,23 +10,23 @@
 //! Not here: what is written and why (the engine), and the active faults (`live/faults.rs`).
 
 mod backlog;
+mod checked_file;
 mod dirs;
 mod disk;
+pub mod durable_file;
 mod faults;
 pub mod files;
 mod flush;
+mod full_segment;
 mod journal;
-pub mod kept;
+mod load_meter;
 mod memory;
-mod pace;
-mod pages;
+mod overlay;
 mod recovery;
 mod redb;
-mod rewritten;
+mod start_offsets;
 mod storage_thread;
 mod tail;
-mod trimmed;
-mod waiting;
 
 pub use faults::{DamagedBatch, corrupt_flushed, corrupt_tail};
 pub use memory::MemoryStore;
@@ -118,14 +118,14 @@ impl Default for StoreOptions {
 
 /// What a store's threads report to the broker's host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum StoreNote {
+pub enum StoreEvent {
     /// Everything up to the persist with this number is as safe as promised.
     Persisted {
         /// The number.
         seq: u64,
     },
-    /// There is room again.
-    HasRoom,
+    /// The store accepts writes again.
+    HasCapacity,
     /// The disk has failed: nothing more will be persisted until the store is opened again.
     Failed {
         /// The disk's error.
@@ -133,8 +133,8 @@ pub enum StoreNote {
     },
 }
 
-/// Gets a store's notes. Called from its threads; must not block.
-pub type Notify = Arc<dyn Fn(StoreNote) + Send + Sync>;
+/// Receives a store's events. Called from its threads; must not block.
+pub type StoreListener = Arc<dyn Fn(StoreEvent) + Send + Sync>;
 
 /// Why a store cannot be opened or closed.
 #[derive(Debug, thiserror::Error)]
@@ -152,7 +152,7 @@ pub enum StoreError {
          another folder",
         path.display()
     )]
-    Newer { path: PathBuf, format: String },
+    NewerFormat { path: PathBuf, format: String },
     /// The disk had failed.
     #[error("the disk has failed: {reason}")]
     Failed { reason: String },
@@ -160,33 +160,33 @@ pub enum StoreError {
 
 /// How a store may end without being closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Crash {
+pub enum CrashKind {
     /// The process ends, but not the machine.
     Kill,
     /// The machine stops: unsynced writes are lost.
     PowerLoss,
 }
 
-/// A broker's store, as its thread holds it. Dropping it is [`Crash::Kill`].
+/// A broker's store, as its thread holds it. Dropping it is [`CrashKind::Kill`].
 pub struct BrokerStore {
-    inner: Inner,
+    inner: StoreBackend,
     control: StoreControl,
 }
 
-enum Inner {
+enum StoreBackend {
     Disk(Box<DiskStore>),
     /// Several log directories.
     Dirs(DirStores),
-    Memory(Box<InMemory>),
+    Memory(Box<MemoryBackend>),
 }
 
-struct InMemory {
+struct MemoryBackend {
     store: MemoryStore,
-    notify: Notify,
+    notify: StoreListener,
     sync_interval: Duration,
     unsynced_since: Option<Instant>,
     /// Whether the broker waits for room.
-    wants_room: AtomicBool,
+    awaits_capacity: AtomicBool,
 }
 
 impl BrokerStore {
@@ -194,37 +194,37 @@ impl BrokerStore {
     ///
     /// # Errors
     /// If it cannot be read, or is in use.
-    pub fn open(directory: &Path, options: StoreOptions, notify: Notify) -> Result<BrokerStore, StoreError> {
+    pub fn open(directory: &Path, options: StoreOptions, notify: StoreListener) -> Result<BrokerStore, StoreError> {
         if options.log_dirs > 1 {
             let dirs = DirStores::open(directory, &options, &notify)?;
-            let control = StoreControl::of_disks(dirs.stores());
-            return Ok(BrokerStore { inner: Inner::Dirs(dirs), control });
+            let control = StoreControl::from_disks(dirs.stores());
+            return Ok(BrokerStore { inner: StoreBackend::Dirs(dirs), control });
         }
         let disk = DiskStore::open(directory, options, notify)?;
-        let control = StoreControl::of_disks([&disk]);
-        Ok(BrokerStore { inner: Inner::Disk(Box::new(disk)), control })
+        let control = StoreControl::from_disks([&disk]);
+        Ok(BrokerStore { inner: StoreBackend::Disk(Box::new(disk)), control })
     }
 
     /// A store without files, with the state that the host has kept.
-    pub fn in_memory(store: MemoryStore, options: &StoreOptions, notify: Notify) -> BrokerStore {
+    pub fn in_memory(store: MemoryStore, options: &StoreOptions, notify: StoreListener) -> BrokerStore {
         let control = StoreControl { memory_bytes: Arc::new(AtomicU64::new(store.bytes())), disks: Vec::new() };
-        let memory = InMemory {
+        let memory = MemoryBackend {
             store,
             notify,
             sync_interval: options.flush_interval,
             unsynced_since: None,
-            wants_room: AtomicBool::new(false),
+            awaits_capacity: AtomicBool::new(false),
         };
-        BrokerStore { inner: Inner::Memory(Box::new(memory)), control }
+        BrokerStore { inner: StoreBackend::Memory(Box::new(memory)), control }
     }
 
-    /// Makes everything written since the last call safe. True if it is already; otherwise [`StoreNote::Persisted`]
+    /// Makes everything written since the last call safe. True if it is already; otherwise [`StoreEvent::Persisted`]
     /// with `seq` follows.
     pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
         match &mut self.inner {
-            Inner::Disk(disk) => disk.persist(seq, sync),
-            Inner::Dirs(dirs) => dirs.persist(seq, sync),
-            Inner::Memory(memory) => {
+            StoreBackend::Disk(disk) => disk.persist(seq, sync),
+            StoreBackend::Dirs(dirs) => dirs.persist(seq, sync),
+            StoreBackend::Memory(memory) => {
                 memory.persist(sync);
                 self.control.memory_bytes.store(memory.store.bytes(), Ordering::Relaxed);
                 true
@@ -238,9 +238,9 @@ impl BrokerStore {
     /// If the disk has failed.
     pub fn close(self) -> Result<Option<MemoryStore>, StoreError> {
         match self.inner {
-            Inner::Disk(disk) => disk.close().map(|()| None),
-            Inner::Dirs(dirs) => dirs.close().map(|()| None),
-            Inner::Memory(mut memory) => {
+            StoreBackend::Disk(disk) => disk.close().map(|()| None),
+            StoreBackend::Dirs(dirs) => dirs.close().map(|()| None),
+            StoreBackend::Memory(mut memory) => {
                 memory.store.mark_synced();
                 memory.store.set_clean(true);
                 Ok(Some(memory.store))
@@ -252,12 +252,12 @@ impl BrokerStore {
     ///
     /// # Errors
     /// If the files cannot be brought into the state that the crash would have left.
-    pub fn crash(self, how: Crash) -> Result<(Vec<LogInfo>, Option<MemoryStore>), StoreError> {
+    pub fn crash(self, kind: CrashKind) -> Result<(Vec<LogInfo>, Option<MemoryStore>), StoreError> {
         match self.inner {
-            Inner::Disk(disk) => Ok((disk.crash(how)?, None)),
-            Inner::Dirs(dirs) => Ok((dirs.crash(how)?, None)),
-            Inner::Memory(mut memory) => {
-                if how == Crash::PowerLoss {
+            StoreBackend::Disk(disk) => Ok((disk.crash(kind)?, None)),
+            StoreBackend::Dirs(dirs) => Ok((dirs.crash(kind)?, None)),
+            StoreBackend::Memory(mut memory) => {
+                if kind == CrashKind::PowerLoss {
                     memory.sync_if_due();
                     memory.store.lose_power();
                 }
@@ -270,28 +270,28 @@ impl BrokerStore {
     /// The end offset of a log that survives a power loss.
     pub fn synced_up_to(&self, log: LogId) -> Option<i64> {
         match &self.inner {
-            Inner::Disk(disk) => disk.synced_up_to(log),
-            Inner::Dirs(dirs) => dirs.stores().get(log.dir().place())?.synced_up_to(log),
-            Inner::Memory(memory) => memory.store.synced_up_to(log),
+            StoreBackend::Disk(disk) => disk.synced_up_to(log),
+            StoreBackend::Dirs(dirs) => dirs.stores().get(log.dir().index())?.synced_up_to(log),
+            StoreBackend::Memory(memory) => memory.store.synced_up_to(log),
         }
     }
 
-    /// Whether clients may write; if not, [`StoreNote::HasRoom`] follows. They wait earlier than followers
-    /// ([`LogRead::has_room`]), so that a slow disk delays producers before followers leave the ISR.
-    pub fn has_room_for_clients(&self) -> bool {
+    /// Whether clients may write; if not, [`StoreEvent::HasCapacity`] follows. They wait earlier than followers
+    /// ([`LogRead::has_capacity`]), so that a slow disk delays producers before followers leave the ISR.
+    pub fn has_client_capacity(&self) -> bool {
         match &self.inner {
-            Inner::Disk(disk) => disk.has_room_for_clients(),
-            Inner::Dirs(dirs) => dirs.stores().iter().all(DiskStore::has_room_for_clients),
-            Inner::Memory(_) => self.has_room(),
+            StoreBackend::Disk(disk) => disk.has_client_capacity(),
+            StoreBackend::Dirs(dirs) => dirs.stores().iter().all(DiskStore::has_client_capacity),
+            StoreBackend::Memory(_) => self.has_capacity(),
         }
     }
 
     /// Every log as a power loss would leave it.
     pub fn synced_infos(&self) -> Vec<LogInfo> {
         match &self.inner {
-            Inner::Disk(disk) => disk.synced_infos(),
-            Inner::Dirs(dirs) => dirs.stores().iter().flat_map(DiskStore::synced_infos).collect(),
-            Inner::Memory(memory) => memory.store.synced_infos(),
+            StoreBackend::Disk(disk) => disk.synced_infos(),
+            StoreBackend::Dirs(dirs) => dirs.stores().iter().flat_map(DiskStore::synced_infos).collect(),
+            StoreBackend::Memory(memory) => memory.store.synced_infos(),
         }
     }
 
@@ -300,16 +300,16 @@ impl BrokerStore {
         self.control.clone()
     }
 
-    fn read_from(&self) -> &dyn LogRead {
+    fn log_reader(&self) -> &dyn LogRead {
         match &self.inner {
-            Inner::Disk(disk) => disk.as_ref(),
-            Inner::Dirs(dirs) => dirs,
-            Inner::Memory(memory) => &memory.store,
+            StoreBackend::Disk(disk) => disk.as_ref(),
+            StoreBackend::Dirs(dirs) => dirs,
+            StoreBackend::Memory(memory) => &memory.store,
         }
     }
 }
 
-impl InMemory {
+impl MemoryBackend {
     fn persist(&mut self, sync: bool) {
         self.sync_if_due();
         if sync {
@@ -318,8 +318,8 @@ impl InMemory {
         } else {
             self.unsynced_since.get_or_insert_with(Instant::now);
         }
-        if self.store.has_room() && self.wants_room.swap(false, Ordering::Relaxed) {
-            (self.notify)(StoreNote::HasRoom);
+        if self.store.has_capacity() && self.awaits_capacity.swap(false, Ordering::Relaxed) {
+            (self.notify)(StoreEvent::HasCapacity);
         }
     }
 
@@ -334,11 +334,11 @@ impl InMemory {
 
 impl LogRead for BrokerStore {
     fn logs(&self) -> Vec<LogInfo> {
-        self.read_from().logs()
+        self.log_reader().logs()
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
-        self.read_from().read(log, from, max_bytes)
+        self.log_reader().read(log, from, max_bytes)
     }
 
     fn scan(
@@ -347,42 +347,42 @@ impl LogRead for BrokerStore {
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
-        self.read_from().scan(log, from, visit)
+        self.log_reader().scan(log, from, visit)
     }
 
     fn meta(&self, key: &str) -> Option<Bytes> {
-        self.read_from().meta(key)
+        self.log_reader().meta(key)
     }
 
     fn meta_keys(&self, prefix: &str) -> Vec<String> {
-        self.read_from().meta_keys(prefix)
+        self.log_reader().meta_keys(prefix)
     }
 
-    fn has_room(&self) -> bool {
-        let has_room = self.read_from().has_room();
-        if let Inner::Memory(memory) = &self.inner
-            && !has_room
+    fn has_capacity(&self) -> bool {
+        let has_capacity = self.log_reader().has_capacity();
+        if let StoreBackend::Memory(memory) = &self.inner
+            && !has_capacity
         {
-            memory.wants_room.store(true, Ordering::Relaxed);
+            memory.awaits_capacity.store(true, Ordering::Relaxed);
         }
-        has_room
+        has_capacity
     }
 
     fn was_clean(&self) -> bool {
-        self.read_from().was_clean()
+        self.log_reader().was_clean()
     }
 
     fn excess_bytes(&self) -> u64 {
-        self.read_from().excess_bytes()
+        self.log_reader().excess_bytes()
     }
 }
 
 impl LogStore for BrokerStore {
     fn write(&mut self, op: StorageOp) {
         match &mut self.inner {
-            Inner::Disk(disk) => disk.write(op),
-            Inner::Dirs(dirs) => dirs.write(op),
-            Inner::Memory(memory) => memory.store.write(op),
+            StoreBackend::Disk(disk) => disk.write(op),
+            StoreBackend::Dirs(dirs) => dirs.write(op),
+            StoreBackend::Memory(memory) => memory.store.write(op),
         }
     }
 }
@@ -397,13 +397,13 @@ pub struct StoreControl {
 
 #[derive(Clone)]
 struct DiskControl {
-    shared: Arc<faults::Shared>,
-    tables: Arc<redb::Tables>,
-    jobs: Sender<storage_thread::Job>,
+    shared: Arc<faults::StoreShared>,
+    tables: Arc<redb::LogDatabase>,
+    jobs: Sender<storage_thread::JournalJob>,
 }
 
 impl StoreControl {
-    fn of_disks<'a>(stores: impl IntoIterator<Item = &'a DiskStore>) -> StoreControl {
+    fn from_disks<'a>(stores: impl IntoIterator<Item = &'a DiskStore>) -> StoreControl {
         let disks = stores.into_iter().map(DiskStore::control).collect();
         StoreControl { memory_bytes: Arc::default(), disks }
     }
@@ -429,14 +429,14 @@ impl StoreControl {
     /// # Errors
     /// The disk's error.
     pub fn corrupt(&self, log: LogId, offset: Option<i64>) -> std::io::Result<Option<i64>> {
-        let Some(disk) = self.disks.get(log.dir().place()) else { return Ok(None) };
+        let Some(disk) = self.disks.get(log.dir().index()) else { return Ok(None) };
         disk.tables.corrupt(log, offset).map_err(std::io::Error::other)
     }
 
     /// Damages the newest record in the journal of a log's directory: found at the next start, if it is not flushed before.
     pub fn corrupt_tail(&self, log: LogId) {
-        if let Some(disk) = self.disks.get(log.dir().place()) {
-            drop(disk.jobs.send(storage_thread::Job::CorruptTail));
+        if let Some(disk) = self.disks.get(log.dir().index()) {
+            drop(disk.jobs.send(storage_thread::JournalJob::CorruptTail));
         }
     }
 
@@ -464,8 +464,8 @@ impl StoreControl {
     }
 }
 
-/// A note taker that keeps nothing: for tools that only read.
-pub fn ignore_notes() -> Notify {
+/// A listener that discards all events, for tools that only read.
+pub fn ignore_events() -> StoreListener {
     Arc::new(|_| ())
 }
 
@@ -477,6 +477,6 @@ pub fn panic_message(panic: &(dyn Any + Send)) -> String {
 }
 
 /// Takes a lock even after a panic: every change under it is complete at once, so its data is valid.
-fn unpoisoned<T: ?Sized>(lock: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+fn lock_unpoisoned<T: ?Sized>(lock: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

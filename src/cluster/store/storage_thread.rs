@@ -7,16 +7,16 @@
 //!
 //! Not here: when a flush is due (`backlog.rs`), recovery (`recovery.rs`), reads (`disk.rs`).
 
-use crate::cluster::store::backlog::{Journal, Sync, Task};
-use crate::cluster::store::faults::Shared;
+use crate::cluster::store::backlog::{Journal, JournalTask, SyncScope};
+use crate::cluster::store::faults::StoreShared;
 use crate::cluster::store::files;
-use crate::cluster::store::flush::Changes;
+use crate::cluster::store::flush::FlushChanges;
+use crate::cluster::store::full_segment::{PendingFlush, SegmentWrites, op_bytes};
 use crate::cluster::store::journal::Segment;
-use crate::cluster::store::redb::{LogRow, Tables};
+use crate::cluster::store::lock_unpoisoned;
+use crate::cluster::store::redb::{LogDatabase, LogRow};
 use crate::cluster::store::tail::OpNumber;
-use crate::cluster::store::unpoisoned;
-use crate::cluster::store::waiting::{Flush, Writes, op_bytes};
-use crate::cluster::store::{Durability, Notify, StoreNote, StoreOptions};
+use crate::cluster::store::{Durability, StoreEvent, StoreListener, StoreOptions};
 use crate::engine::io::StorageOp;
 use crate::protocol::ids::LogId;
 use crate::sorted::LargeMap;
@@ -29,11 +29,11 @@ use std::time::Instant;
 /// Groups are gathered into one write up to this size.
 const GROUP_BYTES: u64 = 1024 * 1024;
 /// A stop flushes waiting writes only up to this part of a usual flush, so that it takes well below a second.
-const STOP_FLUSH_PART: u64 = 2;
+const STOP_FLUSH_DIVISOR: u64 = 2;
 
 /// The jobs of the journal's thread.
 #[derive(Debug)]
-pub enum Job {
+pub enum JournalJob {
     /// Make writes safe, and report it.
     Group {
         /// The writes.
@@ -44,7 +44,7 @@ pub enum Job {
         sync: bool,
     },
     /// The broker's thread has written to an idle journal: the time until the next flush begins.
-    Armed,
+    Wake,
     /// A flush has ended; its segments are free.
     Flushed(Vec<Segment>),
     /// The full segment that begins with this write is synced.
@@ -61,36 +61,36 @@ pub enum Job {
 }
 
 /// The journal's thread.
-pub struct StorageThread {
-    pub jobs: Receiver<Job>,
+pub struct JournalThread {
+    pub jobs: Receiver<JournalJob>,
     /// To the flush's thread.
-    pub tasks: Sender<Task>,
+    pub tasks: Sender<JournalTask>,
     /// The journal, which the broker's thread may use too while this one has nothing to do.
     pub journal: Arc<Mutex<Journal>>,
     /// What both threads and the store share.
-    pub shared: Arc<Shared>,
+    pub shared: Arc<StoreShared>,
     pub options: StoreOptions,
-    /// Gets the notes.
-    pub notify: Notify,
+    /// Receives the store's events.
+    pub notify: StoreListener,
     /// When the flush's thread began its task, if it has one.
     pub busy_since: Option<Instant>,
 }
 
-impl StorageThread {
-    /// Runs until [`Job::Stop`].
+impl JournalThread {
+    /// Runs until [`JournalJob::Stop`].
     pub fn run(mut self) {
         loop {
             let job = match self.next_deadline() {
                 None => self.jobs.recv().map_err(|_| RecvTimeoutError::Disconnected),
                 Some(at) => self.jobs.recv_timeout(at.saturating_duration_since(Instant::now())),
             };
-            let goes_on = match job {
-                Ok(Job::Group { ops, seq, sync }) => self.group(ops, seq, sync),
+            let continues = match job {
+                Ok(JournalJob::Group { ops, seq, sync }) => self.write_group(ops, seq, sync),
                 Ok(job) => self.handle(job),
                 Err(RecvTimeoutError::Timeout) => true,
                 Err(RecvTimeoutError::Disconnected) => false,
             };
-            if !goes_on {
+            if !continues {
                 return;
             }
             self.flush_if_due();
@@ -106,29 +106,29 @@ impl StorageThread {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Journal> {
-        unpoisoned(&self.journal)
+        lock_unpoisoned(&self.journal)
     }
 
-    fn sync(&self, is_wanted: bool) -> Sync {
+    fn sync_scope(&self, is_requested: bool) -> SyncScope {
         match self.options.durability {
-            Durability::Sync => Sync::Everything,
-            _ if is_wanted => Sync::Votes,
-            _ => Sync::Nothing,
+            Durability::Sync => SyncScope::Everything,
+            _ if is_requested => SyncScope::Votes,
+            _ => SyncScope::Nothing,
         }
     }
 
     /// Journals a group and everything that has queued up behind it.
-    fn group(&mut self, mut ops: Vec<StorageOp>, mut seq: u64, sync: bool) -> bool {
-        let mut sync = self.sync(sync);
+    fn write_group(&mut self, mut ops: Vec<StorageOp>, mut seq: u64, sync: bool) -> bool {
+        let mut sync = self.sync_scope(sync);
         let mut groups = 1;
         let mut bytes: u64 = ops.iter().map(op_bytes).sum();
         let mut other = None;
         while bytes < GROUP_BYTES {
             match self.jobs.try_recv() {
-                Ok(Job::Group { ops: more, seq: later, sync: wants_sync }) => {
+                Ok(JournalJob::Group { ops: more, seq: later, sync: wants_sync }) => {
                     bytes += more.iter().map(op_bytes).sum::<u64>();
                     ops.extend(more);
-                    (seq, sync, groups) = (later, sync.max(self.sync(wants_sync)), groups + 1);
+                    (seq, sync, groups) = (later, sync.max(self.sync_scope(wants_sync)), groups + 1);
                 }
                 Ok(job) => {
                     other = Some(job);
@@ -143,10 +143,10 @@ impl StorageThread {
             match written {
                 Ok(()) => {
                     self.shared.outstanding.fetch_sub(groups, Ordering::AcqRel);
-                    if sync != Sync::Nothing {
-                        self.shared.offer_room(&self.notify);
+                    if sync != SyncScope::Nothing {
+                        self.shared.notify_capacity(&self.notify);
                     }
-                    (self.notify)(StoreNote::Persisted { seq });
+                    (self.notify)(StoreEvent::Persisted { seq });
                 }
                 Err(error) => self.fail(&format!("journal: {error}")),
             }
@@ -154,27 +154,27 @@ impl StorageThread {
         other.is_none_or(|job| self.handle(job))
     }
 
-    fn handle(&mut self, job: Job) -> bool {
+    fn handle(&mut self, job: JournalJob) -> bool {
         match job {
-            Job::Group { ops, seq, sync } => return self.group(ops, seq, sync),
-            Job::Armed => {}
-            Job::Flushed(segments) => {
+            JournalJob::Group { ops, seq, sync } => return self.write_group(ops, seq, sync),
+            JournalJob::Wake => {}
+            JournalJob::Flushed(segments) => {
                 let took = self.busy_since.take().map(|since| since.elapsed());
                 let mut journal = self.lock();
-                journal.note_flushed(took.unwrap_or_default());
+                journal.record_flush(took.unwrap_or_default());
                 journal.retire(segments, &self.options, &self.shared);
             }
-            Job::Synced(first_op) => {
+            JournalJob::Synced(first_op) => {
                 self.busy_since = None;
-                self.lock().note_synced(first_op, &self.shared);
-                self.shared.offer_room(&self.notify);
+                self.lock().mark_synced(first_op, &self.shared);
+                self.shared.notify_capacity(&self.notify);
             }
-            Job::Removed => self.busy_since = None,
-            Job::CorruptTail => {
+            JournalJob::Removed => self.busy_since = None,
+            JournalJob::CorruptTail => {
                 let path = self.lock().tail_path();
                 drop(crate::cluster::store::faults::corrupt_segment(&path));
             }
-            Job::Stop { orderly } => {
+            JournalJob::Stop { orderly } => {
                 if orderly {
                     self.finish();
                 }
@@ -188,16 +188,16 @@ impl StorageThread {
         if self.busy_since.is_some() || self.shared.has_failed() || self.shared.is_abandoned() {
             return;
         }
-        let due = self.lock().next_due(&self.options, &self.shared, Instant::now());
-        self.start(due);
+        let due = self.lock().take_due_task(&self.options, &self.shared, Instant::now());
+        self.start_task(due);
     }
 
-    fn start(&mut self, task: io::Result<Option<Task>>) {
+    fn start_task(&mut self, task: io::Result<Option<JournalTask>>) {
         match task {
             Ok(Some(mut task)) => {
-                if let Task::Flush(flush) = &mut task {
+                if let JournalTask::Flush(flush) = &mut task {
                     // A sync finds them there until the flush ends.
-                    *unpoisoned(&self.shared.flushing) = std::mem::take(&mut flush.segments);
+                    *lock_unpoisoned(&self.shared.flushing) = std::mem::take(&mut flush.segments);
                 }
                 self.busy_since = self.tasks.send(task).is_ok().then(Instant::now);
             }
@@ -223,15 +223,15 @@ impl StorageThread {
             if journal.is_empty() {
                 return journal.remove_unused_files();
             }
-            if journal.waiting_bytes() > self.options.flush_bytes / STOP_FLUSH_PART {
-                if let Err(error) = journal.sync(Sync::Everything, &self.shared) {
+            if journal.waiting_bytes() > self.options.flush_bytes / STOP_FLUSH_DIVISOR {
+                if let Err(error) = journal.sync(SyncScope::Everything, &self.shared) {
                     self.fail(&format!("journal: {error}"));
                 }
                 return journal.remove_unused_files();
             }
             let next = journal.next_flush(&self.options, &self.shared);
             drop(journal);
-            self.start(next.map(|next| next.map(Task::Flush)));
+            self.start_task(next.map(|next| next.map(JournalTask::Flush)));
         }
     }
 
@@ -241,15 +241,15 @@ impl StorageThread {
 }
 
 pub struct FlushThread {
-    pub tasks: Receiver<Task>,
+    pub tasks: Receiver<JournalTask>,
     /// Back to the journal's thread.
-    pub jobs: Sender<Job>,
-    pub tables: Arc<Tables>,
+    pub jobs: Sender<JournalJob>,
+    pub tables: Arc<LogDatabase>,
     /// What the database holds.
     pub rows: LargeMap<LogId, LogRow>,
-    pub shared: Arc<Shared>,
-    /// Gets the notes.
-    pub notify: Notify,
+    pub shared: Arc<StoreShared>,
+    /// Receives the store's events.
+    pub notify: StoreListener,
 }
 
 impl FlushThread {
@@ -258,49 +258,49 @@ impl FlushThread {
         while let Ok(task) = self.tasks.recv() {
             self.shared.wait_slow_disk();
             let job = match task {
-                Task::Flush(flush) => self.run_flush(flush),
-                Task::Sync { first_op, file, evicts } => match file.sync(evicts) {
-                    Ok(()) => Job::Synced(first_op),
+                JournalTask::Flush(flush) => self.run_flush(flush),
+                JournalTask::Sync { first_op, file, evicts } => match file.sync(evicts) {
+                    Ok(()) => JournalJob::Synced(first_op),
                     Err(error) => {
                         self.shared.fail(&format!("journal: {error}"), &self.notify);
-                        Job::Flushed(Vec::new())
+                        JournalJob::Flushed(Vec::new())
                     }
                 },
-                Task::Remove(paths) => {
+                JournalTask::Remove(paths) => {
                     // A file that stays does no harm: the next start removes it.
                     paths.iter().for_each(|path| drop(files::remove_file(path)));
-                    Job::Removed
+                    JournalJob::Removed
                 }
             };
             drop(self.jobs.send(job));
         }
     }
 
-    fn run_flush(&mut self, flush: Flush) -> Job {
+    fn run_flush(&mut self, flush: PendingFlush) -> JournalJob {
         let result = self.flush(flush.writes, flush.last_op);
-        let segments = std::mem::take(&mut *unpoisoned(&self.shared.flushing));
+        let segments = std::mem::take(&mut *lock_unpoisoned(&self.shared.flushing));
         match result {
             Ok(()) => {
-                self.shared.flushed(flush.last_op, flush.bytes, &self.notify);
-                Job::Flushed(segments)
+                self.shared.on_flushed(flush.last_op, flush.bytes, &self.notify);
+                JournalJob::Flushed(segments)
             }
             Err(reason) => {
                 // The failed writes are still in their segments, which a power loss can still damage.
-                *unpoisoned(&self.shared.flushing) = segments;
+                *lock_unpoisoned(&self.shared.flushing) = segments;
                 self.shared.fail(&format!("database: {reason}"), &self.notify);
-                Job::Flushed(Vec::new())
+                JournalJob::Flushed(Vec::new())
             }
         }
     }
 
-    fn flush(&mut self, writes: Vec<Writes>, last_op: OpNumber) -> Result<(), String> {
-        self.shared.check_room().map_err(|error| error.to_string())?;
+    fn flush(&mut self, writes: Vec<SegmentWrites>, last_op: OpNumber) -> Result<(), String> {
+        self.shared.check_writes().map_err(|error| error.to_string())?;
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
-        let (starts, mut ops) = (self.shared.starts.take(last_op), Vec::new());
+        let (starts, mut ops) = (self.shared.starts.take_for_flush(last_op), Vec::new());
         for of_segment in writes {
             ops.append(&mut of_segment.read(flushed, &starts).map_err(|error| error.to_string())?);
         }
-        let mut changes = Changes::fold(ops, last_op, &self.rows);
+        let mut changes = FlushChanges::from_ops(ops, last_op, &self.rows);
         starts.apply_to(&mut changes);
         self.tables.commit(&changes, &mut self.rows).map_err(|error| error.to_string())
     }

@@ -5,13 +5,13 @@
 //! the journal, and the rest is here.
 //!
 //! Invariants: a write can be read at once. The batches in memory are consecutive and reach the end of the log.
-//! Everything before [`TailLog::cold_end`] is in the database (or nowhere, in memory mode), except compacted ranges
-//! that are not flushed yet, which hide it (`rewritten.rs`). A batch leaves the memory only after it is in the journal,
+//! Everything before [`CachedLog::cold_end`] is in the database (or nowhere, in memory mode), except compacted ranges
+//! that are not flushed yet, which hide it (`overlay.rs`). A batch leaves the memory only after it is in the journal,
 //! so a reader always finds its newest version.
 //!
 //! Not here: files, threads, and whether a write is safe.
 
-use crate::cluster::store::rewritten::Overlay;
+use crate::cluster::store::overlay::CompactionOverlay;
 use crate::engine::io::{LogInfo, StorageOp};
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::{LogId, PartitionId};
@@ -30,7 +30,7 @@ pub type OpNumber = u64;
 /// The start and end offset of a log, and the rules by which operations move them. Memory and database use the same
 /// rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Extent {
+pub struct LogBounds {
     /// The first offset.
     pub start: i64,
     /// The offset after the last record.
@@ -39,7 +39,7 @@ pub struct Extent {
 
 /// What a truncation removes from a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cut {
+pub enum Truncation {
     /// The log already ends there or before.
     Nothing,
     /// Batches at and above the offset are removed.
@@ -48,7 +48,7 @@ pub enum Cut {
     All(i64),
 }
 
-impl Extent {
+impl LogBounds {
     /// Appends a batch.
     ///
     /// # Panics
@@ -59,16 +59,16 @@ impl Extent {
     }
 
     /// Moves the end back.
-    pub fn truncate(&mut self, end_offset: i64) -> Cut {
+    pub fn truncate(&mut self, end_offset: i64) -> Truncation {
         if end_offset >= self.end {
-            return Cut::Nothing;
+            return Truncation::Nothing;
         }
         self.end = end_offset;
         if end_offset <= self.start {
             self.start = end_offset;
-            return Cut::All(end_offset);
+            return Truncation::All(end_offset);
         }
-        Cut::To(end_offset)
+        Truncation::To(end_offset)
     }
 
     /// Moves the start forward. Returns whether it moved.
@@ -81,7 +81,7 @@ impl Extent {
 
     /// Restarts at an offset.
     pub fn reset(&mut self, offset: i64) {
-        *self = Extent { start: offset, end: offset };
+        *self = LogBounds { start: offset, end: offset };
     }
 }
 
@@ -94,12 +94,12 @@ pub struct HotBatch {
     /// The last compaction that changed it or removed what was before it; 0 if there was none.
     pub rewritten: OpNumber,
     /// Compaction has created it: the journal has no write of its own for it.
-    is_made: bool,
+    is_compacted: bool,
 }
 
 /// A batch that only the journal holds: written, gone from memory, and not flushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Spilled {
+pub struct SpilledBatch {
     /// Its first offset.
     pub base_offset: i64,
     /// The offset after its last record.
@@ -114,29 +114,29 @@ pub struct Spilled {
 
 /// One log in memory.
 #[derive(Debug, Clone)]
-pub struct TailLog {
+pub struct CachedLog {
     /// The partition it belongs to.
     pub partition: PartitionId,
     /// The topic's name when it was made.
     pub topic: Arc<str>,
     /// Its first and last offsets.
-    pub extent: Extent,
+    pub extent: LogBounds,
     /// The database holds the batches that end at or below this offset; whatever it has beyond is out of date.
     pub cold_end: i64,
     /// The batches that only the journal holds, in order.
-    spilled: VecDeque<Spilled>,
+    spilled: VecDeque<SpilledBatch>,
     /// Nothing below this offset is in memory.
     pub hot_start: i64,
     /// The batches in memory, in order.
     pub hot: VecDeque<HotBatch>,
     /// Compacted batches that are neither in memory nor flushed.
-    pub overlay: Overlay,
+    pub overlay: CompactionOverlay,
 }
 
-impl TailLog {
+impl CachedLog {
     /// A log of which nothing is in memory.
-    pub fn cold(partition: PartitionId, topic: &str, extent: Extent) -> TailLog {
-        TailLog {
+    pub fn cold(partition: PartitionId, topic: &str, extent: LogBounds) -> CachedLog {
+        CachedLog {
             partition,
             topic: Arc::from(topic),
             extent,
@@ -144,7 +144,7 @@ impl TailLog {
             spilled: VecDeque::new(),
             hot_start: extent.end,
             hot: VecDeque::new(),
-            overlay: Overlay::default(),
+            overlay: CompactionOverlay::default(),
         }
     }
 
@@ -158,21 +158,21 @@ impl TailLog {
         self.hot.range(self.first_hot(from)..).map(|hot| &hot.batch)
     }
 
-    /// The hot batches that begin within a stretch of offsets.
-    pub fn hot_in(&self, stretch: &Range<i64>) -> impl Iterator<Item = &HotBatch> {
-        self.hot.range(self.hot_places(stretch))
+    /// The hot batches that begin within an offset range.
+    pub fn hot_in(&self, range: &Range<i64>) -> impl Iterator<Item = &HotBatch> {
+        self.hot.range(self.hot_indexes(range))
     }
 
-    fn hot_places(&self, stretch: &Range<i64>) -> Range<usize> {
-        let place = |offset| self.hot.partition_point(|hot| hot.batch.header.base_offset < offset);
-        place(stretch.start)..place(stretch.end)
+    fn hot_indexes(&self, range: &Range<i64>) -> Range<usize> {
+        let index_of = |offset| self.hot.partition_point(|hot| hot.batch.header.base_offset < offset);
+        index_of(range.start)..index_of(range.end)
     }
 
     /// Replaces the hot batches within a range.
-    fn replace_hot(&mut self, stretch: &Range<i64>, batches: Vec<HotBatch>) {
-        let places = self.hot_places(stretch);
-        let after = self.hot.split_off(places.end);
-        self.hot.truncate(places.start);
+    fn replace_hot(&mut self, range: &Range<i64>, batches: Vec<HotBatch>) {
+        let indexes = self.hot_indexes(range);
+        let after = self.hot.split_off(indexes.end);
+        self.hot.truncate(indexes.start);
         self.hot.extend(batches);
         self.hot.extend(after);
     }
@@ -182,10 +182,10 @@ impl TailLog {
         from < self.hot_start && self.extent.start < self.hot_start
     }
 
-    /// The batches that only the journal holds and that end within a stretch of offsets.
-    pub fn spilled_in(&self, stretch: &Range<i64>) -> impl Iterator<Item = &Spilled> {
-        let from = self.spilled.partition_point(|spilled| spilled.next_offset <= stretch.start);
-        let to = self.spilled.partition_point(|spilled| spilled.next_offset <= stretch.end);
+    /// The batches that only the journal holds and that end within an offset range.
+    pub fn spilled_in(&self, range: &Range<i64>) -> impl Iterator<Item = &SpilledBatch> {
+        let from = self.spilled.partition_point(|spilled| spilled.next_offset <= range.start);
+        let to = self.spilled.partition_point(|spilled| spilled.next_offset <= range.end);
         self.spilled.range(from.min(to)..to)
     }
 
@@ -213,7 +213,7 @@ impl TailLog {
             self.cold_end = self.hot_start;
             return;
         }
-        self.spilled.push_back(Spilled {
+        self.spilled.push_back(SpilledBatch {
             base_offset: batch.header.base_offset,
             next_offset: self.hot_start,
             size: u32::try_from(batch.size()).expect("a batch below 4 GiB"),
@@ -231,19 +231,19 @@ impl TailLog {
     }
 
     fn bytes(&self) -> u64 {
-        self.hot.iter().map(|hot| size_of(&hot.batch)).sum::<u64>() + self.overlay.bytes()
+        self.hot.iter().map(|hot| batch_bytes(&hot.batch)).sum::<u64>() + self.overlay.bytes()
     }
 }
 
 /// A batch's size as counted everywhere in the store.
-pub fn size_of(batch: &Batch) -> u64 {
+pub fn batch_bytes(batch: &Batch) -> u64 {
     u64::try_from(batch.size()).expect("a size fits 64 bits")
 }
 
 /// All logs and named values of a broker.
 #[derive(Debug, Clone, Default)]
-pub struct Tail {
-    logs: LargeMap<LogId, TailLog>,
+pub struct StoreCache {
+    logs: LargeMap<LogId, CachedLog>,
     meta: LargeMap<String, Bytes>,
     /// Hot batches in the order of their writes, for eviction; entries of batches that were removed otherwise are
     /// skipped. `None`: never evicts.
@@ -257,9 +257,9 @@ pub struct Tail {
     spilled: usize,
 }
 
-impl Tail {
-    pub fn over_database(logs: LargeMap<LogId, TailLog>, meta: LargeMap<String, Bytes>) -> Tail {
-        Tail { logs, meta, order: Some(VecDeque::new()), ..Tail::default() }
+impl StoreCache {
+    pub fn with_eviction(logs: LargeMap<LogId, CachedLog>, meta: LargeMap<String, Bytes>) -> StoreCache {
+        StoreCache { logs, meta, order: Some(VecDeque::new()), ..StoreCache::default() }
     }
 
     /// Bytes of batches in memory.
@@ -273,12 +273,12 @@ impl Tail {
     }
 
     /// A log, if it exists.
-    pub fn log(&self, log: LogId) -> Option<&TailLog> {
+    pub fn log(&self, log: LogId) -> Option<&CachedLog> {
         self.logs.get(&log)
     }
 
     /// All logs, in order of id.
-    pub fn iter(&self) -> impl Iterator<Item = (LogId, &TailLog)> {
+    pub fn iter(&self) -> impl Iterator<Item = (LogId, &CachedLog)> {
         self.logs.iter().map(|(id, log)| (*id, log))
     }
 
@@ -309,7 +309,7 @@ impl Tail {
     pub fn apply(&mut self, op: &StorageOp, number: OpNumber) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
-                let made = TailLog::cold(*partition, topic, Extent { start: 0, end: 0 });
+                let made = CachedLog::cold(*partition, topic, LogBounds { start: 0, end: 0 });
                 assert!(self.logs.insert(*log, made).is_none(), "log {} made twice", log.0);
             }
             StorageOp::DeleteLog { log } => self.delete(*log),
@@ -336,9 +336,9 @@ impl Tail {
     }
 
     fn delete(&mut self, log: LogId) {
-        if let Some(gone) = self.logs.remove(&log) {
-            self.hot_bytes -= gone.bytes();
-            self.spilled -= gone.spilled.len();
+        if let Some(removed) = self.logs.remove(&log) {
+            self.hot_bytes -= removed.bytes();
+            self.spilled -= removed.spilled.len();
             for key in self.meta_keys(&meta_prefix(log)) {
                 self.meta.remove(&key);
             }
@@ -348,8 +348,8 @@ impl Tail {
     fn append(&mut self, log: LogId, batch: &Batch, number: OpNumber) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         found.extent.append(&batch.header);
-        found.hot.push_back(HotBatch { batch: batch.clone(), op: number, rewritten: 0, is_made: false });
-        self.hot_bytes += size_of(batch);
+        found.hot.push_back(HotBatch { batch: batch.clone(), op: number, rewritten: 0, is_compacted: false });
+        self.hot_bytes += batch_bytes(batch);
         if let Some(order) = &mut self.order {
             order.push_back((number, log));
         }
@@ -358,19 +358,19 @@ impl Tail {
     fn truncate(&mut self, log: LogId, end_offset: i64) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         match found.extent.truncate(end_offset) {
-            Cut::Nothing => {}
-            Cut::All(_) => {
+            Truncation::Nothing => {}
+            Truncation::All(_) => {
                 self.spilled -= found.spilled.len();
                 self.hot_bytes -= clear(found);
             }
-            Cut::To(end) => {
-                let kept = found.hot.partition_point(|hot| hot.batch.header.last_offset() < end);
-                self.hot_bytes -= found.hot.drain(kept..).map(|hot| size_of(&hot.batch)).sum::<u64>();
-                let kept = found.spilled.partition_point(|spilled| spilled.next_offset <= end);
-                self.spilled -= found.spilled.drain(kept..).count();
+            Truncation::To(end) => {
+                let retained = found.hot.partition_point(|hot| hot.batch.header.last_offset() < end);
+                self.hot_bytes -= found.hot.drain(retained..).map(|hot| batch_bytes(&hot.batch)).sum::<u64>();
+                let retained = found.spilled.partition_point(|spilled| spilled.next_offset <= end);
+                self.spilled -= found.spilled.drain(retained..).count();
                 found.cold_end = found.cold_end.min(end);
                 found.hot_start = found.hot_start.min(end);
-                self.hot_bytes -= found.overlay.cut(end);
+                self.hot_bytes -= found.overlay.truncate(end);
             }
         }
     }
@@ -379,42 +379,42 @@ impl Tail {
         let Some(found) = self.logs.get_mut(&log) else { return };
         if found.extent.trim(start_offset) {
             let start = found.extent.start;
-            let gone = found.first_hot(start);
-            self.hot_bytes -= found.hot.drain(..gone).map(|hot| size_of(&hot.batch)).sum::<u64>();
-            let gone = found.spilled.partition_point(|spilled| spilled.next_offset <= start);
-            self.spilled -= found.spilled.drain(..gone).count();
+            let removed = found.first_hot(start);
+            self.hot_bytes -= found.hot.drain(..removed).map(|hot| batch_bytes(&hot.batch)).sum::<u64>();
+            let removed = found.spilled.partition_point(|spilled| spilled.next_offset <= start);
+            self.spilled -= found.spilled.drain(..removed).count();
         }
     }
 
-    fn rewrite(&mut self, log: LogId, stretch: &Range<i64>, batches: &[Batch], number: OpNumber) {
+    fn rewrite(&mut self, log: LogId, range: &Range<i64>, batches: &[Batch], number: OpNumber) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.bytes();
         // Replacements of hot batches get the number of the last one, so that the numbers keep rising.
-        let op = found.hot_in(stretch).last().map(|hot| hot.op);
+        let op = found.hot_in(range).last().map(|hot| hot.op);
         let is_cold = |batch: &&Batch| op.is_none() || batch.header.base_offset < found.hot_start;
         let cold = batches.iter().take_while(is_cold).cloned().collect::<Vec<_>>();
         if let Some(op) = op {
             let hot = batches[cold.len()..].iter();
-            let made = |batch: &Batch| HotBatch { batch: batch.clone(), op, rewritten: number, is_made: true };
+            let made = |batch: &Batch| HotBatch { batch: batch.clone(), op, rewritten: number, is_compacted: true };
             let hot = hot.map(made).collect();
-            found.replace_hot(stretch, hot);
+            found.replace_hot(range, hot);
         }
-        let next = found.hot_places(stretch).end;
+        let next = found.hot_indexes(range).end;
         if let Some(next) = found.hot.get_mut(next) {
             next.rewritten = number;
         }
-        if stretch.start < found.hot_start {
-            found.overlay.put(stretch.start..stretch.end.min(found.hot_start), cold, number);
+        if range.start < found.hot_start {
+            found.overlay.put(range.start..range.end.min(found.hot_start), cold, number);
             self.unflushed.insert(log);
         }
         self.hot_bytes = self.hot_bytes + found.bytes() - before;
     }
 
     /// Undoes a rewriting of hot batches.
-    pub fn put_back(&mut self, log: LogId, stretch: Range<i64>, batches: Vec<HotBatch>) {
+    pub fn restore_hot(&mut self, log: LogId, range: Range<i64>, batches: Vec<HotBatch>) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.bytes();
-        found.replace_hot(&stretch, batches);
+        found.replace_hot(&range, batches);
         self.hot_bytes = self.hot_bytes + found.bytes() - before;
     }
 
@@ -424,7 +424,7 @@ impl Tail {
             return;
         }
         self.flushed = flushed;
-        let Tail { unflushed, logs, hot_bytes, spilled, .. } = self;
+        let StoreCache { unflushed, logs, hot_bytes, spilled, .. } = self;
         unflushed.retain(|log| {
             let Some(found) = logs.get_mut(log) else { return false };
             *hot_bytes -= found.overlay.drop_flushed(flushed);
@@ -446,11 +446,11 @@ impl Tail {
             if let Some(found) = self.logs.get_mut(&log) {
                 while let Some(first) = found.hot.front().filter(|hot| hot.op <= op) {
                     // A compacted batch is nowhere else until its flush, and cannot follow batches that are only in the journal.
-                    let must_stay = first.is_made && (first.rewritten > flushed || !found.spilled.is_empty());
+                    let must_stay = first.is_compacted && (first.rewritten > flushed || !found.spilled.is_empty());
                     if must_stay || self.spilled >= SPILLED_MAX && first.op > flushed {
                         return;
                     }
-                    self.hot_bytes -= size_of(&first.batch);
+                    self.hot_bytes -= batch_bytes(&first.batch);
                     let before = found.spilled.len();
                     found.spill_first(flushed);
                     if found.spilled.len() > before {
@@ -463,15 +463,15 @@ impl Tail {
         }
     }
 
-    /// Removes a log with its batches. [`Tail::put_log`] can restore it.
-    pub fn take_log(&mut self, log: LogId) -> Option<TailLog> {
+    /// Removes a log with its batches. [`StoreCache::put_log`] can restore it.
+    pub fn take_log(&mut self, log: LogId) -> Option<CachedLog> {
         let taken = self.logs.remove(&log)?;
         self.hot_bytes -= taken.bytes();
         Some(taken)
     }
 
     /// Adds a log, or replaces the one with its id.
-    pub fn put_log(&mut self, log: LogId, state: TailLog) {
+    pub fn put_log(&mut self, log: LogId, state: CachedLog) {
         self.take_log(log);
         self.hot_bytes += state.bytes();
         self.logs.insert(log, state);
@@ -488,7 +488,7 @@ impl Tail {
 
 /// Adds batches while their total size stays within `max_bytes`, and the first one in any case. Returns whether all
 /// were added.
-pub fn take_within<'a>(batches: impl Iterator<Item = &'a Batch>, max_bytes: usize, into: &mut Vec<Batch>) -> bool {
+pub fn collect_within<'a>(batches: impl Iterator<Item = &'a Batch>, max_bytes: usize, into: &mut Vec<Batch>) -> bool {
     let mut taken: usize = into.iter().map(Batch::size).sum();
     for batch in batches {
         taken = taken.saturating_add(batch.size());
@@ -521,17 +521,17 @@ pub fn meta_owner(key: &str) -> Option<LogId> {
     key.strip_prefix("log/")?.split_once('/')?.0.parse().ok().map(LogId)
 }
 
-fn clear(log: &mut TailLog) -> u64 {
+fn clear(log: &mut CachedLog) -> u64 {
     let bytes = log.bytes();
     log.hot.clear();
     log.spilled.clear();
-    log.overlay = Overlay::default();
+    log.overlay = CompactionOverlay::default();
     log.cold_end = log.extent.end;
     log.hot_start = log.extent.end;
     bytes
 }
 
-fn info(id: LogId, log: &TailLog, end_offset: i64) -> LogInfo {
+fn info(id: LogId, log: &CachedLog, end_offset: i64) -> LogInfo {
     LogInfo {
         log: id,
         partition: log.partition,

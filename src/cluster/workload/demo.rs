@@ -6,13 +6,13 @@
 //!
 //! Not here: when records are written (`load`).
 
-use crate::client::consumer::{ConsumerOptions, Reset};
+use crate::client::consumer::{ConsumerOptions, OffsetReset};
 use crate::client::group::GroupConsumer;
 use crate::client::member::MemberOptions;
 use crate::client::member::assignor::Assignor;
 use crate::client::metadata::topic_name;
 use crate::client::producer::ProducerRecord;
-use crate::cluster::workload::reading::Reader;
+use crate::cluster::workload::any_consumer::AnyConsumer;
 use crate::common::language::DEMO_TOPICS as TOPICS;
 use crate::engine::prng::Prng;
 use crate::protocol::codec::Request;
@@ -53,7 +53,7 @@ pub(in crate::cluster) fn reader_name(number: usize) -> String {
 }
 
 /// One of its readers. `is_new`: the topics are made for this load, and read from the first record on.
-pub(in crate::cluster) fn reader(session_timeout_ms: u32, is_new: bool) -> Reader {
+pub(in crate::cluster) fn reader(session_timeout_ms: u32, is_new: bool) -> AnyConsumer {
     let member = MemberOptions {
         assignors: vec![Assignor::CooperativeSticky],
         session_timeout_ms,
@@ -62,8 +62,8 @@ pub(in crate::cluster) fn reader(session_timeout_ms: u32, is_new: bool) -> Reade
         auto_commit_interval_ms: Some(COMMIT_INTERVAL_MS),
         ..MemberOptions::new(GROUP, &topics())
     };
-    let reset = if is_new { Reset::Earliest } else { Reset::Latest };
-    Reader::Member(Box::new(GroupConsumer::new(member, ConsumerOptions { reset, ..ConsumerOptions::default() })))
+    let reset = if is_new { OffsetReset::Earliest } else { OffsetReset::Latest };
+    AnyConsumer::Group(Box::new(GroupConsumer::new(member, ConsumerOptions { reset, ..ConsumerOptions::default() })))
 }
 
 /// The names of the topics.
@@ -72,7 +72,7 @@ pub(in crate::cluster) fn topics() -> Vec<String> {
 }
 
 /// Asks for the topics. Those that are there already stay as they are.
-pub(in crate::cluster) fn create_topics() -> Request {
+pub(in crate::cluster) fn create_topics_request() -> Request {
     let config = |name: &str, value: u64| {
         CreatableTopicConfig::default()
             .with_name(StrBytes::from_string(name.to_owned()))
@@ -131,10 +131,10 @@ pub(super) fn record(number: u64, timestamp_ms: i64) -> ProducerRecord {
 
 fn topic_of(number: u64) -> &'static str {
     // Scattered, so that a tick holds some of each.
-    let mut place = number * 7 % SHARES.iter().map(|(_, share)| share).sum::<u64>();
+    let mut slot = number * 7 % SHARES.iter().map(|(_, share)| share).sum::<u64>();
     for (topic, share) in SHARES {
-        match place.checked_sub(share) {
-            Some(left) => place = left,
+        match slot.checked_sub(share) {
+            Some(left) => slot = left,
             None => return topic,
         }
     }
@@ -144,22 +144,22 @@ fn topic_of(number: u64) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::metadata::partition_of_key;
+    use crate::client::metadata::partition_for_key;
     use crate::sorted::{SortedMap, SortedSet};
 
     #[test]
     fn every_topic_gets_its_share_and_every_partition_some() {
-        let mut seen: SortedMap<String, SortedSet<i32>> = SortedMap::new();
+        let mut partitions_used: SortedMap<String, SortedSet<i32>> = SortedMap::new();
         let mut counts: SortedMap<String, u64> = SortedMap::new();
         for number in 1..=2_000 {
             let record = record(number, 0);
             let partitions = TOPICS.iter().find(|(name, _)| *name == record.topic).expect("a known topic").1;
             let key = record.key.expect("every record has a key");
-            seen.entry(record.topic.clone()).or_default().insert(partition_of_key(&key, partitions));
+            partitions_used.entry(record.topic.clone()).or_default().insert(partition_for_key(&key, partitions));
             *counts.entry(record.topic).or_default() += 1;
         }
         for (topic, partitions) in TOPICS {
-            assert_eq!(seen[topic].len(), usize::try_from(partitions).expect("positive"), "{topic}");
+            assert_eq!(partitions_used[topic].len(), usize::try_from(partitions).expect("positive"), "{topic}");
         }
         assert_eq!((counts["clicks"], counts["orders"], counts["payments"]), (1_100, 600, 300));
     }

@@ -1,39 +1,39 @@
 //! A background producer with a constant rate, which reports each record to the ledger.
 //!
-//! Invariants: at most [`UNDER_WAY_MAX`] records are unacknowledged, and no more are sent then. Every record has its
+//! Invariants: at most [`IN_FLIGHT_MAX`] records are unacknowledged, and no more are sent then. Every record has its
 //! tag. A load that is stopped waits a moment for acknowledgements, so that its ledger is complete.
 //!
 //! Not here: the records (`source`), the ledger (`ledger`), and the runtime: `tasks/load.rs` over TCP, or the clients
 //! of a simulated cluster.
 
-use crate::client::metadata::WATCHED_MAX_AGE_MS;
+use crate::client::metadata::INTERACTIVE_MAX_AGE_MS;
 use crate::client::producer::{Producer, ProducerOptions};
-use crate::client::{Answer, Machine, Turn};
-use crate::cluster::workload::{Beat, Pace, Source, acks_number};
-use crate::common::picture::ledger::{HEADER, Ledger, LoadId, Tag};
+use crate::client::{Client, Output, RequestResult};
+use crate::cluster::workload::{ClockSpeed, RatePacer, RecordSource, acks_number};
+use crate::common::picture::ledger::{Ledger, LoadId, RecordTag, TAG_HEADER};
 use crate::engine::time::Instant;
 use crate::sorted::{LargeMap, SortedMap};
 use bytes::Bytes;
 use std::fmt::Arguments;
 use std::time::Duration;
 
-/// Records under way at most.
-const UNDER_WAY_MAX: usize = 5_000;
+/// The most records in flight.
+const IN_FLIGHT_MAX: usize = 5_000;
 /// A record that no broker acknowledges is given up after this long, in milliseconds.
 const DELIVERY_TIMEOUT_MS: u64 = 30_000;
 /// A topic that is gone is tried again after this long, in milliseconds.
-const GONE_MS: u64 = 10_000;
+const MISSING_TOPIC_RETRY_MS: u64 = 10_000;
 /// After this long a load begins although its reader has no position yet, in milliseconds.
-const READERS_PATIENCE_MS: u64 = 5_000;
+const READER_TIMEOUT_MS: u64 = 5_000;
 /// How often it checks whether its reader has one, in milliseconds.
-const LOOK_AGAIN_MS: u64 = 10;
+const CHECK_INTERVAL_MS: u64 = 10;
 /// How long a stopped load waits for acknowledgements, in milliseconds.
-const FAREWELL_MS: u64 = 3_000;
+const DRAIN_TIMEOUT_MS: u64 = 3_000;
 
 /// How a load is doing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LoadStatus {
-    pub runs: bool,
+    pub is_running: bool,
     /// Records sent.
     pub sent: u64,
     /// Of those, acknowledged.
@@ -44,76 +44,77 @@ pub struct LoadStatus {
     pub skipped: u64,
 }
 
-/// See the module.
+/// A background producer with a constant rate, which reports each record to the ledger.
 #[derive(Debug, Clone)]
-pub struct Load {
+pub struct LoadProducer {
     /// What `produce stop` calls it.
     pub name: String,
-    /// What it calls itself.
+    /// Its `client.id`.
     pub client_id: String,
-    machine: Producer,
-    source: Source,
+    producer: Producer,
+    source: RecordSource,
     id: LoadId,
-    beat: Beat,
+    pacer: RatePacer,
     /// Records of this much time go in one batch: fewer requests, still quick to the eye.
     tick: Duration,
     /// In how many partitions its reader needs a position.
-    places: usize,
-    begins_by: Instant,
+    needed_positions: usize,
+    start_deadline: Instant,
     last: Instant,
-    turn_at: Instant,
+    next_send_at: Instant,
     /// No more records from here on.
-    until: Option<Instant>,
+    stopped_at: Option<Instant>,
     number: u64,
-    /// The machine's numbers of records, with ours and their topics.
-    under_way: LargeMap<u64, (u64, String)>,
+    /// The producer's record numbers, each with the load's number and the topic.
+    in_flight: LargeMap<u64, (u64, String)>,
     /// Topics that are gone, and when they are tried again.
-    gone: SortedMap<String, Instant>,
+    missing_topics: SortedMap<String, Instant>,
     /// How it is doing.
     pub status: LoadStatus,
 }
 
-impl Load {
-    /// A new load, which waits until its reader has a position in `places` partitions. The ledger already knows the load.
+impl LoadProducer {
+    /// A new load, which waits until its reader has a position in `needed_positions` partitions. The ledger already
+    /// knows the load.
     pub(in crate::cluster) fn new(
         name: &str,
-        source: Source,
-        places: usize,
+        source: RecordSource,
+        needed_positions: usize,
         id: LoadId,
         tick: Duration,
         now: Instant,
-    ) -> Load {
+    ) -> LoadProducer {
         let options = ProducerOptions {
             acks: acks_number(source.acks()),
             delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
-            metadata_max_age_ms: WATCHED_MAX_AGE_MS,
-            creates_topics: !matches!(source, Source::Demo),
+            metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
+            creates_topics: !matches!(source, RecordSource::Demo),
             ..ProducerOptions::default()
         };
-        Load {
+        LoadProducer {
             name: name.to_owned(),
             client_id: format!("kafkarium-{name}"),
-            machine: Producer::new(options),
-            beat: Beat::new(source.interval()),
+            producer: Producer::new(options),
+            pacer: RatePacer::new(source.interval()),
             source,
             id,
             tick,
-            places,
-            begins_by: now.plus_millis(READERS_PATIENCE_MS),
+            needed_positions,
+            start_deadline: now.plus_millis(READER_TIMEOUT_MS),
             last: now,
-            turn_at: now,
-            until: None,
+            next_send_at: now,
+            stopped_at: None,
             number: 0,
-            under_way: LargeMap::new(),
-            gone: SortedMap::new(),
-            status: LoadStatus { runs: true, ..LoadStatus::default() },
+            in_flight: LargeMap::new(),
+            missing_topics: SortedMap::new(),
+            status: LoadStatus { is_running: true, ..LoadStatus::default() },
         }
     }
 
     /// Sends no more records, and waits for the others.
     pub fn stop(&mut self, now: Instant) {
-        self.until.get_or_insert(now);
-        self.status.runs = false;
+        self.stopped_at.get_or_insert(now);
+        self.status.is_running = false;
     }
 
     /// Whether it writes to a topic and to no other.
@@ -123,28 +124,30 @@ impl Load {
 
     /// Whether all records that it has sent are done, or it has waited long enough.
     pub fn is_done(&self, now: Instant) -> bool {
-        self.until.is_some_and(|until| self.machine.unfinished() == 0 || now >= until.plus_millis(FAREWELL_MS))
+        self.stopped_at.is_some_and(|stopped_at| {
+            self.producer.pending_count() == 0 || now >= stopped_at.plus_millis(DRAIN_TIMEOUT_MS)
+        })
     }
 
-    /// When it wants a turn by itself.
+    /// When it has to be polled next.
     pub fn next_at(&self) -> Instant {
-        self.until.map_or(self.turn_at, |until| until.plus_millis(FAREWELL_MS))
+        self.stopped_at.map_or(self.next_send_at, |stopped_at| stopped_at.plus_millis(DRAIN_TIMEOUT_MS))
     }
 
-    /// Writes the records that are due. `places`: in how many partitions its reader has a position.
-    pub(in crate::cluster) fn write(&mut self, now: Instant, wall_ms: i64, pace: Pace, places: usize) {
-        if self.until.is_some() || now < self.turn_at {
+    /// Sends the records that are due. `positions`: in how many partitions its reader has a position.
+    pub(in crate::cluster) fn send_due(&mut self, now: Instant, wall_ms: i64, speed: ClockSpeed, positions: usize) {
+        if self.stopped_at.is_some() || now < self.next_send_at {
             return;
         }
         let elapsed = now.since(self.last);
         self.last = now;
-        if self.number == 0 && now < self.begins_by && places < self.places {
-            self.turn_at = now.plus_millis(LOOK_AGAIN_MS);
+        if self.number == 0 && now < self.start_deadline && positions < self.needed_positions {
+            self.next_send_at = now.plus_millis(CHECK_INTERVAL_MS);
             return;
         }
-        self.gone.retain(|_, until| *until > now);
-        let due = self.beat.due(elapsed, pace);
-        self.turn_at = now + self.beat.next(self.tick, pace);
+        self.missing_topics.retain(|_, stopped_at| *stopped_at > now);
+        let due = self.pacer.take_due(elapsed, speed);
+        self.next_send_at = now + self.pacer.next_delay(self.tick, speed);
         for _ in 0..due.min(self.source.count().map_or(u64::MAX, |count| count - self.number)) {
             self.number += 1;
             self.send(now, wall_ms);
@@ -161,35 +164,35 @@ impl Load {
 
     fn send(&mut self, now: Instant, wall_ms: i64) {
         let mut record = self.source.record(self.number, wall_ms);
-        if self.machine.unfinished() >= UNDER_WAY_MAX || self.gone.contains_key(&record.topic) {
+        if self.producer.pending_count() >= IN_FLIGHT_MAX || self.missing_topics.contains_key(&record.topic) {
             self.status.skipped += 1;
             return;
         }
-        let tag = Tag { load: self.id, number: self.number };
-        record.headers.push((HEADER.to_owned(), Some(Bytes::from(tag.to_string()))));
+        let tag = RecordTag { load: self.id, number: self.number };
+        record.headers.push((TAG_HEADER.to_owned(), Some(Bytes::from(tag.to_string()))));
         let topic = record.topic.clone();
-        let sent = self.machine.send(now.as_millis(), record);
+        let sent = self.producer.send(now.as_millis(), record);
         // The producer counts what it was given; the tag counts what was due. They differ by what was skipped.
-        self.under_way.insert(sent, (self.number, topic));
+        self.in_flight.insert(sent, (self.number, topic));
         self.status.sent += 1;
     }
 
-    /// Reports the results of records to the ledger, and those that were given up to `note`.
-    pub fn tell(&mut self, now: Instant, ledger: &mut Ledger, note: &mut dyn FnMut(Arguments)) {
-        for delivery in self.machine.take_deliveries() {
-            let Some((number, topic)) = self.under_way.remove(&delivery.record) else { continue };
+    /// Reports the results of records to the ledger, and failed records to `log`.
+    pub fn report_deliveries(&mut self, now: Instant, ledger: &mut Ledger, log: &mut dyn FnMut(Arguments)) {
+        for delivery in self.producer.take_deliveries() {
+            let Some((number, topic)) = self.in_flight.remove(&delivery.record) else { continue };
             match (&delivery.partition, &delivery.outcome) {
                 (Some(partition), Ok(offset)) => {
                     self.status.acked += 1;
-                    ledger.acked(Tag { load: self.id, number }, partition, *offset);
+                    ledger.on_acked(RecordTag { load: self.id, number }, partition, *offset);
                 }
                 (partition, outcome) => {
                     self.status.failed += 1;
                     if partition.is_none() {
-                        self.gone.insert(topic, now.plus_millis(GONE_MS));
+                        self.missing_topics.insert(topic, now.plus_millis(MISSING_TOPIC_RETRY_MS));
                     }
-                    if let Err(refusal) = outcome {
-                        note(format_args!("gives up record {number}: {refusal}"));
+                    if let Err(error) = outcome {
+                        log(format_args!("gives up record {number}: {error}"));
                     }
                 }
             }
@@ -197,12 +200,12 @@ impl Load {
     }
 }
 
-impl Machine for Load {
-    fn turn(&mut self, now_ms: u64) -> Turn {
-        self.machine.turn(now_ms)
+impl Client for LoadProducer {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        self.producer.poll(now_ms)
     }
 
-    fn answer(&mut self, now_ms: u64, call: u64, answer: Answer) {
-        self.machine.answer(now_ms, call, answer);
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        self.producer.on_result(now_ms, call, result);
     }
 }

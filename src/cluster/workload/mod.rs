@@ -8,51 +8,54 @@
 //!
 //! Not here: the protocol (`client`), connections (`dial`), the fate of records (`ledger`).
 
-mod beat;
+pub mod any_consumer;
 pub mod commands;
+pub mod consumers;
 mod demo;
-mod hanging;
+mod existing_records;
 pub mod load;
-mod look;
-mod once;
-pub mod readers;
-pub mod reading;
-mod sharing;
+mod one_shot;
+mod open_transaction;
+mod pacer;
+mod share_member;
 mod source;
 mod tail;
 mod tasks;
 pub mod transfer;
 
-pub(in crate::cluster) use beat::{Beat, Pace};
 pub(in crate::cluster) use demo::{
     GROUP as DEMO_GROUP, READERS as DEMO_READERS, SESSION_TIMEOUT_MS as DEMO_SESSION_TIMEOUT_MS,
-    create_topics as create_demo_topics, reader as demo_reader, reader_name as demo_reader_name, topics as demo_topics,
+    create_topics_request as create_demo_topics, reader as demo_reader, reader_name as demo_reader_name,
+    topics as demo_topics,
 };
 pub use load::LoadStatus;
-pub(in crate::cluster) use once::{Batch, OnceReader, Writing, reply, shown, start};
-pub(in crate::cluster) use source::Source;
+pub(in crate::cluster) use one_shot::{
+    OneShotConsumer, OneShotProducer, ProduceJob, records_reply, start_position, to_tail_record,
+};
+pub(in crate::cluster) use pacer::{ClockSpeed, RatePacer};
+pub(in crate::cluster) use source::RecordSource;
 
-use crate::common::admin::dial::access::{Access, RegistryAccess};
-use crate::common::admin::dial::address::Address;
+use crate::common::admin::net::address::Address;
+use crate::common::admin::net::config::{ConnectionConfig, RegistryConfig};
 use crate::common::admin::wall_ms;
-use crate::common::language::{Acks, Produce, ProduceDraft, TailRecord};
-use crate::common::picture::ledger::{Ledger, LoadId, Report};
+use crate::common::language::{Acks, DisplayRecord, ProduceDraft, ProduceOptions};
+use crate::common::picture::ledger::{Ledger, LedgerReport, LoadId};
 use crate::common::picture::view::{ReadRequest, TailBatch, TailId};
-use crate::common::schemas::lexicon::Lexicon;
+use crate::common::schemas::cache::SchemaCache;
 use crate::sorted::SortedMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
-use tail::Tail;
+use tail::TailReader;
+use tasks::consumer::ConsumerTask;
 use tasks::load::LoadTask;
 use tasks::mover::MoverTask;
-use tasks::reader::ReaderTask;
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
 /// The name of the demo workload among the loads.
 pub const DEMO: &str = "demo";
 /// After this long without success a command that writes or reads gives up.
-pub(in crate::cluster) const PATIENCE: Duration = Duration::from_secs(30);
+pub(in crate::cluster) const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // Consistent after every operation, even if a thread panicked.
@@ -60,82 +63,82 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// The access to a cluster without TLS. Before its addresses are known, no broker answers.
-fn plain(servers: &str) -> Access {
+fn plaintext_config(servers: &str) -> ConnectionConfig {
     let nowhere = || vec![Address { host: servers.to_owned(), port: 0 }];
-    Access::at(Address::list(servers).unwrap_or_else(|_| nowhere()), once::CLIENT_ID)
+    ConnectionConfig::from_addresses(Address::parse_list(servers).unwrap_or_else(|_| nowhere()), one_shot::CLIENT_ID)
 }
 
 /// What all tasks share.
 #[derive(Debug)]
-struct Shared {
+struct WorkloadShared {
     /// How the cluster is reached.
-    access: Mutex<Access>,
+    access: Mutex<ConnectionConfig>,
     /// The schemas of its records.
-    lexicon: Mutex<Option<Arc<Lexicon>>>,
+    schemas: Mutex<Option<Arc<SchemaCache>>>,
     ledger: Mutex<Ledger>,
-    pace: Mutex<Pace>,
+    speed: Mutex<ClockSpeed>,
     /// Cluster time, for the ledger.
     clock_ms: Mutex<u64>,
     /// The session timeout of members of groups, in milliseconds.
     session_timeout_ms: u32,
     /// Background consumers, by their names: the demo's, and those that commands started.
-    readers: Mutex<SortedMap<String, ReaderTask>>,
+    readers: Mutex<SortedMap<String, ConsumerTask>>,
 }
 
-impl Shared {
+impl WorkloadShared {
     /// How a client of this name reaches the cluster.
-    fn access(&self, client_id: &str) -> Access {
-        Access { client_id: client_id.to_owned(), ..lock(&self.access).clone() }
+    fn access(&self, client_id: &str) -> ConnectionConfig {
+        ConnectionConfig { client_id: client_id.to_owned(), ..lock(&self.access).clone() }
     }
 
-    fn lexicon(&self) -> Option<Arc<Lexicon>> {
-        lock(&self.lexicon).clone()
+    fn schemas(&self) -> Option<Arc<SchemaCache>> {
+        lock(&self.schemas).clone()
     }
 }
 
-/// See the module.
+/// The handle of the background producers, consumers and tails that the program runs on a cluster.
 #[derive(Debug)]
 pub struct Workload {
     runtime: Handle,
-    shared: Arc<Shared>,
+    shared: Arc<WorkloadShared>,
     loads: Mutex<SortedMap<String, LoadTask>>,
-    tails: Mutex<SortedMap<TailId, Tail>>,
+    tails: Mutex<SortedMap<TailId, TailReader>>,
     /// Moves of partitions that continue after their command.
     movers: Mutex<Vec<MoverTask>>,
     last_id: Mutex<u64>,
     /// Distinguishes loads from those of earlier runs, whose records may still exist.
-    run: u64,
+    run_id: u64,
 }
 
 impl Workload {
     /// Clients that run on a runtime and begin with these servers (`HOST:PORT,…`) of a cluster that speaks plain text, such as our own.
-    /// Otherwise as [`Workload::reaching`].
+    /// Otherwise as [`Workload::with_config`].
     pub fn new(runtime: Handle, bootstrap_servers: &str, min_session_timeout_ms: u64) -> Workload {
-        Workload::reaching(runtime, plain(bootstrap_servers), min_session_timeout_ms)
+        Workload::with_config(runtime, plaintext_config(bootstrap_servers), min_session_timeout_ms)
     }
 
     /// How a client of this name reaches the cluster.
-    pub fn access(&self, client_id: &str) -> Access {
+    pub fn access(&self, client_id: &str) -> ConnectionConfig {
         self.shared.access(client_id)
     }
 
     /// The schemas of its records, if they are known.
-    pub fn lexicon(&self) -> Option<Arc<Lexicon>> {
-        self.shared.lexicon()
+    pub fn schemas(&self) -> Option<Arc<SchemaCache>> {
+        self.shared.schemas()
     }
 
     /// Clients on a runtime, for a cluster with this access and this `group.min.session.timeout.ms`: brokers refuse members with shorter sessions. Nothing runs
     /// yet.
-    pub fn reaching(runtime: Handle, access: Access, min_session_timeout_ms: u64) -> Workload {
+    pub fn with_config(runtime: Handle, access: ConnectionConfig, min_session_timeout_ms: u64) -> Workload {
         let least = u32::try_from(min_session_timeout_ms).unwrap_or(u32::MAX);
         Workload {
             runtime,
-            shared: Arc::new(Shared {
+            shared: Arc::new(WorkloadShared {
                 // The settings for schemas were checked when the cluster was opened.
-                lexicon: Mutex::new(Lexicon::of(&access).ok().flatten()),
+                schemas: Mutex::new(SchemaCache::for_cluster(&access).ok().flatten()),
                 access: Mutex::new(access),
                 ledger: Mutex::default(),
-                pace: Mutex::default(),
+                speed: Mutex::default(),
                 clock_ms: Mutex::default(),
                 session_timeout_ms: least.max(demo::SESSION_TIMEOUT_MS),
                 readers: Mutex::default(),
@@ -144,7 +147,7 @@ impl Workload {
             tails: Mutex::default(),
             movers: Mutex::default(),
             last_id: Mutex::default(),
-            run: wall_ms().unsigned_abs() << 12,
+            run_id: wall_ms().unsigned_abs() << 12,
         }
     }
 
@@ -152,12 +155,12 @@ impl Workload {
     pub fn set_bootstrap_servers(&self, servers: &str) {
         let mut access = lock(&self.shared.access);
         if access.tls.is_none() {
-            *access = plain(servers);
+            *access = plaintext_config(servers);
         }
     }
 
     /// Tasks that start from now on use this access.
-    pub fn set_access(&self, access: Access) {
+    pub fn set_access(&self, access: ConnectionConfig) {
         *lock(&self.shared.access) = access;
     }
 
@@ -165,14 +168,14 @@ impl Workload {
     ///
     /// # Errors
     /// If it does not answer.
-    pub fn read_by(&self, registry: RegistryAccess) -> Result<(), String> {
-        *lock(&self.shared.lexicon) = Some(Lexicon::at(Arc::new(registry))?);
+    pub fn set_schema_registry(&self, registry: RegistryConfig) -> Result<(), String> {
+        *lock(&self.shared.schemas) = Some(SchemaCache::new(Arc::new(registry))?);
         Ok(())
     }
 
     /// Sets the speed of cluster time: thousandths of real time; 0 while it is paused. Loads follow it.
-    pub fn set_pace(&self, permille: u32) {
-        *lock(&self.shared.pace) = Pace { permille };
+    pub fn set_speed(&self, permille: u32) {
+        *lock(&self.shared.speed) = ClockSpeed { permille };
     }
 
     /// Sets cluster time, in milliseconds, for the times in the ledger.
@@ -189,51 +192,51 @@ impl Workload {
     /// Starts the demo workload: a stream of orders with keys, their payments and clicks, and two readers, the group `orders-app`. Its
     /// topics are created where they are missing. False if it runs already.
     pub fn start_demo(&self) -> bool {
-        let id = LoadId(self.run + self.next_id());
+        let id = LoadId(self.run_id + self.next_id());
         let shared = Arc::clone(&self.shared);
-        self.begin(DEMO, || LoadTask::demo(&self.runtime, shared, id))
+        self.start_unless_running(DEMO, || LoadTask::spawn_demo(&self.runtime, shared, id))
     }
 
-    fn begin_load(&self, produce: &Produce) -> bool {
-        let id = LoadId(self.run + self.next_id());
+    fn spawn_load(&self, produce: &ProduceOptions) -> bool {
+        let id = LoadId(self.run_id + self.next_id());
         let shared = Arc::clone(&self.shared);
         let name = produce.load_name();
-        self.begin(name, || LoadTask::steady(&self.runtime, shared, id, produce.clone()))
+        self.start_unless_running(name, || LoadTask::spawn_command(&self.runtime, shared, id, produce.clone()))
     }
 
-    fn begin(&self, name: &str, begin: impl FnOnce() -> LoadTask) -> bool {
+    fn start_unless_running(&self, name: &str, start: impl FnOnce() -> LoadTask) -> bool {
         let mut loads = lock(&self.loads);
-        if loads.get(name).is_some_and(LoadTask::runs) {
+        if loads.get(name).is_some_and(LoadTask::is_running) {
             return false;
         }
-        loads.insert(name.to_owned(), begin());
+        loads.insert(name.to_owned(), start());
         true
     }
 
     /// Ends the load with a name, or all, the demo included. Returns the names of those that ran. Records under way are still tracked for a moment.
-    pub fn stop(&self, name: Option<&str>) -> Vec<String> {
+    pub fn stop_load(&self, name: Option<&str>) -> Vec<String> {
         let loads = lock(&self.loads);
-        let meant = loads.iter().filter(|(known, load)| load.runs() && name.is_none_or(|name| name == *known));
-        let names: Vec<String> = meant.map(|(known, _)| known.clone()).collect();
+        let selected = loads.iter().filter(|(known, load)| load.is_running() && name.is_none_or(|name| name == *known));
+        let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
         names.iter().for_each(|name| loads[name].stop());
         if names.iter().any(|name| name == DEMO) {
             let readers = lock(&self.shared.readers);
             (1..=demo::READERS)
                 .filter_map(|number| readers.get(&demo::reader_name(number)))
-                .for_each(ReaderTask::leave);
+                .for_each(ConsumerTask::leave);
         }
         names
     }
 
     /// A topic is deleted, or about to be: loads that write to it alone end, and its records are no longer followed.
-    pub fn topic_deleted(&self, topic: &str) {
-        lock(&self.loads).values().filter(|load| load.runs() && load.writes_to(topic)).for_each(LoadTask::abandon);
-        lock(&self.shared.ledger).deleted(topic);
+    pub fn on_topic_deleted(&self, topic: &str) {
+        lock(&self.loads).values().filter(|load| load.is_running() && load.writes_to(topic)).for_each(LoadTask::abort);
+        lock(&self.shared.ledger).on_topic_deleted(topic);
     }
 
     /// Whether throttles were removed that an earlier move had left; true only once.
-    pub fn takes_tidied(&self) -> bool {
-        lock(&self.movers).iter().any(MoverTask::take_tidied)
+    pub fn take_throttles_cleared(&self) -> bool {
+        lock(&self.movers).iter().any(MoverTask::take_throttles_cleared)
     }
 
     /// Ends everything at once.
@@ -252,7 +255,7 @@ impl Workload {
     /// The newest generations of the groups of background consumers.
     pub fn generations(&self) -> SortedMap<String, i32> {
         let mut newest = SortedMap::new();
-        for (group, generation) in lock(&self.shared.readers).values().filter_map(ReaderTask::generation) {
+        for (group, generation) in lock(&self.shared.readers).values().filter_map(ConsumerTask::generation) {
             let known = newest.entry(group.to_owned()).or_insert(generation);
             *known = generation.max(*known);
         }
@@ -260,16 +263,16 @@ impl Workload {
     }
 
     /// The ledger's report; `None` if there was no load.
-    pub fn ledger(&self) -> Option<Report> {
+    pub fn ledger(&self) -> Option<LedgerReport> {
         let ledger = lock(&self.shared.ledger);
         (!ledger.is_empty()).then(|| ledger.report())
     }
 
     /// Sends records by hand. `done` gets the result as a sentence, or the error. Does not block.
     pub fn send(&self, draft: &ProduceDraft, done: impl FnOnce(Result<String, String>) + Send + 'static) -> TaskHandle {
-        let written = once::write(self.shared.access(once::CLIENT_ID), once::Batch::from_draft(draft));
+        let written = one_shot::write(self.shared.access(one_shot::CLIENT_ID), one_shot::ProduceJob::from_draft(draft));
         let topic = draft.topic.clone();
-        let task = self.runtime.spawn(async move { done(written.await.map(|written| written.sentence(&topic))) });
+        let task = self.runtime.spawn(async move { done(written.await.map(|written| written.to_text(&topic))) });
         TaskHandle(task.abort_handle())
     }
 
@@ -277,20 +280,26 @@ impl Workload {
     ///
     /// # Errors
     /// Why nothing can be read.
-    pub fn look(&self, want: &ReadRequest, max: usize) -> Result<Vec<TailRecord>, String> {
+    pub fn read_existing(&self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         let (done, outcome) = mpsc::channel();
-        let look = look::look(self.shared.access(once::CLIENT_ID), want.clone(), max, self.shared.lexicon());
+        let read = existing_records::read_existing(
+            self.shared.access(one_shot::CLIENT_ID),
+            request.clone(),
+            max,
+            self.shared.schemas(),
+        );
         self.runtime.spawn(async move {
             // The caller may be gone.
-            let _ = done.send(look.await);
+            let _ = done.send(read.await);
         });
         outcome.recv().unwrap_or_else(|_| Err("the reader ended without a word".to_owned()))
     }
 
     /// Starts reading a topic as a consumer without a group would.
-    pub fn open_reader(&self, want: &ReadRequest) -> TailId {
+    pub fn open_reader(&self, request: &ReadRequest) -> TailId {
         let id = TailId(self.next_id());
-        let tail = Tail::open(&self.runtime, self.shared.access(once::CLIENT_ID), self.shared.lexicon(), want);
+        let tail =
+            TailReader::open(&self.runtime, self.shared.access(one_shot::CLIENT_ID), self.shared.schemas(), request);
         lock(&self.tails).insert(id, tail);
         id
     }
@@ -306,7 +315,7 @@ impl Workload {
     }
 }
 
-/// A task that can be called off.
+/// A task that can be cancelled.
 #[derive(Debug)]
 pub struct TaskHandle(AbortHandle);
 

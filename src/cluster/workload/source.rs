@@ -5,65 +5,65 @@
 //! Not here: when records are written (`load`).
 
 use super::demo;
-use super::once::made_up;
+use super::one_shot::generate_record;
 use crate::client::producer::ProducerRecord;
-use crate::common::language::{Acks, Produce};
+use crate::common::language::{Acks, ProduceOptions};
 use std::time::Duration;
 
-/// See the module.
+/// The records of a background producer.
 #[derive(Debug, Clone)]
-pub(in crate::cluster) enum Source {
+pub(in crate::cluster) enum RecordSource {
     /// The demo workload.
     Demo,
-    Command(Box<Produce>),
+    Command(Box<ProduceOptions>),
 }
 
-impl Source {
+impl RecordSource {
     /// Record `number`, from 1.
     pub(in crate::cluster) fn record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
         match self {
-            Source::Demo => demo::record(number, timestamp_ms),
-            Source::Command(produce) => made_up(produce, number, timestamp_ms),
+            RecordSource::Demo => demo::record(number, timestamp_ms),
+            RecordSource::Command(produce) => generate_record(produce, number, timestamp_ms),
         }
     }
 
     /// From one record to the next.
     pub(in crate::cluster) fn interval(&self) -> Duration {
         match self {
-            Source::Demo => demo::INTERVAL,
-            Source::Command(produce) => produce.load.rate.map_or(Duration::from_secs(1), |rate| rate.interval()),
+            RecordSource::Demo => demo::INTERVAL,
+            RecordSource::Command(produce) => produce.load.rate.map_or(Duration::from_secs(1), |rate| rate.interval()),
         }
     }
 
     /// Which acknowledgements it waits for.
     pub(in crate::cluster) fn acks(&self) -> Acks {
         match self {
-            Source::Demo => Acks::All,
-            Source::Command(produce) => produce.acks,
+            RecordSource::Demo => Acks::All,
+            RecordSource::Command(produce) => produce.acks,
         }
     }
 
     /// How many records there are; `None`: no limit.
     pub(in crate::cluster) fn count(&self) -> Option<u64> {
         match self {
-            Source::Demo => None,
-            Source::Command(produce) => produce.load.count,
+            RecordSource::Demo => None,
+            RecordSource::Command(produce) => produce.load.count,
         }
     }
 
     /// Where they go.
     pub(in crate::cluster) fn topics(&self) -> Vec<String> {
         match self {
-            Source::Demo => demo::topics(),
-            Source::Command(produce) => vec![produce.topic.clone()],
+            RecordSource::Demo => demo::topics(),
+            RecordSource::Command(produce) => vec![produce.topic.clone()],
         }
     }
 
     /// The partitions that its reader takes; empty is all.
     pub(in crate::cluster) fn partitions(&self) -> Vec<i32> {
         match self {
-            Source::Demo => Vec::new(),
-            Source::Command(produce) => produce.partition.into_iter().collect(),
+            RecordSource::Demo => Vec::new(),
+            RecordSource::Command(produce) => produce.partition.into_iter().collect(),
         }
     }
 }

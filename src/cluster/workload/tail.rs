@@ -1,20 +1,20 @@
 //! A reader that follows a topic until it is closed, and returns new records on request.
 //!
-//! Invariants: when it follows the end, at most [`HELD_MAX`] records wait for a request; the oldest are dropped first,
+//! Invariants: when it follows the end, at most [`BUFFER_MAX`] records wait for a request; the oldest are dropped first,
 //! and counted. When it reads from an earlier offset, none are dropped: it stops fetching (one more response can
 //! arrive). Closing it closes its connections.
 //!
 //! Not here: the display of records.
 
 use super::lock;
-use super::once::translated;
-use crate::client::consumer::{Consumer, ConsumerOptions, Start};
-use crate::client::metadata::WATCHED_MAX_AGE_MS;
-use crate::common::admin::dial::Driver;
-use crate::common::admin::dial::access::Access;
-use crate::common::language::TailRecord;
-use crate::common::picture::view::{ReadRequest, TailBatch, TailFrom};
-use crate::common::schemas::lexicon::Lexicon;
+use super::one_shot::decode_records;
+use crate::client::consumer::{Consumer, ConsumerOptions, StartOffset};
+use crate::client::metadata::INTERACTIVE_MAX_AGE_MS;
+use crate::common::admin::net::ClientDriver;
+use crate::common::admin::net::config::ConnectionConfig;
+use crate::common::language::DisplayRecord;
+use crate::common::picture::view::{ReadRequest, TailBatch, TailStart};
+use crate::common::schemas::cache::SchemaCache;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -23,17 +23,17 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// Records that wait to be asked for, at most.
-const HELD_MAX: usize = 2_000;
-/// How long one turn may wait.
-const STEP: Duration = Duration::from_millis(250);
+/// The most records that are buffered.
+const BUFFER_MAX: usize = 2_000;
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 /// After this long without a response of any leader, a problem is reported.
-const SILENCE: Duration = Duration::from_secs(2);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Records that were not requested yet.
 #[derive(Debug, Default)]
-pub(super) struct Held {
-    records: VecDeque<TailRecord>,
+pub(super) struct TailBuffer {
+    records: VecDeque<DisplayRecord>,
     problem: String,
     skipped: u64,
     read: u64,
@@ -41,10 +41,10 @@ pub(super) struct Held {
     left: u64,
 }
 
-impl Held {
+impl TailBuffer {
     /// Takes a record in; all are kept if nothing may be left out.
-    pub(super) fn put(&mut self, record: TailRecord, all: bool) {
-        if !all && self.records.len() == HELD_MAX {
+    pub(super) fn push(&mut self, record: DisplayRecord, all: bool) {
+        if !all && self.records.len() == BUFFER_MAX {
             self.records.pop_front();
             self.skipped += 1;
         }
@@ -63,95 +63,107 @@ impl Held {
     }
 }
 
-/// See the module.
+/// A task that follows a topic and buffers its new records.
 #[derive(Debug)]
-pub(super) struct Tail {
-    shared: Arc<Shared>,
+pub(super) struct TailReader {
+    shared: Arc<TailShared>,
     task: JoinHandle<()>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
-    held: Mutex<Held>,
+struct TailShared {
+    buffer: Mutex<TailBuffer>,
     /// Records were taken: a reader that waits for room continues.
     taken: Notify,
 }
 
-impl Drop for Tail {
+impl Drop for TailReader {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-impl Tail {
-    /// Starts to read. A lexicon decodes records with their schemas.
-    pub(super) fn open(runtime: &Handle, access: Access, lexicon: Option<Arc<Lexicon>>, want: &ReadRequest) -> Tail {
-        let shared = Arc::new(Shared::default());
-        let task = runtime.spawn(read(access, lexicon, want.clone(), Arc::clone(&shared)));
-        Tail { shared, task }
+impl TailReader {
+    /// Starts to read. With `schemas` it decodes the records.
+    pub(super) fn open(
+        runtime: &Handle,
+        access: ConnectionConfig,
+        schemas: Option<Arc<SchemaCache>>,
+        request: &ReadRequest,
+    ) -> TailReader {
+        let shared = Arc::new(TailShared::default());
+        let task = runtime.spawn(read(access, schemas, request.clone(), Arc::clone(&shared)));
+        TailReader { shared, task }
     }
 
     pub(super) fn poll(&self, limit: usize) -> TailBatch {
-        let batch = lock(&self.shared.held).take(limit);
+        let batch = lock(&self.shared.buffer).take(limit);
         self.shared.taken.notify_one();
         batch
     }
 }
 
 /// Where a reader begins.
-pub(super) fn start_of(from: TailFrom) -> Start {
+pub(super) fn tail_start(from: TailStart) -> StartOffset {
     match from {
-        TailFrom::End => Start::Latest,
-        TailFrom::Start => Start::Earliest,
-        TailFrom::Last(count) => Start::BeforeEnd(i64::from(count)),
-        TailFrom::Offset(offset) => Start::Offset(offset),
-        TailFrom::Time(time_ms) => Start::Timestamp(time_ms),
+        TailStart::End => StartOffset::Latest,
+        TailStart::Start => StartOffset::Earliest,
+        TailStart::Last(count) => StartOffset::BeforeEnd(i64::from(count)),
+        TailStart::Offset(offset) => StartOffset::Offset(offset),
+        TailStart::Time(time_ms) => StartOffset::Timestamp(time_ms),
     }
 }
 
-async fn read(access: Access, lexicon: Option<Arc<Lexicon>>, want: ReadRequest, shared: Arc<Shared>) {
-    let topic = &want.topic;
+async fn read(
+    access: ConnectionConfig,
+    schemas: Option<Arc<SchemaCache>>,
+    request: ReadRequest,
+    shared: Arc<TailShared>,
+) {
+    let topic = &request.topic;
     let options = ConsumerOptions {
-        start: start_of(want.from),
-        partitions: want.partitions.clone(),
-        metadata_max_age_ms: WATCHED_MAX_AGE_MS,
+        start: tail_start(request.from),
+        partitions: request.partitions.clone(),
+        metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
         ..ConsumerOptions::default()
     };
-    let mut driver = Driver::open(Consumer::new(std::slice::from_ref(topic), options), access);
+    let mut driver = ClientDriver::open(Consumer::new(std::slice::from_ref(topic), options), access);
     let began = Instant::now();
     let mut last_error: Option<(Instant, String)> = None;
     loop {
         // From an earlier offset on, no record is dropped: reading waits until some are taken.
-        while want.from.is_browsed() && lock(&shared.held).records.len() >= HELD_MAX / 2 {
+        while request.from.reads_every_record() && lock(&shared.buffer).records.len() >= BUFFER_MAX / 2 {
             shared.taken.notified().await;
         }
-        driver.step(STEP).await;
-        let records = driver.machine.take_records();
-        if let Some(error) = driver.machine.take_errors().into_iter().next_back() {
+        driver.step(POLL_TIMEOUT).await;
+        let records = driver.client.take_records();
+        if let Some(error) = driver.client.take_errors().into_iter().next_back() {
             last_error = Some((Instant::now(), error));
         }
         // A temporary error is forgotten after a while.
-        last_error = last_error.filter(|(at, _)| records.is_empty() && at.elapsed() < SILENCE * 2);
-        let unknown = driver.machine.positions().find(|(_, next, _)| next.is_none()).map(|(partition, ..)| partition);
+        last_error = last_error.filter(|(at, _)| records.is_empty() && at.elapsed() < IDLE_TIMEOUT * 2);
+        let unknown = driver.client.positions().find(|(_, next, _)| next.is_none()).map(|(partition, ..)| partition);
         let problem = match (&last_error, unknown) {
             (Some((_, error)), _) => error.clone(),
-            (None, Some(partition)) if began.elapsed() > SILENCE => format!("{partition} has no leader that answers"),
-            (None, None) if began.elapsed() > SILENCE && driver.machine.positions().next().is_none() => {
+            (None, Some(partition)) if began.elapsed() > IDLE_TIMEOUT => {
+                format!("{partition} has no leader that answers")
+            }
+            (None, None) if began.elapsed() > IDLE_TIMEOUT && driver.client.positions().next().is_none() => {
                 driver.last_failure().map_or_else(|| format!("there is no topic {topic}"), str::to_owned)
             }
             _ => String::new(),
         };
         // Conditions are checked before the lock, so that drawing does not wait for them.
         let read = records.len() as u64;
-        let told = translated(records, lexicon.as_ref()).await;
-        let wanted: Vec<TailRecord> = told.into_iter().filter(|record| want.query.matches(record)).collect();
+        let decoded = decode_records(records, schemas.as_ref()).await;
+        let matching: Vec<DisplayRecord> = decoded.into_iter().filter(|record| request.query.matches(record)).collect();
         let ahead = |(_, next, end): (_, Option<i64>, i64)| u64::try_from(end - next.unwrap_or(end)).unwrap_or(0);
-        let left = driver.machine.positions().map(ahead).sum();
-        let mut held = lock(&shared.held);
-        held.read += read;
-        held.left = left;
-        wanted.into_iter().for_each(|record| held.put(record, want.from.is_browsed()));
-        held.problem = problem;
+        let left = driver.client.positions().map(ahead).sum();
+        let mut buffer = lock(&shared.buffer);
+        buffer.read += read;
+        buffer.left = left;
+        matching.into_iter().for_each(|record| buffer.push(record, request.from.reads_every_record()));
+        buffer.problem = problem;
     }
 }
 
@@ -159,17 +171,17 @@ async fn read(access: Access, lexicon: Option<Arc<Lexicon>>, want: ReadRequest, 
 mod tests {
     use super::*;
 
-    fn record(offset: i64) -> TailRecord {
-        TailRecord { offset, ..TailRecord::default() }
+    fn record(offset: i64) -> DisplayRecord {
+        DisplayRecord { offset, ..DisplayRecord::default() }
     }
 
     #[test]
-    fn what_comes_faster_than_it_is_asked_for_is_left_out_and_counted() {
-        let mut held = Held::default();
-        (0..2_500).for_each(|offset| held.put(record(offset), false));
-        let batch = held.take(10);
+    fn records_beyond_the_buffer_are_dropped_and_counted() {
+        let mut buffer = TailBuffer::default();
+        (0..2_500).for_each(|offset| buffer.push(record(offset), false));
+        let batch = buffer.take(10);
         assert_eq!((batch.records.len(), batch.records[0].offset, batch.skipped), (10, 500, 500));
-        assert_eq!(held.take(10_000).records.len(), HELD_MAX - 10);
-        assert_eq!(held.take(10), TailBatch::default());
+        assert_eq!(buffer.take(10_000).records.len(), BUFFER_MAX - 10);
+        assert_eq!(buffer.take(10), TailBatch::default());
     }
 }

@@ -7,14 +7,14 @@
 //!
 //! Not here: the rules of access.
 
-use super::{Ask, Trouble, again, answer_to, table, text};
-use crate::client::Target;
-use crate::client::metadata::Metadata;
-use crate::common::language::access::{AclChange, AclData, AclFilter, AclOperations, AclResource, kind_word};
-use crate::common::language::values::count;
+use super::{AdminError, Transport, format_table, send_request, text, with_retries};
+use crate::client::RequestTarget;
+use crate::client::metadata::MetadataCache;
+use crate::common::language::access::{AclChange, AclFilter, AclJson, AclOperations, AclResource, resource_type_name};
+use crate::common::language::values::pluralize;
 use crate::common::language::{AclCommand, Reply};
 use crate::engine::access::acl::{
-    AccessDecision, Acl, Acls, Operation, PatternType, Permission, ResourceType, Settings, WILDCARD, Who,
+    AccessConfig, AccessDecision, Acl, AclSubject, Acls, Operation, PatternType, Permission, ResourceType, WILDCARD,
 };
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
@@ -38,39 +38,41 @@ const MATCH: i8 = 2;
 const SUPER_USERS: &str = "super.users";
 const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
 /// An address that no ACL names.
-const NOWHERE: &str = "";
+const UNKNOWN_HOST: &str = "";
 
 /// Runs a command about ACLs.
-pub fn run(command: &AclCommand, ask: &mut dyn Ask) -> Reply {
-    let outcome = again(ask, |ask| match command {
-        AclCommand::List { resource, principal, operation } => list(resource, principal.as_deref(), *operation, ask),
-        AclCommand::Explain { principal, operation, resource, host } => {
-            let question = Question { principal, operation: *operation, on: resource, host: host.as_deref() };
-            explain(question, ask)
+pub fn run(command: &AclCommand, transport: &mut dyn Transport) -> Reply {
+    let outcome = with_retries(transport, |transport| match command {
+        AclCommand::List { resource, principal, operation } => {
+            list(resource, principal.as_deref(), *operation, transport)
         }
-        AclCommand::Add(change) => add(change, ask),
-        AclCommand::Remove(change) => remove(change, ask),
+        AclCommand::Explain { principal, operation, resource, host } => {
+            let query = AccessQuery { principal, operation: *operation, resource: resource, host: host.as_deref() };
+            explain(query, transport)
+        }
+        AclCommand::Add(change) => add(change, transport),
+        AclCommand::Remove(change) => remove(change, transport),
     });
-    outcome.unwrap_or_else(|trouble| Reply::failed(trouble.told(ask)))
+    outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
 }
 
-fn check(code: i16, words: Option<&StrBytes>) -> Result<(), Trouble> {
+fn check_acl_error(code: i16, message: Option<&StrBytes>) -> Result<(), AdminError> {
     match ErrorCode::from_code(code) {
-        ErrorCode::SecurityDisabled => Err(Trouble::of(NO_AUTHORIZER)),
-        _ => super::check("ACLs", code, words),
+        ErrorCode::SecurityDisabled => Err(AdminError::new(NO_AUTHORIZER)),
+        _ => super::check_error("ACLs", code, message),
     }
 }
 
 /// The ACLs, and the number of others with values that are newer than this program.
 #[derive(Default)]
-struct Found {
+struct AclListing {
     acls: Vec<Acl>,
     unknown: usize,
 }
 
-impl Found {
-    fn of(response: &DescribeAclsResponse) -> Found {
-        let mut found = Found::default();
+impl AclListing {
+    fn from_response(response: &DescribeAclsResponse) -> AclListing {
+        let mut found = AclListing::default();
         for resource in &response.resources {
             for acl in &resource.acls {
                 let known = || {
@@ -95,15 +97,15 @@ impl Found {
     }
 
     /// A line about the ACLs that cannot be shown.
-    fn note(&self) -> Option<String> {
-        let which = count(self.unknown, "ACL");
+    fn unknown_acls_note(&self) -> Option<String> {
+        let which = pluralize(self.unknown, "ACL");
         (self.unknown > 0)
             .then(|| format!("{which} of a kind that is newer than this program: kafka-acls.sh lists them"))
     }
 }
 
 /// The request for the ACLs that apply to a resource, or for all.
-pub fn description(on: &AclFilter, principal: Option<&str>) -> DescribeAclsRequest {
+pub fn describe_request(on: &AclFilter, principal: Option<&str>) -> DescribeAclsRequest {
     DescribeAclsRequest::default()
         .with_resource_type_filter(on.kind.map_or(ANY, ResourceType::code))
         .with_resource_name_filter(on.name.as_deref().map(text))
@@ -115,85 +117,89 @@ pub fn description(on: &AclFilter, principal: Option<&str>) -> DescribeAclsReque
 }
 
 /// The ACLs that apply to a resource, or all.
-fn find(on: &AclFilter, principal: Option<&str>, ask: &mut dyn Ask) -> Result<Found, Trouble> {
-    let response = answer_to!(ask, Target::Any, DescribeAcls, description(on, principal))?;
-    check(response.error_code, response.error_message.as_ref())?;
-    Ok(Found::of(&response))
+fn describe_acls(
+    on: &AclFilter,
+    principal: Option<&str>,
+    transport: &mut dyn Transport,
+) -> Result<AclListing, AdminError> {
+    let response = send_request!(transport, RequestTarget::Any, DescribeAcls, describe_request(on, principal))?;
+    check_acl_error(response.error_code, response.error_message.as_ref())?;
+    Ok(AclListing::from_response(&response))
 }
 
 fn list(
     on: &AclFilter,
     principal: Option<&str>,
     operation: Option<Operation>,
-    ask: &mut dyn Ask,
-) -> Result<Reply, Trouble> {
-    let mut found = find(on, principal, ask)?;
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let mut found = describe_acls(on, principal, transport)?;
     found.acls.retain(|acl| operation.is_none_or(|operation| acl.operation == operation));
     let row = |acl: &Acl| {
         let pattern = if acl.pattern == PatternType::Prefixed { "prefixed" } else { "literal" };
-        let on = [kind_word(acl.resource), acl.name.as_str(), pattern, acl.host.as_str()];
-        let who = [acl.principal.as_str(), acl.permission.name(), acl.operation.name()];
-        who.into_iter().chain(on).map(str::to_owned).collect()
+        let on = [resource_type_name(acl.resource), acl.name.as_str(), pattern, acl.host.as_str()];
+        let grant = [acl.principal.as_str(), acl.permission.name(), acl.operation.name()];
+        grant.into_iter().chain(on).map(str::to_owned).collect()
     };
     const HEADS: [&str; 7] = ["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"];
     let rows: Vec<Vec<String>> = found.acls.iter().map(row).collect();
-    let mut told = if rows.is_empty() { "no ACLs".to_owned() } else { table(&HEADS, &rows) };
-    found.note().iter().for_each(|note| told.push_str(&format!("\n{note}")));
-    Ok(Reply::told(told, found.acls.iter().map(|acl| json!(AclData::from(acl))).collect()))
+    let mut output = if rows.is_empty() { "no ACLs".to_owned() } else { format_table(&HEADS, &rows) };
+    found.unknown_acls_note().iter().for_each(|note| output.push_str(&format!("\n{note}")));
+    Ok(Reply::with_data(output, found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect()))
 }
 
-/// What decides besides the ACLs, as far as the cluster reports it.
+/// The authorizer's settings that decide access besides the ACLs, as far as the cluster reports them.
 #[derive(Debug, Default)]
-struct Standing {
-    settings: Settings,
+struct AuthorizerConfig {
+    settings: AccessConfig,
     /// What the cluster does not report, a sentence each.
     unknown: Vec<String>,
 }
 
-impl Standing {
+impl AuthorizerConfig {
     /// Reads the settings of one broker: all brokers need the same.
-    fn of(ask: &mut dyn Ask) -> Standing {
-        let trouble = match Standing::ask(ask) {
+    fn fetch_or_default(transport: &mut dyn Transport) -> AuthorizerConfig {
+        let error = match AuthorizerConfig::fetch(transport) {
             Ok(standing) => return standing,
-            Err(trouble) => trouble,
+            Err(error) => error,
         };
-        let why = match trouble.refusal {
+        let reason = match error.authorization_error {
             Some(_) => "without the right DescribeConfigs on the cluster".to_owned(),
-            None => format!("now: {}", trouble.reason),
+            None => format!("now: {}", error.reason),
         };
-        Standing {
-            unknown: vec![format!("{SUPER_USERS} and {ALLOW_EVERYONE} are not known {why}")],
-            ..Standing::default()
+        AuthorizerConfig {
+            unknown: vec![format!("{SUPER_USERS} and {ALLOW_EVERYONE} are not known {reason}")],
+            ..AuthorizerConfig::default()
         }
     }
 
-    fn ask(ask: &mut dyn Ask) -> Result<Standing, Trouble> {
-        let brokers = match ask.ask(Target::Any, Metadata::request(Some(&[]), false)) {
+    fn fetch(transport: &mut dyn Transport) -> Result<AuthorizerConfig, AdminError> {
+        let brokers = match transport.send(RequestTarget::Any, MetadataCache::request(Some(&[]), false)) {
             Ok(Response::Metadata(response)) => response.brokers,
             Ok(_) => Vec::new(),
-            Err(reason) => return Err(Trouble::silence(reason)),
+            Err(reason) => return Err(AdminError::no_response(reason)),
         };
-        let broker = brokers.first().ok_or_else(|| Trouble::of("the cluster names no broker"))?.node_id;
+        let broker = brokers.first().ok_or_else(|| AdminError::new("the cluster names no broker"))?.node_id;
         let resource = DescribeConfigsResource::default()
             .with_resource_type(super::configs::BROKER)
             .with_resource_name(text(&broker.0.to_string()))
             .with_configuration_keys(Some([SUPER_USERS, ALLOW_EVERYONE].map(text).to_vec()));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-        let response = answer_to!(ask, Target::Broker(BrokerId(broker.0)), DescribeConfigs, request)?;
-        let mut standing = Standing::default();
+        let response = send_request!(transport, RequestTarget::Broker(BrokerId(broker.0)), DescribeConfigs, request)?;
+        let mut standing = AuthorizerConfig::default();
         for result in &response.results {
-            super::check("the settings of brokers", result.error_code, result.error_message.as_ref())?;
+            super::check_error("the settings of brokers", result.error_code, result.error_message.as_ref())?;
             for config in &result.configs {
-                standing.take(config.name.as_str(), config.value.as_ref().map(|value| value.as_str()));
+                standing.apply_config(config.name.as_str(), config.value.as_ref().map(|value| value.as_str()));
             }
         }
         Ok(standing)
     }
 
     /// Reads a setting. Kafka's brokers hide the values of authorizers' settings.
-    fn take(&mut self, name: &str, value: Option<&str>) {
+    fn apply_config(&mut self, name: &str, value: Option<&str>) {
         match (name, value) {
-            (SUPER_USERS, Some(value)) => match Settings::read_super_users(value) {
+            (SUPER_USERS, Some(value)) => match AccessConfig::parse_super_users(value) {
                 Ok(users) => self.settings.super_users = users,
                 Err(reason) => self.unknown.push(format!("{SUPER_USERS} cannot be read: {reason}")),
             },
@@ -214,101 +220,108 @@ impl Standing {
 }
 
 /// Why it is allowed or denied, without a full stop.
-fn reason(verdict: AccessDecision<'_>, on: &AclResource) -> String {
-    match verdict {
+fn reason(decision: AccessDecision<'_>, on: &AclResource) -> String {
+    match decision {
         AccessDecision::SuperUser => "super.users names this user".to_owned(),
         AccessDecision::Allowed(acl) | AccessDecision::Denied(acl) => acl.to_string(),
-        AccessDecision::NoneAllows => format!("there are ACLs for {on}, and none allows it"),
+        AccessDecision::NoMatchingAllow => format!("there are ACLs for {on}, and none allows it"),
         AccessDecision::NoAclFound { allows: true } => format!("no ACL is about {on}, and {ALLOW_EVERYONE} is true"),
         AccessDecision::NoAclFound { allows: false } => format!("no ACL is about {on}"),
     }
 }
 
-/// The question of `acl explain`.
+/// The arguments of `acl explain`: a principal, an operation and a resource.
 #[derive(Clone, Copy)]
-struct Question<'a> {
+struct AccessQuery<'a> {
     principal: &'a str,
     operation: Operation,
-    on: &'a AclResource,
+    resource: &'a AclResource,
     /// `None`: any address that no ACL names.
     host: Option<&'a str>,
 }
 
-fn may(verdict: AccessDecision<'_>) -> &'static str {
-    if verdict.is_allowed() { "may" } else { "may not" }
+fn may_or_may_not(decision: AccessDecision<'_>) -> &'static str {
+    if decision.is_allowed() { "may" } else { "may not" }
 }
 
-fn explain(question: Question<'_>, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
-    let Question { principal, operation, on, host } = question;
-    let filter = AclFilter { kind: Some(on.kind), name: Some(on.name.clone()) };
-    let found = find(&filter, None, ask)?;
-    let Standing { settings, mut unknown } = Standing::of(ask);
-    unknown.extend(found.note());
+fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let AccessQuery { principal, operation, resource, host } = query;
+    let filter = AclFilter { kind: Some(resource.kind), name: Some(resource.name.clone()) };
+    let found = describe_acls(&filter, None, transport)?;
+    let AuthorizerConfig { settings, mut unknown } = AuthorizerConfig::fetch_or_default(transport);
+    unknown.extend(found.unknown_acls_note());
     let hosts = found.acls.iter().map(|acl| acl.host.clone()).filter(|named| host.is_none() && named != WILDCARD);
     let hosts: SortedSet<String> = hosts.collect();
     let acls: Acls = found.acls.into_iter().collect();
-    let decide = |host| acls.decide(&settings, Who { principal, host }, operation, (on.kind, &on.name));
-    let verdict = decide(host.unwrap_or(NOWHERE));
+    let decide =
+        |host| acls.authorize(&settings, AclSubject { principal, host }, operation, (resource.kind, &resource.name));
+    let decision = decide(host.unwrap_or(UNKNOWN_HOST));
     // Without an address, each address in the ACLs gets its own result.
     let others = hosts.iter().map(|host| (host, decide(host)));
-    let others: Vec<_> = others.filter(|(_, other)| other.is_allowed() != verdict.is_allowed()).collect();
+    let others: Vec<_> = others.filter(|(_, other)| other.is_allowed() != decision.is_allowed()).collect();
     let from = host.map(|host| format!(" from {host}")).unwrap_or_default();
-    let mut lines = vec![format!("{principal} {} {operation} on {on}{from}: {}.", may(verdict), reason(verdict, on))];
+    let mut lines = vec![format!(
+        "{principal} {} {operation} on {resource}{from}: {}.",
+        may_or_may_not(decision),
+        reason(decision, resource)
+    )];
     let other = |(host, other): &(&String, AccessDecision<'_>)| {
-        format!("From {host} it {}: {}.", may(*other), reason(*other, on))
+        format!("From {host} it {}: {}.", may_or_may_not(*other), reason(*other, resource))
     };
     lines.extend(others.iter().map(other));
     lines.extend(unknown.iter().map(|unknown| format!("{unknown}.")));
-    if !verdict.is_allowed() && !matches!(verdict, AccessDecision::Denied(_)) {
+    if !decision.is_allowed() && !matches!(decision, AccessDecision::Denied(_)) {
         let change = AclChange {
             principal: principal.to_owned(),
             operations: AclOperations(vec![operation]),
-            resource: on.clone(),
+            resource: resource.clone(),
             prefixed: false,
             host: host.unwrap_or(WILDCARD).to_owned(),
             deny: false,
         };
-        lines.extend(same_as(&change, "add", ask).map(|line| format!("An administrator allows it:\n  {line}")));
+        lines.extend(
+            kafka_acls_command(&change, "add", transport).map(|line| format!("An administrator allows it:\n  {line}")),
+        );
     }
-    let other = |(host, other): &(&String, AccessDecision<'_>)| json!({ "host": host, "allowed": other.is_allowed(), "reason": reason(*other, on) });
-    let mut data = explained(question, verdict);
+    let other = |(host, other): &(&String, AccessDecision<'_>)| json!({ "host": host, "allowed": other.is_allowed(), "reason": reason(*other, resource) });
+    let mut data = decision_json(query, decision);
     data["other_hosts"] = others.iter().map(other).collect();
     data["not_known"] = json!(unknown);
-    Ok(Reply::told(lines.join("\n"), data))
+    Ok(Reply::with_data(lines.join("\n"), data))
 }
 
 /// The result as JSON.
-fn explained(question: Question<'_>, verdict: AccessDecision<'_>) -> Value {
-    let Question { principal, operation, on, host } = question;
-    let (acl, by) = match verdict {
-        AccessDecision::Allowed(acl) | AccessDecision::Denied(acl) => (json!(AclData::from(acl)), "acl"),
+fn decision_json(query: AccessQuery<'_>, decision: AccessDecision<'_>) -> Value {
+    let AccessQuery { principal, operation, resource, host } = query;
+    let (acl, by) = match decision {
+        AccessDecision::Allowed(acl) | AccessDecision::Denied(acl) => (json!(AclJson::from(acl)), "acl"),
         AccessDecision::SuperUser => (Value::Null, SUPER_USERS),
         AccessDecision::NoAclFound { .. } => (Value::Null, ALLOW_EVERYONE),
-        AccessDecision::NoneAllows => (Value::Null, "no acl"),
+        AccessDecision::NoMatchingAllow => (Value::Null, "no acl"),
     };
     json!({
-        "allowed": verdict.is_allowed(),
+        "allowed": decision.is_allowed(),
         "principal": principal,
         "operation": operation.name(),
-        "resource_type": on.kind.name(),
-        "resource_name": on.name,
+        "resource_type": resource.kind.name(),
+        "resource_name": resource.name,
         "host": host,
         "decided_by": by,
         "acl": acl,
-        "reason": reason(verdict, on),
+        "reason": reason(decision, resource),
     })
 }
 
 /// The equivalent command of Kafka's own tool; `None`: it cannot reach the cluster.
-fn same_as(change: &AclChange, verb: &str, ask: &dyn Ask) -> Option<String> {
-    let server = ask.options_of_tools()?;
-    Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.options_of_tools(verb)))
+fn kafka_acls_command(change: &AclChange, verb: &str, transport: &dyn Transport) -> Option<String> {
+    let server = transport.kafka_tool_options()?;
+    Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.kafka_acls_options(verb)))
 }
 
 /// The ACLs of a change that exist, and those that do not.
-fn compare(change: &AclChange, ask: &mut dyn Ask) -> Result<(Vec<Acl>, Vec<Acl>), Trouble> {
+fn split_by_existence(change: &AclChange, transport: &mut dyn Transport) -> Result<(Vec<Acl>, Vec<Acl>), AdminError> {
     let filter = AclFilter { kind: Some(change.resource.kind), name: None };
-    let known = find(&filter, Some(&change.principal), ask)?.acls;
+    let known = describe_acls(&filter, Some(&change.principal), transport)?.acls;
     Ok(change.acls().into_iter().partition(|acl| known.contains(acl)))
 }
 
@@ -316,25 +329,25 @@ fn compare(change: &AclChange, ask: &mut dyn Ask) -> Result<(Vec<Acl>, Vec<Acl>)
 ///
 /// # Errors
 /// Why this is not known.
-pub fn doomed(change: &AclChange, ask: &mut dyn Ask) -> Result<String, String> {
-    let compared = again(ask, |ask| compare(change, ask));
-    compared.map(|(there, _)| told(&there)).map_err(|trouble| trouble.told(ask))
+pub fn preview_removal(change: &AclChange, transport: &mut dyn Transport) -> Result<String, String> {
+    let compared = with_retries(transport, |transport| split_by_existence(change, transport));
+    compared.map(|(existing, _)| format_acls(&existing)).map_err(|error| error.into_message(transport))
 }
 
-fn told(acls: &[Acl]) -> String {
+fn format_acls(acls: &[Acl]) -> String {
     acls.iter().map(|acl| format!("  {acl}")).collect::<Vec<_>>().join("\n")
 }
 
 /// The changed ACLs, with the equivalent command of Kafka's own tool.
-fn changed(what: &str, acls: &[Acl], same_as: Option<String>) -> Reply {
-    let data: Vec<Value> = acls.iter().map(|acl| json!(AclData::from(acl))).collect();
+fn change_reply(what: &str, acls: &[Acl], same_as: Option<String>) -> Reply {
+    let data: Vec<Value> = acls.iter().map(|acl| json!(AclJson::from(acl))).collect();
     let line = same_as.iter().map(|line| format!("\nSame as {line}")).collect::<String>();
     let key = what.to_lowercase();
-    Reply::told(format!("{what}:\n{}{line}", told(acls)), json!({ key: data, "same_as": same_as }))
+    Reply::with_data(format!("{what}:\n{}{line}", format_acls(acls)), json!({ key: data, "same_as": same_as }))
 }
 
 /// An ACL as a request to create it contains it.
-pub fn creation(acl: &Acl) -> AclCreation {
+pub fn to_acl_creation(acl: &Acl) -> AclCreation {
     AclCreation::default()
         .with_resource_type(acl.resource.code())
         .with_resource_name(text(&acl.name))
@@ -345,20 +358,20 @@ pub fn creation(acl: &Acl) -> AclCreation {
         .with_permission_type(acl.permission.code())
 }
 
-fn add(change: &AclChange, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
+fn add(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let acls = change.acls();
-    let request = CreateAclsRequest::default().with_creations(acls.iter().map(creation).collect());
-    let response = answer_to!(ask, Target::Any, CreateAcls, request)?;
+    let request = CreateAclsRequest::default().with_creations(acls.iter().map(to_acl_creation).collect());
+    let response = send_request!(transport, RequestTarget::Any, CreateAcls, request)?;
     for result in &response.results {
-        check(result.error_code, result.error_message.as_ref())?;
+        check_acl_error(result.error_code, result.error_message.as_ref())?;
     }
-    Ok(changed("Added", &acls, same_as(change, "add", ask)))
+    Ok(change_reply("Added", &acls, kafka_acls_command(change, "add", transport)))
 }
 
-fn remove(change: &AclChange, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
-    let (there, missing) = compare(change, ask)?;
-    if there.is_empty() {
-        return Err(Trouble::of(format!("there is no such ACL:\n{}", told(&missing))));
+fn remove(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let (existing, missing) = split_by_existence(change, transport)?;
+    if existing.is_empty() {
+        return Err(AdminError::new(format!("there is no such ACL:\n{}", format_acls(&missing))));
     }
     let filter = |acl: &Acl| {
         DeleteAclsFilter::default()
@@ -370,13 +383,13 @@ fn remove(change: &AclChange, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code())
     };
-    let request = DeleteAclsRequest::default().with_filters(there.iter().map(filter).collect());
-    let response = answer_to!(ask, Target::Any, DeleteAcls, request)?;
+    let request = DeleteAclsRequest::default().with_filters(existing.iter().map(filter).collect());
+    let response = send_request!(transport, RequestTarget::Any, DeleteAcls, request)?;
     for result in &response.filter_results {
-        check(result.error_code, result.error_message.as_ref())?;
+        check_acl_error(result.error_code, result.error_message.as_ref())?;
         for acl in &result.matching_acls {
-            check(acl.error_code, acl.error_message.as_ref())?;
+            check_acl_error(acl.error_code, acl.error_message.as_ref())?;
         }
     }
-    Ok(changed("Removed", &there, same_as(change, "remove", ask)))
+    Ok(change_reply("Removed", &existing, kafka_acls_command(change, "remove", transport)))
 }

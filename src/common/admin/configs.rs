@@ -4,8 +4,8 @@
 //!
 //! Not here: the settings and their valid values, which the brokers know.
 
-use super::{Ask, Trouble, answer_to, check, count, text};
-use crate::client::Target;
+use super::{AdminError, Transport, check_error, pluralize, send_request, text};
+use crate::client::RequestTarget;
 use crate::common::language::values::Setting;
 use crate::common::language::{ConfigEntity, Reply};
 use crate::sorted::Sorting;
@@ -23,28 +23,28 @@ const CLIENT_METRICS: i8 = 16;
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 /// Kafka's `DescribeConfigsResponse.ConfigSource.DEFAULT_CONFIG`.
-const DEFAULT: i8 = 5;
+const DEFAULT_CONFIG: i8 = 5;
 /// Its `DYNAMIC_TOPIC_CONFIG`.
-const OF_TOPIC: i8 = 1;
+const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
-fn resource(entity: &ConfigEntity) -> (i8, String, Target) {
+fn resource(entity: &ConfigEntity) -> (i8, String, RequestTarget) {
     match entity {
-        ConfigEntity::Topic(name) => (TOPIC, name.clone(), Target::Any),
-        ConfigEntity::Group(name) => (GROUP, name.clone(), Target::Any),
-        ConfigEntity::ClientMetrics(name) => (CLIENT_METRICS, name.clone(), Target::Any),
-        ConfigEntity::Broker(id) => (BROKER, id.to_string(), Target::Broker(*id)),
-        ConfigEntity::Brokers => (BROKER, String::new(), Target::Any),
+        ConfigEntity::Topic(name) => (TOPIC, name.clone(), RequestTarget::Any),
+        ConfigEntity::Group(name) => (GROUP, name.clone(), RequestTarget::Any),
+        ConfigEntity::ClientMetrics(name) => (CLIENT_METRICS, name.clone(), RequestTarget::Any),
+        ConfigEntity::Broker(id) => (BROKER, id.to_string(), RequestTarget::Broker(*id)),
+        ConfigEntity::Brokers => (BROKER, String::new(), RequestTarget::Any),
     }
 }
 
 /// Where a value comes from, in words (Kafka's `ConfigSource`).
-fn source(code: i8) -> &'static str {
+fn source_name(code: i8) -> &'static str {
     match code {
         1 => "topic",
         2 => "broker",
         3 => "brokers",
         4 => "start-up",
-        DEFAULT => "default",
+        DEFAULT_CONFIG => "default",
         6 => "logger",
         7 => "subscription",
         8 => "group",
@@ -52,19 +52,19 @@ fn source(code: i8) -> &'static str {
     }
 }
 
-pub(super) fn describe(entity: &ConfigEntity, all: bool, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
+pub(super) fn describe(entity: &ConfigEntity, all: bool, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let (kind, name, to) = resource(entity);
     let resource = DescribeConfigsResource::default()
         .with_resource_type(kind)
         .with_resource_name(text(&name))
         .with_configuration_keys(None);
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-    let response = answer_to!(ask, to, DescribeConfigs, request)?;
+    let response = send_request!(transport, to, DescribeConfigs, request)?;
     let (mut lines, mut data) = (Vec::new(), Vec::new());
     for result in &response.results {
-        check(&entity.to_string(), result.error_code, result.error_message.as_ref())?;
+        check_error(&entity.to_string(), result.error_code, result.error_message.as_ref())?;
         let mut configs: Vec<_> =
-            result.configs.iter().filter(|config| all || config.config_source != DEFAULT).collect();
+            result.configs.iter().filter(|config| all || config.config_source != DEFAULT_CONFIG).collect();
         configs.order_by(|a, b| a.name.cmp(&b.name));
         for config in configs {
             // A cluster may report secrets: they stay hidden.
@@ -75,11 +75,11 @@ pub(super) fn describe(entity: &ConfigEntity, all: bool, ask: &mut dyn Ask) -> R
                 None => "(none)",
             };
             let fixed = if config.read_only { ", fixed" } else { "" };
-            lines.push(format!("{} = {shown} ({}{fixed})", config.name, source(config.config_source)));
+            lines.push(format!("{} = {shown} ({}{fixed})", config.name, source_name(config.config_source)));
             data.push(json!({
                 "name": config.name.to_string(),
                 "value": value,
-                "source": source(config.config_source),
+                "source": source_name(config.config_source),
                 "read_only": config.read_only,
                 "sensitive": config.is_sensitive,
             }));
@@ -88,59 +88,60 @@ pub(super) fn describe(entity: &ConfigEntity, all: bool, ask: &mut dyn Ask) -> R
     if lines.is_empty() {
         lines.push(format!("{entity}: nothing but defaults (--all shows them)"));
     }
-    Ok(Reply::told(lines.join("\n"), Value::Array(data)))
+    Ok(Reply::with_data(lines.join("\n"), Value::Array(data)))
 }
 
 /// The settings of a topic itself, by name.
-pub(super) fn own(topic: &str, ask: &mut dyn Ask) -> Result<Vec<Setting>, Trouble> {
+pub(super) fn topic_overrides(topic: &str, transport: &mut dyn Transport) -> Result<Vec<Setting>, AdminError> {
     let resource = DescribeConfigsResource::default()
         .with_resource_type(TOPIC)
         .with_resource_name(text(topic))
         .with_configuration_keys(None);
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-    let response = answer_to!(ask, Target::Any, DescribeConfigs, request)?;
-    let mut own = Vec::new();
+    let response = send_request!(transport, RequestTarget::Any, DescribeConfigs, request)?;
+    let mut topic_overrides = Vec::new();
     for result in &response.results {
-        check(topic, result.error_code, result.error_message.as_ref())?;
-        let set = result.configs.iter().filter(|config| config.config_source == OF_TOPIC && !config.is_sensitive);
-        own.extend(set.filter_map(|config| {
+        check_error(topic, result.error_code, result.error_message.as_ref())?;
+        let set =
+            result.configs.iter().filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
+        topic_overrides.extend(set.filter_map(|config| {
             Some(Setting { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
         }));
     }
-    own.order_by(|a, b| a.key.cmp(&b.key));
-    Ok(own)
+    topic_overrides.order_by(|a, b| a.key.cmp(&b.key));
+    Ok(topic_overrides)
 }
 
 pub(super) fn alter(
     entity: &ConfigEntity,
     changed: &[Setting],
     deleted: &[String],
-    ask: &mut dyn Ask,
-) -> Result<Reply, Trouble> {
-    set(entity, changed, deleted, ask)?;
-    let what = count(changed.len() + deleted.len(), "setting");
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    set(entity, changed, deleted, transport)?;
+    let what = pluralize(changed.len() + deleted.len(), "setting");
     let data = json!({"set": changed.len(), "deleted": deleted.len()});
-    Ok(Reply::told(format!("{entity}: {what} changed."), data))
+    Ok(Reply::with_data(format!("{entity}: {what} changed."), data))
 }
 
 /// An entity, the settings to set, and those to reset to their defaults.
-pub(super) type Change = (ConfigEntity, Vec<Setting>, Vec<String>);
+pub(super) type ConfigChange = (ConfigEntity, Vec<Setting>, Vec<String>);
 
 /// Changes settings.
 pub(super) fn set(
     entity: &ConfigEntity,
     changed: &[Setting],
     deleted: &[String],
-    ask: &mut dyn Ask,
-) -> Result<(), Trouble> {
-    set_all(&[(entity.clone(), changed.to_vec(), deleted.to_vec())], ask)
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
+    set_all(&[(entity.clone(), changed.to_vec(), deleted.to_vec())], transport)
 }
 
 /// Changes settings with one request: of one entity, or of several topics.
-pub(super) fn set_all(changes: &[Change], ask: &mut dyn Ask) -> Result<(), Trouble> {
+pub(super) fn set_all(changes: &[ConfigChange], transport: &mut dyn Transport) -> Result<(), AdminError> {
     let Some((first, ..)) = changes.first() else { return Ok(()) };
     let (.., to) = resource(first);
-    let wire = |(entity, changed, deleted): &Change| {
+    let wire = |(entity, changed, deleted): &ConfigChange| {
         let (kind, name, _) = resource(entity);
         let set = changed.iter().map(|setting| {
             let config = AlterableConfig::default().with_name(text(&setting.key)).with_config_operation(SET);
@@ -153,13 +154,13 @@ pub(super) fn set_all(changes: &[Change], ask: &mut dyn Ask) -> Result<(), Troub
         resource.with_configs(set.chain(delete).collect())
     };
     let request = IncrementalAlterConfigsRequest::default().with_resources(changes.iter().map(wire).collect());
-    let response = answer_to!(ask, to, IncrementalAlterConfigs, request)?;
+    let response = send_request!(transport, to, IncrementalAlterConfigs, request)?;
     for result in &response.responses {
         let entity = changes.iter().map(|(entity, ..)| entity).find(|entity| {
             let (kind, name, _) = resource(entity);
             kind == result.resource_type && name == result.resource_name.as_str()
         });
-        check(&entity.unwrap_or(first).to_string(), result.error_code, result.error_message.as_ref())?;
+        check_error(&entity.unwrap_or(first).to_string(), result.error_code, result.error_message.as_ref())?;
     }
     Ok(())
 }

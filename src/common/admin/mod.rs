@@ -4,41 +4,41 @@
 //! Invariants: output comes from responses of the cluster. An error has Kafka's name for it and the broker's message. Retriable errors, for example
 //! during an election of the controller, are retried until the timeout.
 //!
-//! Not here: connections, API versions and clocks. An implementation of [`Ask`] has them.
+//! Not here: connections, API versions and clocks. An implementation of [`Transport`] has them.
 
-pub mod accounts;
 pub mod acls;
+pub mod client_config;
 mod configs;
-pub mod copies;
-pub mod dial;
 pub mod groups;
-pub mod machine;
-pub mod moves;
+pub mod net;
 mod partitions;
 pub mod probe;
 mod quorum;
 mod quotas;
-pub mod remote;
+pub mod reassignment;
 pub mod rights;
-pub mod settings;
+pub mod runner;
+pub mod scram_users;
+pub mod tcp_transport;
 #[cfg(test)]
 mod tests;
+pub mod topic_copy;
 mod topics;
 pub mod transactions;
 
-use crate::client::Target;
-use crate::client::metadata::Metadata;
-use crate::common::language::values::count;
+use crate::client::RequestTarget;
+use crate::client::metadata::MetadataCache;
+use crate::common::language::values::pluralize;
 use crate::common::language::{
     Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, TopicCommand, UserCommand,
 };
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use dial::direct::Direct;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
+use net::blocking::BlockingConnection;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Wall time, in milliseconds since 1970 UTC.
@@ -48,36 +48,36 @@ pub fn wall_ms() -> i64 {
 }
 
 /// Sends requests to a cluster and returns the responses.
-pub trait Ask {
+pub trait Transport {
     /// Sends a request and waits for the response. An error describes the connection.
-    fn ask(&mut self, to: Target, request: Request) -> Result<Response, String>;
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String>;
 
     /// The same for a response that the command can do without: it does not wait for a broker that is down.
-    fn ask_briefly(&mut self, to: Target, request: Request) -> Result<Response, String> {
-        self.ask(to, request)
+    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+        self.send(to, request)
     }
 
     /// Waits before a request is repeated. False if the command has no time left.
     fn wait(&mut self, pause: Duration) -> bool;
 
     /// Whether to continue after the timeout, for this reason: it waits in that case.
-    fn persists(&mut self, _reason: &str) -> bool {
+    fn retry_after_timeout(&mut self, _reason: &str) -> bool {
         false
     }
 
     /// The missing right behind an authorization error of the last response, and how to get it; `words` name the resource. `None`: it is unknown.
-    fn missing(&self, _error: ErrorCode, _words: &str) -> Option<String> {
+    fn explain_denial(&self, _error: ErrorCode, _message: &str) -> Option<String> {
         None
     }
 
     /// A connection for the requests about SCRAM users.
     /// `None`: there is none, as in a simulated cluster.
-    fn direct(&mut self) -> Option<Result<Direct, String>> {
+    fn open_blocking(&mut self) -> Option<Result<BlockingConnection, String>> {
         None
     }
 
     /// The options with which Kafka's own tools reach the cluster. `None`: they cannot reach it.
-    fn options_of_tools(&self) -> Option<String> {
+    fn kafka_tool_options(&self) -> Option<String> {
         None
     }
 
@@ -95,97 +95,97 @@ pub trait Ask {
 /// The timeout that requests give a broker, in milliseconds.
 const TIMEOUT_MS: i32 = 10_000;
 /// Pause before a request is repeated.
-const PAUSE: Duration = Duration::from_millis(25);
+const RETRY_BACKOFF: Duration = Duration::from_millis(25);
 
-/// Runs a command of those named above. `None`: it is another one. For moves that continue after the reply, see [`moves::begin`].
-pub fn run(command: &Command, ask: &mut dyn Ask) -> Option<Reply> {
-    if let Some((reply, _)) = moves::begin(command, ask) {
+/// Runs a command of those named above. `None`: it is another one. For moves that continue after the reply, see [`reassignment::start`].
+pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
+    if let Some((reply, _)) = reassignment::start(command, transport) {
         return Some(reply);
     }
     let outcome = match command {
-        Command::Topic(command) => again(ask, |ask| topic(command, ask)),
+        Command::Topic(command) => with_retries(transport, |transport| run_topic_command(command, transport)),
         Command::Config(ConfigCommand::Describe { entity, all }) => {
-            again(ask, |ask| configs::describe(entity, *all, ask))
+            with_retries(transport, |transport| configs::describe(entity, *all, transport))
         }
         Command::Config(ConfigCommand::Alter { entity, set, delete }) => {
-            again(ask, |ask| configs::alter(entity, set, delete, ask))
+            with_retries(transport, |transport| configs::alter(entity, set, delete, transport))
         }
-        Command::Reassign(ReassignCommand::List) => again(ask, moves::list),
+        Command::Reassign(ReassignCommand::List) => with_retries(transport, reassignment::list),
         Command::Elect(ElectCommand::Align) => {
             return Some(Reply::unavailable(
                 "only a simulated world's timers can be set: `kafkarium up --sim` has one",
             ));
         }
         Command::Elect(ElectCommand::Preferred { partitions }) => {
-            again(ask, |ask| partitions::elect(partitions, partitions::PREFERRED, ask))
+            with_retries(transport, |transport| partitions::elect(partitions, partitions::PREFERRED, transport))
         }
         Command::Elect(ElectCommand::Unclean { partitions }) => {
-            again(ask, |ask| partitions::elect(partitions, partitions::UNCLEAN, ask))
+            with_retries(transport, |transport| partitions::elect(partitions, partitions::UNCLEAN, transport))
         }
-        Command::Quorum(QuorumCommand::Describe) => again(ask, quorum::describe),
-        Command::Group(command) => return Some(groups::run(command, ask)),
-        Command::Transaction(command) => return Some(transactions::run(command, ask)),
-        Command::Acl(command) => return Some(acls::run(command, ask)),
-        Command::User(UserCommand::Scram(command)) => return Some(accounts::run_users(command, ask)),
-        Command::Quota(command) => return Some(quotas::run(command, ask)),
+        Command::Quorum(QuorumCommand::Describe) => with_retries(transport, quorum::describe),
+        Command::Group(command) => return Some(groups::run(command, transport)),
+        Command::Transaction(command) => return Some(transactions::run(command, transport)),
+        Command::Acl(command) => return Some(acls::run(command, transport)),
+        Command::User(UserCommand::Scram(command)) => return Some(scram_users::run_users(command, transport)),
+        Command::Quota(command) => return Some(quotas::run(command, transport)),
         _ => return None,
     };
-    Some(outcome.unwrap_or_else(|trouble| Reply::failed(trouble.told(ask))))
+    Some(outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport))))
 }
 
-fn topic(command: &TopicCommand, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
+fn run_topic_command(command: &TopicCommand, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     match command {
-        TopicCommand::List { internal } => topics::list(*internal, ask),
-        TopicCommand::Describe { name } => topics::describe(name, ask),
+        TopicCommand::List { internal } => topics::list(*internal, transport),
+        TopicCommand::Describe { name } => topics::describe(name, transport),
         TopicCommand::Create { name, partitions, replicas, assignment, config } => {
-            topics::create(name, *partitions, *replicas, assignment.as_ref(), config, ask)
+            topics::create(name, *partitions, *replicas, assignment.as_ref(), config, transport)
         }
-        TopicCommand::Alter { name, partitions, config } => topics::alter(name, *partitions, config, ask),
-        TopicCommand::Replicate { .. } => Err(Trouble::of("replicas are moved, not set")),
-        TopicCommand::Delete { name } => topics::delete(name, ask),
-        TopicCommand::DeleteRecords { partition, before } => partitions::delete_records(partition, *before, ask),
+        TopicCommand::Alter { name, partitions, config } => topics::alter(name, *partitions, config, transport),
+        TopicCommand::Replicate { .. } => Err(AdminError::new("replicas are moved, not set")),
+        TopicCommand::Delete { name } => topics::delete(name, transport),
+        TopicCommand::DeleteRecords { partition, before } => partitions::delete_records(partition, *before, transport),
     }
 }
 
 /// Why a command failed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Trouble {
+pub struct AdminError {
     /// The reason as text.
     pub reason: String,
     /// Whether a retry may succeed.
-    pub passes: bool,
+    pub is_retriable: bool,
     /// There was no response.
-    pub is_silence: bool,
+    pub is_no_response: bool,
     /// The broker's error code for a missing right.
-    refusal: Option<ErrorCode>,
+    authorization_error: Option<ErrorCode>,
 }
 
-impl Trouble {
-    fn of(reason: impl Into<String>) -> Trouble {
-        Trouble { reason: reason.into(), ..Trouble::default() }
+impl AdminError {
+    fn new(reason: impl Into<String>) -> AdminError {
+        AdminError { reason: reason.into(), ..AdminError::default() }
     }
 
     /// An error that a retry may solve.
-    fn passing(reason: impl Into<String>) -> Trouble {
-        Trouble { passes: true, ..Trouble::of(reason) }
+    fn retriable(reason: impl Into<String>) -> AdminError {
+        AdminError { is_retriable: true, ..AdminError::new(reason) }
     }
 
     /// An error without a response.
-    fn silence(reason: impl Into<String>) -> Trouble {
-        Trouble { is_silence: true, ..Trouble::of(reason) }
+    fn no_response(reason: impl Into<String>) -> AdminError {
+        AdminError { is_no_response: true, ..AdminError::new(reason) }
     }
 
     /// The message for the user. For a missing right, it names the right and how to get it.
-    pub fn told(self, ask: &dyn Ask) -> String {
-        let missing = self.refusal.and_then(|error| ask.missing(error, &self.reason));
+    pub fn into_message(self, transport: &dyn Transport) -> String {
+        let missing = self.authorization_error.and_then(|error| transport.explain_denial(error, &self.reason));
         missing.unwrap_or(self.reason)
     }
 
     /// An error of Kafka about a resource, with the broker's message if there is one.
-    fn kafka(what: &str, error: ErrorCode, message: Option<&StrBytes>) -> Trouble {
-        let words = message.map(|words| words.to_string()).filter(|words| !words.is_empty());
-        let words = words.map(|words| format!(": {words}")).unwrap_or_default();
-        let passes = matches!(
+    fn from_code(what: &str, error: ErrorCode, message: Option<&StrBytes>) -> AdminError {
+        let detail = message.map(|detail| detail.to_string()).filter(|detail| !detail.is_empty());
+        let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+        let is_retriable = matches!(
             error,
             ErrorCode::NotController
                 | ErrorCode::LeaderNotAvailable
@@ -196,50 +196,54 @@ impl Trouble {
                 | ErrorCode::CoordinatorLoadInProgress
                 | ErrorCode::NotCoordinator
         );
-        let refusal = rights::is_refusal(error).then_some(error);
+        let authorization_error = rights::is_authorization_error(error).then_some(error);
         // For a missing right the broker's message only repeats the error code.
-        let words = if refusal.is_some() { String::new() } else { words };
-        Trouble { passes, refusal, ..Trouble::of(format!("{what}: {error}{words}")) }
+        let detail = if authorization_error.is_some() { String::new() } else { detail };
+        AdminError { is_retriable, authorization_error, ..AdminError::new(format!("{what}: {error}{detail}")) }
     }
 }
 
-fn check(what: &str, code: i16, message: Option<&StrBytes>) -> Result<(), Trouble> {
+fn check_error(what: &str, code: i16, message: Option<&StrBytes>) -> Result<(), AdminError> {
     match ErrorCode::from_code(code) {
         ErrorCode::None => Ok(()),
-        error => Err(Trouble::kafka(what, error, message)),
+        error => Err(AdminError::from_code(what, error, message)),
     }
 }
 
 /// Repeats an attempt until it succeeds, fails for good or the time is over.
-fn again<T>(ask: &mut dyn Ask, attempt: impl Fn(&mut dyn Ask) -> Result<T, Trouble>) -> Result<T, Trouble> {
+fn with_retries<T>(
+    transport: &mut dyn Transport,
+    attempt: impl Fn(&mut dyn Transport) -> Result<T, AdminError>,
+) -> Result<T, AdminError> {
     loop {
-        match attempt(ask) {
-            Err(trouble) if trouble.passes && ask.wait(PAUSE) => {}
-            Err(trouble) if (trouble.passes || trouble.is_silence) && ask.persists(&trouble.reason) => {}
+        match attempt(transport) {
+            Err(error) if error.is_retriable && transport.wait(RETRY_BACKOFF) => {}
+            Err(error)
+                if (error.is_retriable || error.is_no_response) && transport.retry_after_timeout(&error.reason) => {}
             outcome => return outcome,
         }
     }
 }
 
 /// Sends a request and unpacks the response.
-macro_rules! answer_to {
-    ($ask:expr, $to:expr, $kind:ident, $request:expr) => {
-        match $ask.ask($to, $crate::protocol::codec::Request::$kind($request)) {
+macro_rules! send_request {
+    ($transport:expr, $to:expr, $kind:ident, $request:expr) => {
+        match $transport.send($to, $crate::protocol::codec::Request::$kind($request)) {
             Ok($crate::protocol::codec::Response::$kind(response)) => Ok(response),
-            Ok(_) => Err(super::Trouble::of(concat!("the answer to ", stringify!($kind), " is of another kind"))),
-            Err(reason) => Err(super::Trouble::silence(reason)),
+            Ok(_) => Err(super::AdminError::new(concat!("the answer to ", stringify!($kind), " is of another kind"))),
+            Err(reason) => Err(super::AdminError::no_response(reason)),
         }
     };
 }
-use answer_to;
+use send_request;
 
 /// Metadata of one topic, or of all.
-fn metadata(topic: Option<&str>, ask: &mut dyn Ask) -> Result<MetadataResponse, Trouble> {
+fn metadata(topic: Option<&str>, transport: &mut dyn Transport) -> Result<MetadataResponse, AdminError> {
     let names = topic.map(|name| vec![name.to_owned()]);
-    match ask.ask(Target::Any, Metadata::request(names.as_deref(), false)) {
+    match transport.send(RequestTarget::Any, MetadataCache::request(names.as_deref(), false)) {
         Ok(Response::Metadata(response)) => Ok(response),
-        Ok(_) => Err(Trouble::of("the answer to Metadata is of another kind")),
-        Err(reason) => Err(Trouble::silence(reason)),
+        Ok(_) => Err(AdminError::new("the answer to Metadata is of another kind")),
+        Err(reason) => Err(AdminError::no_response(reason)),
     }
 }
 
@@ -251,12 +255,12 @@ fn broker_id(id: m::BrokerId) -> BrokerId {
     BrokerId(id.0)
 }
 
-fn broker(id: BrokerId) -> m::BrokerId {
+fn wire_broker_id(id: BrokerId) -> m::BrokerId {
     m::BrokerId(id.0)
 }
 
 /// `1,2,3`, or `none`.
-fn ids(brokers: &[m::BrokerId]) -> String {
+fn format_ids(brokers: &[m::BrokerId]) -> String {
     if brokers.is_empty() {
         return "none".to_owned();
     }
@@ -264,7 +268,7 @@ fn ids(brokers: &[m::BrokerId]) -> String {
 }
 
 /// Rows under a heading, in columns.
-pub fn table(heading: &[&str], rows: &[Vec<String>]) -> String {
+pub fn format_table(heading: &[&str], rows: &[Vec<String>]) -> String {
     let width = |column: usize| {
         rows.iter().map(|row| row[column].chars().count()).chain([heading[column].len()]).max().unwrap_or(0)
     };

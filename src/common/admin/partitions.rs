@@ -4,11 +4,11 @@
 //!
 //! Not here: the placement of replicas and its output (`moves`).
 
-use super::{Ask, TIMEOUT_MS, Trouble, answer_to, broker, check, count};
-use crate::client::Target;
+use super::{AdminError, TIMEOUT_MS, Transport, check_error, pluralize, send_request, wire_broker_id};
+use crate::client::RequestTarget;
 use crate::client::metadata::topic_name;
 use crate::common::language::values::join_ids;
-use crate::common::language::{Partition, Reply};
+use crate::common::language::{PartitionArg, Reply};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
 use crate::sorted::{SortedMap, SortedSet};
@@ -25,7 +25,7 @@ use serde_json::json;
 pub(super) const PREFERRED: i8 = 0;
 pub(super) const UNCLEAN: i8 = 1;
 
-fn by_topic(partitions: &[Partition]) -> SortedMap<&str, Vec<i32>> {
+fn by_topic(partitions: &[PartitionArg]) -> SortedMap<&str, Vec<i32>> {
     let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
     for partition in partitions {
         topics.entry(&partition.topic).or_default().push(partition.partition);
@@ -33,23 +33,23 @@ fn by_topic(partitions: &[Partition]) -> SortedMap<&str, Vec<i32>> {
     topics
 }
 
-fn names(partitions: &[Partition]) -> String {
+fn join_names(partitions: &[PartitionArg]) -> String {
     partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-fn json_names(partitions: &[Partition]) -> Vec<String> {
+fn json_names(partitions: &[PartitionArg]) -> Vec<String> {
     partitions.iter().map(ToString::to_string).collect()
 }
 
 /// Partitions that the cluster refuses to move, and why.
-pub(super) type Refused = SortedMap<Partition, String>;
+pub(super) type RejectedMoves = SortedMap<PartitionArg, String>;
 
 /// The same in a sentence; `None` without any.
-pub(super) fn refusals(refused: &Refused) -> Option<String> {
-    let why = refused.values().next()?;
+pub(super) fn rejection_summary(refused: &RejectedMoves) -> Option<String> {
+    let reason = refused.values().next()?;
     Some(match refused.len() {
-        1 => format!("Refused: {why}."),
-        number => format!("{} are refused, one of them: {why}.", count(number, "partition")),
+        1 => format!("Refused: {reason}."),
+        number => format!("{} are refused, one of them: {reason}.", pluralize(number, "partition")),
     })
 }
 
@@ -58,10 +58,13 @@ pub(super) fn refusals(refused: &Refused) -> Option<String> {
 ///
 /// # Errors
 /// If none begins to move.
-pub(super) fn move_to(moves: &[(&Partition, Option<&[BrokerId]>)], ask: &mut dyn Ask) -> Result<Refused, Trouble> {
+pub(super) fn alter_reassignments(
+    moves: &[(&PartitionArg, Option<&[BrokerId]>)],
+    transport: &mut dyn Transport,
+) -> Result<RejectedMoves, AdminError> {
     let mut topics: SortedMap<&str, Vec<ReassignablePartition>> = SortedMap::new();
     for (partition, to) in moves {
-        let replicas = to.map(|to| to.iter().copied().map(broker).collect());
+        let replicas = to.map(|to| to.iter().copied().map(wire_broker_id).collect());
         let part = ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(replicas);
         topics.entry(&partition.topic).or_default().push(part);
     }
@@ -70,65 +73,65 @@ pub(super) fn move_to(moves: &[(&Partition, Option<&[BrokerId]>)], ask: &mut dyn
         .map(|(name, parts)| ReassignableTopic::default().with_name(topic_name(name)).with_partitions(parts));
     let request =
         AlterPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(topics.collect());
-    let response = answer_to!(ask, Target::Any, AlterPartitionReassignments, request)?;
-    check("reassign", response.error_code, response.error_message.as_ref())?;
-    let (mut refused, mut first) = (Refused::new(), None);
+    let response = send_request!(transport, RequestTarget::Any, AlterPartitionReassignments, request)?;
+    check_error("reassign", response.error_code, response.error_message.as_ref())?;
+    let (mut refused, mut first) = (RejectedMoves::new(), None);
     for topic in &response.responses {
         for part in &topic.partitions {
-            let partition = Partition { topic: topic.name.0.to_string(), partition: part.partition_index };
-            if let Err(trouble) = check(&partition.to_string(), part.error_code, part.error_message.as_ref()) {
-                refused.insert(partition, trouble.reason.clone());
-                first.get_or_insert(trouble);
+            let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
+            if let Err(error) = check_error(&partition.to_string(), part.error_code, part.error_message.as_ref()) {
+                refused.insert(partition, error.reason.clone());
+                first.get_or_insert(error);
             }
         }
     }
     match first {
-        Some(trouble) if refused.len() == moves.len() => Err(trouble),
+        Some(error) if refused.len() == moves.len() => Err(error),
         _ => Ok(refused),
     }
 }
 
 /// Begins moves to `to`; without it, cancels moves.
 pub(super) fn reassign(
-    partitions: &[Partition],
+    partitions: &[PartitionArg],
     to: Option<&Vec<BrokerId>>,
-    ask: &mut dyn Ask,
-) -> Result<Reply, Trouble> {
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
     let moves: Vec<_> = partitions.iter().map(|partition| (partition, to.map(Vec::as_slice))).collect();
-    let refused = move_to(&moves, ask)?;
-    let begun: Vec<Partition> = partitions.iter().filter(|one| !refused.contains_key(one)).cloned().collect();
-    let told = match to {
-        Some(to) => format!("{}: moving to {}.", names(&begun), join_ids(to)),
-        None => format!("{}: called off.", names(&begun)),
+    let refused = alter_reassignments(&moves, transport)?;
+    let started: Vec<PartitionArg> = partitions.iter().filter(|one| !refused.contains_key(one)).cloned().collect();
+    let message = match to {
+        Some(to) => format!("{}: moving to {}.", join_names(&started), join_ids(to)),
+        None => format!("{}: called off.", join_names(&started)),
     };
-    if let Some(refusals) = refusals(&refused) {
-        return Ok(Reply::failed(format!("{told} {refusals}")));
+    if let Some(rejection_summary) = rejection_summary(&refused) {
+        return Ok(Reply::failed(format!("{message} {rejection_summary}")));
     }
     let to = to.map(|to| to.iter().map(|id| id.0).collect::<Vec<_>>());
-    Ok(Reply::told(told, json!({"partitions": json_names(partitions), "to": to})))
+    Ok(Reply::with_data(message, json!({"partitions": json_names(partitions), "to": to})))
 }
 
 /// The moves in progress.
-pub(super) fn under_way(ask: &mut dyn Ask) -> Result<Vec<OngoingTopicReassignment>, Trouble> {
+pub(super) fn list_reassignments(transport: &mut dyn Transport) -> Result<Vec<OngoingTopicReassignment>, AdminError> {
     let request = ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
-    let response = answer_to!(ask, Target::Any, ListPartitionReassignments, request)?;
-    check("reassign list", response.error_code, response.error_message.as_ref())?;
+    let response = send_request!(transport, RequestTarget::Any, ListPartitionReassignments, request)?;
+    check_error("reassign list", response.error_code, response.error_message.as_ref())?;
     Ok(response.topics)
 }
 
 /// The partitions that move.
-pub(super) fn moving(ask: &mut dyn Ask) -> Result<SortedSet<Partition>, Trouble> {
-    let topics = under_way(ask)?.into_iter();
+pub(super) fn moving_partitions(transport: &mut dyn Transport) -> Result<SortedSet<PartitionArg>, AdminError> {
+    let topics = list_reassignments(transport)?.into_iter();
     let named = topics.flat_map(|topic| {
         let name = topic.name.0.to_string();
-        let partition = move |number| Partition { topic: name.clone(), partition: number };
+        let partition = move |number| PartitionArg { topic: name.clone(), partition: number };
         topic.partitions.into_iter().map(move |part| partition(part.partition_index))
     });
     Ok(named.collect())
 }
 
 /// Elects leaders; no partitions means all.
-pub(super) fn elect(partitions: &[Partition], kind: i8, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
+pub(super) fn elect(partitions: &[PartitionArg], kind: i8, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let topics = by_topic(partitions)
         .into_iter()
         .map(|(name, numbers)| TopicPartitions::default().with_topic(topic_name(name)).with_partitions(numbers));
@@ -137,8 +140,8 @@ pub(super) fn elect(partitions: &[Partition], kind: i8, ask: &mut dyn Ask) -> Re
         .with_election_type(kind)
         .with_timeout_ms(TIMEOUT_MS)
         .with_topic_partitions((!topics.is_empty()).then_some(topics));
-    let response = answer_to!(ask, Target::Any, ElectLeaders, request)?;
-    check("elect", response.error_code, None)?;
+    let response = send_request!(transport, RequestTarget::Any, ElectLeaders, request)?;
+    check_error("elect", response.error_code, None)?;
     let (mut elected, mut unchanged) = (Vec::new(), 0_usize);
     for topic in &response.replica_election_results {
         for part in &topic.partition_result {
@@ -147,37 +150,41 @@ pub(super) fn elect(partitions: &[Partition], kind: i8, ask: &mut dyn Ask) -> Re
                 unchanged += 1;
                 continue;
             }
-            check(&name, part.error_code, part.error_message.as_ref())?;
+            check_error(&name, part.error_code, part.error_message.as_ref())?;
             elected.push(name);
         }
     }
-    let told = match elected.len() {
+    let message = match elected.len() {
         0 => "no election was needed".to_owned(),
         number if number <= 5 => format!("{}: new leader.", elected.join(", ")),
-        number => format!("{} have new leaders.", count(number, "partition")),
+        number => format!("{} have new leaders.", pluralize(number, "partition")),
     };
-    Ok(Reply::told(told, json!({"elected": elected, "unchanged": unchanged})))
+    Ok(Reply::with_data(message, json!({"elected": elected, "unchanged": unchanged})))
 }
 
-pub(super) fn delete_records(partition: &Partition, before: Option<i64>, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
-    let topic = super::topics::find(&partition.topic, ask)?;
+pub(super) fn delete_records(
+    partition: &PartitionArg,
+    before: Option<i64>,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let topic = super::topics::find(&partition.topic, transport)?;
     let found = topic.partitions.iter().find(|part| part.partition_index == partition.partition);
     let leader = match found {
         Some(part) if part.leader_id.0 >= 0 => BrokerId(part.leader_id.0),
-        Some(_) => return Err(Trouble::kafka(&partition.to_string(), ErrorCode::LeaderNotAvailable, None)),
-        None => return Err(Trouble::of(format!("there is no partition {partition}"))),
+        Some(_) => return Err(AdminError::from_code(&partition.to_string(), ErrorCode::LeaderNotAvailable, None)),
+        None => return Err(AdminError::new(format!("there is no partition {partition}"))),
     };
     // −1 is the high watermark.
     let part =
         DeleteRecordsPartition::default().with_partition_index(partition.partition).with_offset(before.unwrap_or(-1));
     let topic = DeleteRecordsTopic::default().with_name(topic_name(&partition.topic)).with_partitions(vec![part]);
     let request = DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-    let response = answer_to!(ask, Target::Broker(leader), DeleteRecords, request)?;
+    let response = send_request!(transport, RequestTarget::Broker(leader), DeleteRecords, request)?;
     let mut start = -1;
     for part in response.topics.iter().flat_map(|topic| &topic.partitions) {
-        check(&partition.to_string(), part.error_code, None)?;
+        check_error(&partition.to_string(), part.error_code, None)?;
         start = part.low_watermark;
     }
     let data = json!({"partition": partition.to_string(), "log_start_offset": start});
-    Ok(Reply::told(format!("{partition} begins at offset {start} now."), data))
+    Ok(Reply::with_data(format!("{partition} begins at offset {start} now."), data))
 }

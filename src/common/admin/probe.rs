@@ -7,13 +7,15 @@
 //!
 //! Not here: the output format.
 
-use super::Ask;
-use super::dial::access::Access;
-use super::dial::address::Address;
-use super::dial::connection::{Cause, Line, Step, Trouble, Watch, connect, prefetch_token, resolve};
-use super::remote::Remote;
-use crate::client::Target;
-use crate::client::metadata::Metadata;
+use super::Transport;
+use super::net::address::Address;
+use super::net::config::ConnectionConfig;
+use super::net::connection::{
+    ActivityTracker, BrokerStream, ConnectError, ConnectErrorKind, ConnectStep, connect, prefetch_token, resolve,
+};
+use super::tcp_transport::TcpTransport;
+use crate::client::RequestTarget;
+use crate::client::metadata::MetadataCache;
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
@@ -25,7 +27,7 @@ use tokio::time::Instant;
 
 /// The result of one step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Finding {
+pub struct ProbeResult {
     pub step: &'static str,
     /// The broker of this step; `None`: the cluster.
     pub broker: Option<String>,
@@ -71,63 +73,67 @@ const OPERATIONS: [(u32, &str); 8] = [
 ///
 /// # Errors
 /// If no step is possible: the system has no sockets left.
-pub fn run(access: &Access) -> io::Result<Vec<Finding>> {
+pub fn run(access: &ConnectionConfig) -> io::Result<Vec<ProbeResult>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut findings = Vec::new();
     let mut is_reached = false;
     for address in &access.addresses {
-        let (found, cause) = runtime.block_on(walk(address, access));
+        let (found, cause) = runtime.block_on(probe_broker(address, access));
         is_reached |= cause.is_none();
         findings.extend(found);
-        if cause == Some(Cause::Refused) {
+        if cause == Some(ConnectErrorKind::AuthFailed) {
             return Ok(findings);
         }
     }
     runtime.shutdown_background();
     if is_reached {
-        ask(access, &mut findings)?;
+        probe_cluster(access, &mut findings)?;
     }
     Ok(findings)
 }
 
 /// The steps to one broker, and the error if they did not succeed.
-async fn walk(address: &Address, access: &Access) -> (Vec<Finding>, Option<Cause>) {
+async fn probe_broker(address: &Address, access: &ConnectionConfig) -> (Vec<ProbeResult>, Option<ConnectErrorKind>) {
     let mut findings = Vec::new();
-    let ended = steps(address, access, &mut findings).await.err().map(|trouble| trouble.seen_by(access));
-    let cause = ended.as_ref().map(|trouble| trouble.cause);
-    if let Some(Trouble { step, reason, .. }) = ended {
-        findings.push(finding(name_of(step), address, false, reason));
+    let ended = run_steps(address, access, &mut findings).await.err().map(|error| error.clarify_for(access));
+    let cause = ended.as_ref().map(|error| error.kind);
+    if let Some(ConnectError { step, reason, .. }) = ended {
+        findings.push(finding(step_name(step), address, false, reason));
     }
     (findings, cause)
 }
 
-fn name_of(step: Step) -> &'static str {
+fn step_name(step: ConnectStep) -> &'static str {
     match step {
-        Step::Name => "name",
-        Step::Port => "port",
-        Step::Tls => "TLS",
-        Step::Protocol | Step::Talk => "version",
-        Step::Login => "login",
+        ConnectStep::Resolve => "name",
+        ConnectStep::Connect => "port",
+        ConnectStep::Tls => "TLS",
+        ConnectStep::ApiVersions | ConnectStep::Requests => "version",
+        ConnectStep::Login => "login",
     }
 }
 
-fn finding(step: &'static str, address: &Address, ok: bool, text: String) -> Finding {
-    Finding { step, broker: Some(address.to_string()), ok, text }
+fn finding(step: &'static str, address: &Address, ok: bool, text: String) -> ProbeResult {
+    ProbeResult { step, broker: Some(address.to_string()), ok, text }
 }
 
-async fn steps(address: &Address, access: &Access, findings: &mut Vec<Finding>) -> Result<(), Trouble> {
-    let mut done = |step, text| findings.push(finding(name_of(step), address, true, text));
+async fn run_steps(
+    address: &Address,
+    access: &ConnectionConfig,
+    findings: &mut Vec<ProbeResult>,
+) -> Result<(), ConnectError> {
+    let mut done = |step, text| findings.push(finding(step_name(step), address, true, text));
     let found = resolve(address).await?;
     let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
-    done(Step::Name, format!("{} is {listed}", address.host));
+    done(ConnectStep::Resolve, format!("{} is {listed}", address.host));
     // The login reports an error, after the steps that work.
     let _ = prefetch_token(access).await;
     let began = Instant::now();
     let stream = connect(&found).await?;
-    done(Step::Port, format!("{} answers after {} ms", address.port, began.elapsed().as_millis()));
-    let mut line = Line::secured(stream, address, access, Watch::idle()).await?;
+    done(ConnectStep::Connect, format!("{} answers after {} ms", address.port, began.elapsed().as_millis()));
+    let mut line = BrokerStream::establish(stream, address, access, ActivityTracker::detached()).await?;
     done(
-        Step::Tls,
+        ConnectStep::Tls,
         match &line.encryption {
             Some(encryption) if access.is_insecure() => {
                 format!("{encryption}; the certificate was not checked")
@@ -136,15 +142,15 @@ async fn steps(address: &Address, access: &Access, findings: &mut Vec<Finding>) 
             None => "off: everything is sent in plain text".to_owned(),
         },
     );
-    let versions = line.versions(&access.client_id).await?;
+    let versions = line.fetch_versions(&access.client_id).await?;
     let session = line.login(access, &versions).await?;
     let ends = session
         .and_then(|session| session.lifetime_ms)
         .map(|ms| format!("; it is good for {} s, and renewed before", ms / 1_000));
     done(
-        Step::Login,
+        ConnectStep::Login,
         match &access.account {
-            Some(account) => format!("{}{}", account.name(), ends.unwrap_or_default()),
+            Some(account) => format!("{}{}", account.display_name(), ends.unwrap_or_default()),
             None => "not asked for".to_owned(),
         },
     );
@@ -152,37 +158,37 @@ async fn steps(address: &Address, access: &Access, findings: &mut Vec<Finding>) 
 }
 
 /// What the cluster reports: its version, our rights, its brokers.
-fn ask(access: &Access, findings: &mut Vec<Finding>) -> io::Result<()> {
-    let mut remote = Remote::open(access.clone())?;
-    let mut told = |step, outcome: Result<String, String>| {
+fn probe_cluster(access: &ConnectionConfig, findings: &mut Vec<ProbeResult>) -> io::Result<()> {
+    let mut transport = TcpTransport::open(access.clone())?;
+    let mut record = |step, outcome: Result<String, String>| {
         let ok = outcome.is_ok();
         let text = outcome.unwrap_or_else(|reason| reason);
-        findings.push(Finding { step, broker: None, ok, text });
+        findings.push(ProbeResult { step, broker: None, ok, text });
         ok
     };
-    let outcome = remote.ask(Target::Any, Metadata::request(None, false));
+    let outcome = transport.send(RequestTarget::Any, MetadataCache::request(None, false));
     let (brokers, topics) = match outcome {
         Ok(Response::Metadata(metadata)) => {
-            (Metadata::default().update(&Response::Metadata(metadata.clone())), metadata.topics)
+            (MetadataCache::default().update(&Response::Metadata(metadata.clone())), metadata.topics)
         }
         Ok(_) => (Vec::new(), Vec::new()),
         Err(reason) => {
             // A listener that requires a login closes a connection without one.
-            told(if access.account.is_none() { "login" } else { "rights" }, Err(reason));
+            record(if access.account.is_none() { "login" } else { "rights" }, Err(reason));
             return Ok(());
         }
     };
-    told("version", version(&mut remote));
+    record("version", probe_version(&mut transport));
     let hidden = topics.iter().filter(|topic| topic.error_code != 0).count();
-    let seen = topics.len() - hidden;
-    told("rights", rights(&mut remote).map(|rights| format!("{rights}; {seen} topics are seen")));
+    let visible = topics.len() - hidden;
+    record("rights", probe_rights(&mut transport).map(|rights| format!("{rights}; {visible} topics are seen")));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let found = runtime.block_on(async {
         let mut tries = tokio::task::JoinSet::new();
         for (broker, host, port) in brokers {
             let (access, address) = (access.clone(), Address { host, port });
             tries.spawn(async move {
-                let (found, _) = walk(&address, &access).await;
+                let (found, _) = probe_broker(&address, &access).await;
                 let failed = found.into_iter().find(|finding| !finding.ok);
                 (broker, address, failed)
             });
@@ -193,11 +199,11 @@ fn ask(access: &Access, findings: &mut Vec<Finding>) -> io::Result<()> {
     let failed: Vec<String> = found
         .iter()
         .filter_map(|(broker, address, failed)| {
-            let Finding { step, text, .. } = failed.as_ref()?;
+            let ProbeResult { step, text, .. } = failed.as_ref()?;
             Some(format!("broker {broker} advertises {address}, and there {step} fails: {text}"))
         })
         .collect();
-    told(
+    record(
         "brokers",
         match failed.as_slice() {
             [] => Ok(format!("all {} answer at their advertised addresses", found.len())),
@@ -207,48 +213,48 @@ fn ask(access: &Access, findings: &mut Vec<Finding>) -> io::Result<()> {
     Ok(())
 }
 
-fn version(remote: &mut Remote) -> Result<String, String> {
+fn probe_version(transport: &mut TcpTransport) -> Result<String, String> {
     // Brokers reject a request without a client name (KIP-511).
     let request = ApiVersionsRequest::default()
         .with_client_software_name(StrBytes::from_static_str("kafkarium"))
         .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
-    let Response::ApiVersions(answer) = remote.ask(Target::Any, Request::ApiVersions(request))? else {
+    let Response::ApiVersions(response) = transport.send(RequestTarget::Any, Request::ApiVersions(request))? else {
         return Err("no ApiVersions".to_owned());
     };
-    let error = ErrorCode::from_code(answer.error_code);
+    let error = ErrorCode::from_code(response.error_code);
     if !error.is_none() {
         return Err(format!("it does not report its API versions: {error}"));
     }
     let served = |api: ApiKey| {
-        let range = answer.api_keys.iter().find(|served| served.api_key == api.key());
+        let range = response.api_keys.iter().find(|served| served.api_key == api.key());
         range.is_some_and(|range| range.max_version >= api.min_version() && range.min_version <= api.max_version())
     };
     let needed = [ApiKey::Metadata, ApiKey::ListOffsets, ApiKey::Fetch, ApiKey::Produce];
     if let Some(missing) = needed.into_iter().find(|api| !served(*api)) {
         return Err(format!("it has no version of {} in common with us: it is too old or too new", missing.name()));
     }
-    let level = answer.finalized_features.iter().find(|feature| &*feature.name == "metadata.version");
+    let level = response.finalized_features.iter().find(|feature| &*feature.name == "metadata.version");
     let level = level.map(|feature| feature.max_version_level).filter(|level| *level > 0);
     Ok(match level {
-        Some(level) => format!("Kafka {} (metadata.version {level})", release(level)),
-        None => format!("it serves {} APIs and does not report its release", answer.api_keys.len()),
+        Some(level) => format!("Kafka {} (metadata.version {level})", release_name(level)),
+        None => format!("it serves {} APIs and does not report its release", response.api_keys.len()),
     })
 }
 
-fn release(level: i16) -> &'static str {
+fn release_name(level: i16) -> &'static str {
     let mut known = RELEASES.iter().chain([&NEWEST]).rev();
-    known.find(|(first, _)| *first <= level).map_or("before 3.0", |(_, release)| release)
+    known.find(|(first, _)| *first <= level).map_or("before 3.0", |(_, release_name)| release_name)
 }
 
-fn rights(remote: &mut Remote) -> Result<String, String> {
+fn probe_rights(transport: &mut TcpTransport) -> Result<String, String> {
     let request =
         DescribeClusterRequest::default().with_include_cluster_authorized_operations(true).with_endpoint_type(1);
-    let answer = match remote.ask(Target::Any, Request::DescribeCluster(request)) {
-        Ok(Response::DescribeCluster(answer)) => answer,
+    let response = match transport.send(RequestTarget::Any, Request::DescribeCluster(request)) {
+        Ok(Response::DescribeCluster(response)) => response,
         // Before 2.8, and some services.
         _ => return Ok("it does not report our rights".to_owned()),
     };
-    Ok(match u32::try_from(answer.cluster_authorized_operations) {
+    Ok(match u32::try_from(response.cluster_authorized_operations) {
         Err(_) => "it does not report our rights".to_owned(),
         Ok(bits) => {
             let may = OPERATIONS.iter().filter(|(bit, _)| bits & (1 << bit) != 0).map(|(_, name)| *name);
@@ -271,17 +277,17 @@ mod tests {
         for (level, known) in
             [(0, "before 3.0"), (7, "3.3"), (14, "3.6"), (21, "3.9"), (27, "4.1"), (40, "4.4 or newer")]
         {
-            assert_eq!(release(level), known, "{level}");
+            assert_eq!(release_name(level), known, "{level}");
         }
     }
 
     #[test]
-    fn a_port_where_nobody_listens_is_the_step_that_fails() {
+    fn a_closed_port_is_the_step_that_fails() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("bound");
         let address = listener.local_addr().expect("an address").to_string();
         drop(listener);
-        let findings = run(&Access::plain(&address, "test").expect("an address")).expect("it tries");
-        let told: Vec<(&str, bool)> = findings.iter().map(|finding| (finding.step, finding.ok)).collect();
-        assert_eq!(told, [("name", true), ("port", false)], "{findings:?}");
+        let findings = run(&ConnectionConfig::plaintext(&address, "test").expect("an address")).expect("it tries");
+        let record: Vec<(&str, bool)> = findings.iter().map(|finding| (finding.step, finding.ok)).collect();
+        assert_eq!(record, [("name", true), ("port", false)], "{findings:?}");
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! Not here: changes of the voters (`broker add`, `broker remove`, `wipe`).
 
-use super::{Ask, Trouble, answer_to, check, table};
-use crate::client::Target;
+use super::{AdminError, Transport, check_error, format_table, send_request};
+use crate::client::RequestTarget;
 use crate::client::metadata::topic_name;
 use crate::common::language::Reply;
 use kafka_protocol::messages::DescribeQuorumRequest;
@@ -14,16 +14,16 @@ use serde_json::{Value, json};
 /// The metadata log's topic.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
-pub(super) fn describe(ask: &mut dyn Ask) -> Result<Reply, Trouble> {
+pub(super) fn describe(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let topic = TopicData::default()
         .with_topic_name(topic_name(METADATA_TOPIC))
         .with_partitions(vec![PartitionData::default().with_partition_index(0)]);
     let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
-    let response = answer_to!(ask, Target::Any, DescribeQuorum, request)?;
-    check("quorum", response.error_code, response.error_message.as_ref())?;
+    let response = send_request!(transport, RequestTarget::Any, DescribeQuorum, request)?;
+    check_error("quorum", response.error_code, response.error_message.as_ref())?;
     let part = response.topics.iter().flat_map(|topic| &topic.partitions).next();
-    let part = part.ok_or_else(|| Trouble::of("the quorum is not described"))?;
-    check("quorum", part.error_code, part.error_message.as_ref())?;
+    let part = part.ok_or_else(|| AdminError::new("the quorum is not described"))?;
+    check_error("quorum", part.error_code, part.error_message.as_ref())?;
     let leader = part.leader_id;
     let leader_end =
         part.current_voters.iter().find(|voter| voter.replica_id == leader).map(|voter| voter.log_end_offset);
@@ -40,7 +40,7 @@ pub(super) fn describe(ask: &mut dyn Ask) -> Result<Reply, Trouble> {
         leader.0,
         part.leader_epoch,
         part.high_watermark,
-        table(&["BROKER", "ROLE", "LOG END", "BEHIND"], &rows)
+        format_table(&["BROKER", "ROLE", "LOG END", "BEHIND"], &rows)
     );
     let list = |replicas: &[ReplicaState]| {
         let replica = |replica: &ReplicaState| {
@@ -62,5 +62,5 @@ pub(super) fn describe(ask: &mut dyn Ask) -> Result<Reply, Trouble> {
         "voters": list(&part.current_voters),
         "observers": list(&part.observers),
     });
-    Ok(Reply::told(text, data))
+    Ok(Reply::with_data(text, data))
 }

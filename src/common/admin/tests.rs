@@ -1,8 +1,8 @@
 //! Commands against a cluster with scripted responses: the requests, their targets, and the output.
 
-use super::machine::AdminMachine;
+use super::runner::OperationRunner;
 use super::*;
-use crate::client::{Answer, Machine};
+use crate::client::{Client, RequestResult};
 use crate::common::language::parse_line;
 use kafka_protocol::messages::BrokerId;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
@@ -17,16 +17,16 @@ use serde_json::{Value, json};
 use std::collections::VecDeque;
 
 /// Returns responses, and keeps the requests.
-struct Script {
-    answers: VecDeque<Response>,
-    asked: Vec<(Target, Request)>,
+struct ScriptedTransport {
+    responses: VecDeque<Response>,
+    requests: Vec<(RequestTarget, Request)>,
     waits: u32,
 }
 
-impl Ask for Script {
-    fn ask(&mut self, to: Target, request: Request) -> Result<Response, String> {
-        self.asked.push((to, request));
-        self.answers.pop_front().ok_or_else(|| "nobody answers".to_owned())
+impl Transport for ScriptedTransport {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+        self.requests.push((to, request));
+        self.responses.pop_front().ok_or_else(|| "nobody answers".to_owned())
     }
 
     fn wait(&mut self, _: Duration) -> bool {
@@ -35,23 +35,23 @@ impl Ask for Script {
     }
 }
 
-fn run_script(line: &str, answers: Vec<Response>) -> (Reply, Script) {
-    let mut script = Script { answers: answers.into(), asked: Vec::new(), waits: 0 };
+fn run_script(line: &str, responses: Vec<Response>) -> (Reply, ScriptedTransport) {
+    let mut script = ScriptedTransport { responses: responses.into(), requests: Vec::new(), waits: 0 };
     let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
     let reply = run(&command, &mut script).expect("a command for any cluster");
     (reply, script)
 }
 
-fn told(reply: Reply) -> (String, Value) {
+fn expect_done(reply: Reply) -> (String, Value) {
     match reply {
         Reply::Done { text, data } => (text, data),
-        Reply::Failed { reason, .. } => panic!("failed: {reason}"),
+        Reply::Failed { reason: expect_failure, .. } => panic!("failed: {expect_failure}"),
     }
 }
 
-fn reason(reply: Reply) -> String {
+fn expect_failure(reply: Reply) -> String {
     match reply {
-        Reply::Failed { reason, .. } => reason,
+        Reply::Failed { reason: expect_failure, .. } => expect_failure,
         Reply::Done { text, .. } => panic!("done: {text}"),
     }
 }
@@ -92,64 +92,67 @@ fn created(error: ErrorCode, message: Option<&str>) -> Response {
 }
 
 #[test]
-fn a_topic_is_described_with_the_offsets_its_leaders_tell() {
-    let answers = vec![orders(-1), offsets(&[(0, 5)]), offsets(&[(0, 120)])];
-    let (reply, script) = run_script("topic describe orders", answers);
-    let (text, data) = told(reply);
+fn a_topic_is_described_with_the_offsets_its_leaders_report() {
+    let responses = vec![orders(-1), offsets(&[(0, 5)]), offsets(&[(0, 120)])];
+    let (reply, script) = run_script("topic describe orders", responses);
+    let (text, data) = expect_done(reply);
     let lines: Vec<&str> = text.lines().collect();
     assert!(lines[0].starts_with("orders · 2 partitions · 3 replicas"), "{text}");
     assert_eq!(lines[1], "orders-0 · leader 1 · epoch 3 · isr 1,3 · replicas 1,2,3 · offsets 5 to 120");
     assert_eq!(lines[2], "orders-1 · leader none · epoch 3 · isr 1,3 · replicas 1,2,3 · offsets – to –");
     assert_eq!(data["partitions"][1]["leader"], Value::Null);
     assert_eq!(data["partitions"][0]["high_watermark"], 120);
-    assert_eq!(script.asked[1].0, Target::Broker(crate::protocol::ids::BrokerId(1)));
+    assert_eq!(script.requests[1].0, RequestTarget::Broker(crate::protocol::ids::BrokerId(1)));
 }
 
 #[test]
 fn a_partition_is_described_where_no_topic_has_that_name() {
-    let answers = vec![unknown_topic(), orders(2), offsets(&[(1, 0)]), offsets(&[(1, 7)])];
-    let (text, _) = told(run_script("topic describe orders-1", answers).0);
+    let responses = vec![unknown_topic(), orders(2), offsets(&[(1, 0)]), offsets(&[(1, 7)])];
+    let (text, _) = expect_done(run_script("topic describe orders-1", responses).0);
     assert_eq!(text, "orders-1 · leader 2 · epoch 3 · isr 1,3 · replicas 1,2,3 · offsets 0 to 7");
-    let answers = vec![unknown_topic(), orders(2)];
-    assert_eq!(reason(run_script("topic describe orders-9", answers).0), "there is no partition orders-9");
-    assert_eq!(reason(run_script("topic describe nothing", vec![unknown_topic()]).0), "there is no topic nothing");
+    let responses = vec![unknown_topic(), orders(2)];
+    assert_eq!(expect_failure(run_script("topic describe orders-9", responses).0), "there is no partition orders-9");
+    assert_eq!(
+        expect_failure(run_script("topic describe nothing", vec![unknown_topic()]).0),
+        "there is no topic nothing"
+    );
 }
 
 #[test]
 fn a_topic_is_created_once_every_partition_has_a_leader() {
-    let answers = vec![created(ErrorCode::None, None), unknown_topic(), orders(-1), orders(2)];
+    let responses = vec![created(ErrorCode::None, None), unknown_topic(), orders(-1), orders(2)];
     let line = "topic create orders --partitions 2 --replicas 3 --config retention.ms=1000";
-    let (reply, script) = run_script(line, answers);
-    assert_eq!(told(reply).0, "orders is created: 2 partitions, 3 replicas.");
-    assert_eq!((script.waits, script.asked.len()), (2, 4));
-    let Request::CreateTopics(request) = &script.asked[0].1 else { panic!("something else was asked") };
+    let (reply, script) = run_script(line, responses);
+    assert_eq!(expect_done(reply).0, "orders is created: 2 partitions, 3 replicas.");
+    assert_eq!((script.waits, script.requests.len()), (2, 4));
+    let Request::CreateTopics(request) = &script.requests[0].1 else { panic!("something else was asked") };
     let topic = &request.topics[0];
     assert_eq!((topic.num_partitions, topic.replication_factor, topic.configs.len()), (2, 3, 1));
 }
 
 #[test]
-fn errors_carry_kafkas_name_and_the_brokers_words() {
-    let answers = vec![created(ErrorCode::TopicAlreadyExists, Some("Topic 'orders' already exists."))];
-    let failed = reason(run_script("topic create orders", answers).0);
+fn errors_carry_kafkas_name_and_the_brokers_message() {
+    let responses = vec![created(ErrorCode::TopicAlreadyExists, Some("Topic 'orders' already exists."))];
+    let failed = expect_failure(run_script("topic create orders", responses).0);
     assert_eq!(failed, "orders: TOPIC_ALREADY_EXISTS: Topic 'orders' already exists.");
-    assert_eq!(reason(run_script("topic list", vec![]).0), "nobody answers");
+    assert_eq!(expect_failure(run_script("topic list", vec![]).0), "nobody answers");
 }
 
 #[test]
-fn errors_that_pass_are_tried_again_until_the_time_is_over() {
+fn retriable_errors_are_retried_until_the_timeout() {
     let not_controller = || created(ErrorCode::NotController, None);
-    let answers = vec![not_controller(), not_controller(), created(ErrorCode::None, None), orders(2)];
-    let (reply, script) = run_script("topic create orders", answers);
+    let responses = vec![not_controller(), not_controller(), created(ErrorCode::None, None), orders(2)];
+    let (reply, script) = run_script("topic create orders", responses);
     assert!(reply.is_done() && script.waits == 2);
     let (reply, _) = run_script("topic create orders", (0..9).map(|_| not_controller()).collect());
-    assert_eq!(reason(reply), "orders: NOT_CONTROLLER");
+    assert_eq!(expect_failure(reply), "orders: NOT_CONTROLLER");
 }
 
 #[test]
 fn replicas_by_hand_go_out_in_their_order() {
-    let answers = vec![created(ErrorCode::None, None), orders(2)];
-    let (_, script) = run_script("topic create orders --assignment 3:1,2:3", answers);
-    let Request::CreateTopics(request) = &script.asked[0].1 else { panic!("something else was asked") };
+    let responses = vec![created(ErrorCode::None, None), orders(2)];
+    let (_, script) = run_script("topic create orders --assignment 3:1,2:3", responses);
+    let Request::CreateTopics(request) = &script.requests[0].1 else { panic!("something else was asked") };
     let by_hand: Vec<Vec<i32>> = request.topics[0]
         .assignments
         .iter()
@@ -160,7 +163,7 @@ fn replicas_by_hand_go_out_in_their_order() {
 }
 
 #[test]
-fn settings_of_a_broker_are_asked_of_that_broker() {
+fn settings_of_a_broker_are_requested_from_that_broker() {
     let config = |name: &str, source| {
         DescribeConfigsResourceResult::default()
             .with_name(text(name))
@@ -168,11 +171,11 @@ fn settings_of_a_broker_are_asked_of_that_broker() {
             .with_config_source(source)
     };
     let result = DescribeConfigsResult::default().with_configs(vec![config("b", 4), config("a", 2), config("c", 5)]);
-    let answer = || Response::DescribeConfigs(DescribeConfigsResponse::default().with_results(vec![result.clone()]));
-    let (reply, script) = run_script("config describe broker 2", vec![answer()]);
-    assert_eq!(told(reply).0, "a = 1 (broker)\nb = 1 (start-up)");
-    assert_eq!(script.asked[0].0, Target::Broker(crate::protocol::ids::BrokerId(2)));
-    assert_eq!(told(run_script("config describe broker 2 --all", vec![answer()]).0).0.lines().count(), 3);
+    let response = || Response::DescribeConfigs(DescribeConfigsResponse::default().with_results(vec![result.clone()]));
+    let (reply, script) = run_script("config describe broker 2", vec![response()]);
+    assert_eq!(expect_done(reply).0, "a = 1 (broker)\nb = 1 (start-up)");
+    assert_eq!(script.requests[0].0, RequestTarget::Broker(crate::protocol::ids::BrokerId(2)));
+    assert_eq!(expect_done(run_script("config describe broker 2 --all", vec![response()]).0).0.lines().count(), 3);
 }
 
 #[test]
@@ -181,10 +184,13 @@ fn an_election_that_was_not_needed_is_no_error() {
     let results = ReplicaElectionResult::default()
         .with_topic(TopicName(text("orders")))
         .with_partition_result(vec![part(0, ErrorCode::ElectionNotNeeded), part(1, ErrorCode::None)]);
-    let answer = ElectLeadersResponse::default().with_replica_election_results(vec![results]);
-    let (reply, script) = run_script("elect preferred", vec![Response::ElectLeaders(answer)]);
-    assert_eq!(told(reply), ("orders-1: new leader.".to_owned(), json!({"elected": ["orders-1"], "unchanged": 1})));
-    let Request::ElectLeaders(request) = &script.asked[0].1 else { panic!("something else was asked") };
+    let response = ElectLeadersResponse::default().with_replica_election_results(vec![results]);
+    let (reply, script) = run_script("elect preferred", vec![Response::ElectLeaders(response)]);
+    assert_eq!(
+        expect_done(reply),
+        ("orders-1: new leader.".to_owned(), json!({"elected": ["orders-1"], "unchanged": 1}))
+    );
+    let Request::ElectLeaders(request) = &script.requests[0].1 else { panic!("something else was asked") };
     assert_eq!(request.topic_partitions, None, "all partitions");
 }
 
@@ -192,14 +198,14 @@ fn an_election_that_was_not_needed_is_no_error() {
 fn records_are_deleted_at_the_leader() {
     let part = DeleteRecordsPartitionResult::default().with_partition_index(1).with_low_watermark(40);
     let topic = DeleteRecordsTopicResult::default().with_partitions(vec![part]);
-    let answer = Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
-    let (reply, script) = run_script("topic delete-records orders-1 --before 40", vec![orders(2), answer]);
-    assert_eq!(told(reply).0, "orders-1 begins at offset 40 now.");
-    assert_eq!(script.asked[1].0, Target::Broker(crate::protocol::ids::BrokerId(2)));
+    let response = Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
+    let (reply, script) = run_script("topic delete-records orders-1 --before 40", vec![orders(2), response]);
+    assert_eq!(expect_done(reply).0, "orders-1 begins at offset 40 now.");
+    assert_eq!(script.requests[1].0, RequestTarget::Broker(crate::protocol::ids::BrokerId(2)));
 }
 
 #[test]
-fn the_quorum_is_told_in_a_table() {
+fn the_quorum_is_printed_as_a_table() {
     let state = |id, end| ReplicaState::default().with_replica_id(BrokerId(id)).with_log_end_offset(end);
     let part = PartitionData::default()
         .with_leader_id(BrokerId(2))
@@ -207,8 +213,9 @@ fn the_quorum_is_told_in_a_table() {
         .with_high_watermark(90)
         .with_current_voters(vec![state(1, 88), state(2, 91)])
         .with_observers(vec![state(4, 91)]);
-    let answer = DescribeQuorumResponse::default().with_topics(vec![TopicData::default().with_partitions(vec![part])]);
-    let (text, data) = told(run_script("quorum describe", vec![Response::DescribeQuorum(answer)]).0);
+    let response =
+        DescribeQuorumResponse::default().with_topics(vec![TopicData::default().with_partitions(vec![part])]);
+    let (text, data) = expect_done(run_script("quorum describe", vec![Response::DescribeQuorum(response)]).0);
     let expected = "leader 2 · epoch 4 · high watermark 90\n\
                     BROKER  ROLE      LOG END  BEHIND\n\
                     1       voter     88       3\n\
@@ -220,14 +227,14 @@ fn the_quorum_is_told_in_a_table() {
 
 #[test]
 fn other_commands_are_not_for_any_cluster() {
-    let mut script = Script { answers: VecDeque::new(), asked: Vec::new(), waits: 0 };
+    let mut script = ScriptedTransport { responses: VecDeque::new(), requests: Vec::new(), waits: 0 };
     for line in ["kill 2", "pause", "produce orders", "heal"] {
         assert_eq!(run(&parse_line(line).expect("a command"), &mut script), None, "{line}");
     }
 }
 
 #[test]
-fn members_whose_work_is_no_partition_are_told_too() {
+fn members_without_partitions_are_listed_too() {
     let coordinator = find_coordinator_response::Coordinator::default().with_node_id(BrokerId(2));
     let member = describe_groups_response::DescribedGroupMember::default()
         .with_member_id(text("w-1"))
@@ -238,60 +245,63 @@ fn members_whose_work_is_no_partition_are_told_too() {
             .with_protocol_type(text(kind))
             .with_members(vec![member.clone()])
     };
-    let answers = |kind: &str| {
+    let responses = |kind: &str| {
         vec![
             Response::FindCoordinator(FindCoordinatorResponse::default().with_coordinators(vec![coordinator.clone()])),
             Response::DescribeGroups(DescribeGroupsResponse::default().with_groups(vec![group(kind)])),
             Response::OffsetFetch(OffsetFetchResponse::default().with_groups(vec![Default::default()])),
         ]
     };
-    let (text, _) = told(run_script("group describe sinks", answers("connect")).0);
+    let (text, _) = expect_done(run_script("group describe sinks", responses("connect")).0);
     assert!(text.ends_with("1 member\nnothing committed\nmembers: worker"), "{text}");
-    let (text, _) = told(run_script("group describe app", answers("consumer")).0);
+    let (text, _) = expect_done(run_script("group describe app", responses("consumer")).0);
     assert!(text.ends_with("1 member\nnothing committed\nwithout a partition: worker"), "{text}");
 }
 
 #[test]
-fn a_command_that_is_driven_from_outside_asks_and_tells_the_same() {
+fn a_polled_command_has_the_same_requests_and_output() {
     let part = DeleteRecordsPartitionResult::default().with_partition_index(1).with_low_watermark(40);
     let topic = DeleteRecordsTopicResult::default().with_partitions(vec![part]);
     let deleted = Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
-    let answered = |response| Answer::Response(Box::new(response));
-    let leader = |id| Target::Broker(crate::protocol::ids::BrokerId(id));
-    let mut machine =
-        AdminMachine::new(parse_line("topic delete-records orders-1 --before 40").expect("a command"), 7, 5_000);
+    let respond = |response| RequestResult::Response(Box::new(response));
+    let leader = |id| RequestTarget::Broker(crate::protocol::ids::BrokerId(id));
+    let mut runner =
+        OperationRunner::new(parse_line("topic delete-records orders-1 --before 40").expect("a command"), 7, 5_000);
     let mut now_ms = 0;
     let mut ends = vec![
-        (Target::Any, answered(orders(-1))),
-        (Target::Any, answered(orders(2))),
-        (leader(2), Answer::Failed("connection reset".to_owned())),
+        (RequestTarget::Any, respond(orders(-1))),
+        (RequestTarget::Any, respond(orders(2))),
+        (leader(2), RequestResult::Failed("connection reset".to_owned())),
         // Another may lead now: all requests are repeated.
-        (Target::Any, answered(orders(3))),
-        (leader(3), answered(deleted)),
+        (RequestTarget::Any, respond(orders(3))),
+        (leader(3), respond(deleted)),
     ]
     .into_iter();
-    while machine.reply.is_none() {
-        let turn = machine.turn(now_ms);
-        now_ms = turn.wake_at_ms.unwrap_or(now_ms);
-        for call in turn.calls {
-            let (to, answer) = ends.next().expect("no further question");
+    while runner.reply.is_none() {
+        let output = runner.poll(now_ms);
+        now_ms = output.wake_at_ms.unwrap_or(now_ms);
+        for call in output.requests {
+            let (to, reply) = ends.next().expect("no further question");
             assert_eq!(call.to, to);
-            machine.answer(now_ms, call.id, answer);
+            runner.on_result(now_ms, call.id, reply);
         }
     }
-    assert_eq!(told(machine.reply.clone().expect("it is done")).0, "orders-1 begins at offset 40 now.");
-    assert_eq!((ends.next(), machine.next_call()), (None, 13));
+    assert_eq!(expect_done(runner.reply.clone().expect("it is done")).0, "orders-1 begins at offset 40 now.");
+    assert_eq!((ends.next(), runner.next_request_id()), (None, 13));
 }
 
 #[test]
-fn a_command_that_is_driven_from_outside_ends_when_its_time_is_over() {
-    let mut machine = AdminMachine::new(parse_line("topic delete-records orders-1").expect("a command"), 0, 5_000);
+fn a_polled_command_ends_at_its_deadline() {
+    let mut runner = OperationRunner::new(parse_line("topic delete-records orders-1").expect("a command"), 0, 5_000);
     let mut now_ms = 0;
-    while machine.reply.is_none() {
-        let turn = machine.turn(now_ms);
-        now_ms = turn.wake_at_ms.unwrap_or(now_ms);
-        turn.calls.into_iter().for_each(|call| machine.answer(now_ms, call.id, Answer::Response(Box::new(orders(-1)))));
+    while runner.reply.is_none() {
+        let output = runner.poll(now_ms);
+        now_ms = output.wake_at_ms.unwrap_or(now_ms);
+        output
+            .requests
+            .into_iter()
+            .for_each(|call| runner.on_result(now_ms, call.id, RequestResult::Response(Box::new(orders(-1)))));
     }
-    assert_eq!(reason(machine.reply.expect("it has ended")), "orders-1: LEADER_NOT_AVAILABLE");
+    assert_eq!(expect_failure(runner.reply.expect("it has ended")), "orders-1: LEADER_NOT_AVAILABLE");
     assert!((5_000..5_200).contains(&now_ms));
 }

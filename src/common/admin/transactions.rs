@@ -6,11 +6,14 @@
 //!
 //! Not here: transactional producers.
 
-use super::{Ask, PAUSE, Trouble, again, answer_to, broker_id, check, metadata, table, text};
-use crate::client::Target;
+use super::{
+    AdminError, RETRY_BACKOFF, Transport, broker_id, check_error, format_table, metadata, send_request, text,
+    with_retries,
+};
+use crate::client::RequestTarget;
 use crate::client::metadata::topic_name;
-use crate::common::language::{Partition, Reply, TransactionCommand};
-use crate::engine::time::span;
+use crate::common::language::{PartitionArg, Reply, TransactionCommand};
+use crate::engine::time::format_duration;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
 use crate::sorted::Sorting;
@@ -25,31 +28,35 @@ use kafka_protocol::messages::{
 use serde_json::{Value, json};
 
 /// The kind of key that is a transactional id.
-const TRANSACTION: i8 = 1;
+const TRANSACTION_KEY_TYPE: i8 = 1;
 
 /// The longest line, in characters.
 const LINE_CHARS: usize = 80;
 
 /// Runs a command about transactions.
-pub fn run(command: &TransactionCommand, ask: &mut dyn Ask) -> Reply {
+pub fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = match command {
-        TransactionCommand::List => again(ask, list),
-        TransactionCommand::Describe { name } => again(ask, |ask| describe(name, ask)),
-        TransactionCommand::Abort { name: Some(name), .. } => again(ask, |ask| abort(name, ask)),
+        TransactionCommand::List => with_retries(transport, list),
+        TransactionCommand::Describe { name } => with_retries(transport, |transport| describe(name, transport)),
+        TransactionCommand::Abort { name: Some(name), .. } => {
+            with_retries(transport, |transport| abort(name, transport))
+        }
         TransactionCommand::Abort { partition, start_offset, .. } => match (partition, start_offset) {
-            (Some(partition), Some(start)) => again(ask, |ask| abort_in(partition, *start, ask)),
-            _ => Err(Trouble::of("name a transactional id, or --partition and --start-offset")),
+            (Some(partition), Some(start)) => {
+                with_retries(transport, |transport| abort_hanging(partition, *start, transport))
+            }
+            _ => Err(AdminError::new("name a transactional id, or --partition and --start-offset")),
         },
     };
-    outcome.unwrap_or_else(|trouble| Reply::failed(trouble.told(ask)))
+    outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
 }
 
-fn list(ask: &mut dyn Ask) -> Result<Reply, Trouble> {
+fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let mut found = Vec::new();
-    for broker in metadata(None, ask)?.brokers {
-        let to = Target::Broker(broker_id(broker.node_id));
-        let response = answer_to!(ask, to, ListTransactions, ListTransactionsRequest::default())?;
-        check(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
+    for broker in metadata(None, transport)?.brokers {
+        let to = RequestTarget::Broker(broker_id(broker.node_id));
+        let response = send_request!(transport, to, ListTransactions, ListTransactionsRequest::default())?;
+        check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
     }
     found.order_by(|(a, _), (b, _)| a.transactional_id.cmp(&b.transactional_id));
@@ -72,31 +79,36 @@ fn list(ask: &mut dyn Ask) -> Result<Reply, Trouble> {
     });
     let data = Value::Array(data.collect());
     if rows.is_empty() {
-        return Ok(Reply::told("no transactional ids", data));
+        return Ok(Reply::with_data("no transactional ids", data));
     }
-    Ok(Reply::told(table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows), data))
+    Ok(Reply::with_data(format_table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows), data))
 }
 
 fn transactional_id(name: &str) -> TransactionalId {
     TransactionalId(text(name))
 }
 
-fn coordinator(name: &str, ask: &mut dyn Ask) -> Result<BrokerId, Trouble> {
-    let request = FindCoordinatorRequest::default().with_key_type(TRANSACTION).with_coordinator_keys(vec![text(name)]);
-    let response = answer_to!(ask, Target::Any, FindCoordinator, request)?;
-    let found = response.coordinators.into_iter().next().ok_or_else(|| Trouble::of("no coordinator was named"))?;
-    check(name, found.error_code, None)?;
+fn coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
+    let request =
+        FindCoordinatorRequest::default().with_key_type(TRANSACTION_KEY_TYPE).with_coordinator_keys(vec![text(name)]);
+    let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
+    let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
+    check_error(name, found.error_code, None)?;
     Ok(broker_id(found.node_id))
 }
 
-fn described(name: &str, coordinator: BrokerId, ask: &mut dyn Ask) -> Result<TransactionState, Trouble> {
+fn fetch_state(
+    name: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<TransactionState, AdminError> {
     let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![transactional_id(name)]);
-    let response = answer_to!(ask, Target::Broker(coordinator), DescribeTransactions, request)?;
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeTransactions, request)?;
     let found = response.transaction_states.into_iter().next();
-    let found = found.ok_or_else(|| Trouble::of("the transactional id is not described"))?;
+    let found = found.ok_or_else(|| AdminError::new("the transactional id is not described"))?;
     match ErrorCode::from_code(found.error_code) {
-        ErrorCode::TransactionalIdNotFound => Err(Trouble::of(format!("there is no transactional id {name}"))),
-        _ => check(name, found.error_code, None).map(|()| found),
+        ErrorCode::TransactionalIdNotFound => Err(AdminError::new(format!("there is no transactional id {name}"))),
+        _ => check_error(name, found.error_code, None).map(|()| found),
     }
 }
 
@@ -110,20 +122,20 @@ fn partitions_of(state: &TransactionState) -> Vec<String> {
     names
 }
 
-fn describe(name: &str, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
-    let coordinator = coordinator(name, ask)?;
-    let state = described(name, coordinator, ask)?;
+fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let coordinator = coordinator(name, transport)?;
+    let state = fetch_state(name, coordinator, transport)?;
     let partitions = partitions_of(&state);
     let mut lines = vec![format!(
         "{name}: {} · producer {} · epoch {} · coordinator {coordinator} · timeout {}",
         state.transaction_state.as_str(),
         state.producer_id.0,
         state.producer_epoch,
-        span(u64::try_from(state.transaction_timeout_ms).unwrap_or(0)),
+        format_duration(u64::try_from(state.transaction_timeout_ms).unwrap_or(0)),
     )];
     lines.push(match partitions.is_empty() {
         true => "no partitions".to_owned(),
-        false => folded("partitions:", &partitions),
+        false => wrap_words("partitions:", &partitions),
     });
     let data = json!({
         "transactional_id": name, "state": state.transaction_state.as_str(), "producer_id": state.producer_id.0,
@@ -131,11 +143,11 @@ fn describe(name: &str, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
         "timeout_ms": state.transaction_timeout_ms, "started_at_ms": state.transaction_start_time_ms,
         "partitions": partitions,
     });
-    Ok(Reply::told(lines.join("\n"), data))
+    Ok(Reply::with_data(lines.join("\n"), data))
 }
 
 /// A heading and words, wrapped at 80 columns.
-fn folded(heading: &str, words: &[String]) -> String {
+fn wrap_words(heading: &str, words: &[String]) -> String {
     let mut lines = vec![heading.to_owned()];
     for word in words {
         let line = lines.last_mut().expect("it begins with one");
@@ -150,12 +162,12 @@ fn folded(heading: &str, words: &[String]) -> String {
 }
 
 /// Aborts an open transaction as a restarted producer does.
-fn abort(name: &str, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
-    let coordinator = coordinator(name, ask)?;
-    let state = described(name, coordinator, ask)?;
+fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let coordinator = coordinator(name, transport)?;
+    let state = fetch_state(name, coordinator, transport)?;
     if state.transaction_state.as_str() != "Ongoing" {
         let is = state.transaction_state.as_str();
-        return Err(Trouble::of(format!("{name} has no open transaction: it is {is}")));
+        return Err(AdminError::new(format!("{name} has no open transaction: it is {is}")));
     }
     let request = InitProducerIdRequest::default()
         .with_transactional_id(Some(transactional_id(name)))
@@ -163,40 +175,43 @@ fn abort(name: &str, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
         .with_producer_id(ProducerId(-1))
         .with_producer_epoch(-1);
     loop {
-        let response = answer_to!(ask, Target::Broker(coordinator), InitProducerId, request.clone())?;
+        let response = send_request!(transport, RequestTarget::Broker(coordinator), InitProducerId, request.clone())?;
         match ErrorCode::from_code(response.error_code) {
             // The abort is under way.
-            ErrorCode::ConcurrentTransactions if ask.wait(PAUSE) => {}
+            ErrorCode::ConcurrentTransactions if transport.wait(RETRY_BACKOFF) => {}
             _ => {
-                check(name, response.error_code, None)?;
+                check_error(name, response.error_code, None)?;
                 let text = format!("The transaction of {name} is aborted, and its producer fenced.");
-                return Ok(Reply::told(text, json!({"transactional_id": name, "partitions": partitions_of(&state)})));
+                return Ok(Reply::with_data(
+                    text,
+                    json!({"transactional_id": name, "partitions": partitions_of(&state)}),
+                ));
             }
         }
     }
 }
 
 /// Aborts a transaction in one partition, without its coordinator.
-fn abort_in(partition: &Partition, start: i64, ask: &mut dyn Ask) -> Result<Reply, Trouble> {
+fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let name = partition.to_string();
-    let topics = metadata(Some(&partition.topic), ask)?.topics;
+    let topics = metadata(Some(&partition.topic), transport)?.topics;
     let found = topics.iter().flat_map(|topic| &topic.partitions);
     let found = found.into_iter().find(|found| found.partition_index == partition.partition);
-    let leader = found.ok_or_else(|| Trouble::of(format!("there is no partition {name}")))?.leader_id;
+    let leader = found.ok_or_else(|| AdminError::new(format!("there is no partition {name}")))?.leader_id;
     if leader.0 < 0 {
-        return Err(Trouble::passing(format!("{name} has no leader")));
+        return Err(AdminError::retriable(format!("{name} has no leader")));
     }
-    let to = Target::Broker(broker_id(leader));
+    let to = RequestTarget::Broker(broker_id(leader));
     let topic = TopicRequest::default()
         .with_name(topic_name(&partition.topic))
         .with_partition_indexes(vec![partition.partition]);
     let request = DescribeProducersRequest::default().with_topics(vec![topic]);
-    let response = answer_to!(ask, to, DescribeProducers, request)?;
-    let told = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
-    let told = told.ok_or_else(|| Trouble::of(format!("{name} is not described")))?;
-    check(&name, told.error_code, told.error_message.as_ref())?;
-    let producer = told.active_producers.iter().find(|producer| producer.current_txn_start_offset == start);
-    let producer = producer.ok_or_else(|| Trouble::of(format!("no transaction of {name} begins at {start}")))?;
+    let response = send_request!(transport, to, DescribeProducers, request)?;
+    let producers = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
+    let producers = producers.ok_or_else(|| AdminError::new(format!("{name} is not described")))?;
+    check_error(&name, producers.error_code, producers.error_message.as_ref())?;
+    let producer = producers.active_producers.iter().find(|producer| producer.current_txn_start_offset == start);
+    let producer = producer.ok_or_else(|| AdminError::new(format!("no transaction of {name} begins at {start}")))?;
     let topic = WritableTxnMarkerTopic::default()
         .with_name(topic_name(&partition.topic))
         .with_partition_indexes(vec![partition.partition]);
@@ -207,11 +222,11 @@ fn abort_in(partition: &Partition, start: i64, ask: &mut dyn Ask) -> Result<Repl
         .with_transaction_result(false)
         .with_topics(vec![topic]);
     let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
-    let response = answer_to!(ask, to, WriteTxnMarkers, request)?;
+    let response = send_request!(transport, to, WriteTxnMarkers, request)?;
     let results = response.markers.iter().flat_map(|marker| &marker.topics).flat_map(|topic| &topic.partitions);
     for result in results {
-        check(&name, result.error_code, None)?;
+        check_error(&name, result.error_code, None)?;
     }
     let text = format!("The transaction that begins at {start} in {name} is aborted.");
-    Ok(Reply::told(text, json!({"partition": name, "start_offset": start, "producer_id": producer.producer_id.0})))
+    Ok(Reply::with_data(text, json!({"partition": name, "start_offset": start, "producer_id": producer.producer_id.0})))
 }

@@ -1,16 +1,16 @@
-//! Files and pipes from users, as editors, Windows and spreadsheets write them: text ([`Decoded`]) and rows of tables ([`Rows`]).
+//! Files and pipes from users, as editors, Windows and spreadsheets write them: text ([`DecodingReader`]) and rows of tables ([`CsvRows`]).
 //!
 //! All code that reads a user's file uses this module, so a file that works in one place works everywhere.
 //!
 //! Not here: the meaning of the text.
 
-mod cells;
-mod decoded;
+mod csv_normalizer;
+mod csv_rows;
+mod encoding;
 mod json;
-pub mod queries;
-mod rows;
+pub mod saved_queries;
 
 pub use csv::ByteRecord;
-pub use decoded::{Decoded, Encoding, text};
-pub use json::{Fields, from_hex};
-pub use rows::{Both, Rows, name_of};
+pub use csv_rows::{CsvRows, MixedSeparators, column_name};
+pub use encoding::{DecodingReader, Encoding, as_utf8};
+pub use json::{OrderedFields, from_hex};

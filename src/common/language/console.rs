@@ -2,8 +2,8 @@
 //!
 //! Not here: the names of themes, lessons and pictures, which only the console knows (`tui/commands.rs`).
 
-use super::verbs::Switch;
-use super::{Command, Partition};
+use super::subcommands::OnOff;
+use super::{Command, PartitionArg};
 use clap::{Subcommand, ValueEnum};
 use std::path::PathBuf;
 
@@ -18,7 +18,7 @@ pub enum ConsoleCommand {
     /// Use the mouse in the console, or leave it to the terminal
     Mouse {
         /// on or off
-        state: Switch,
+        state: OnOff,
     },
     /// Save a screenshot
     Screenshot {
@@ -57,19 +57,19 @@ pub enum ConsoleCommand {
     /// Show or hide the legend
     Legend {
         /// on or off
-        state: Switch,
+        state: OnOff,
     },
     /// Turn animations on or off
     Motion {
         /// on or off
-        state: Switch,
+        state: OnOff,
     },
     /// Open the Partition screen
     Xray {
         /// The partition; the default is the selected one
-        partition: Option<Partition>,
+        partition: Option<PartitionArg>,
         /// The first offset to show
-        #[arg(long, value_name = "N", value_parser = offset)]
+        #[arg(long, value_name = "N", value_parser = parse_offset)]
         offset: Option<i64>,
     },
     /// Query topics with SQL
@@ -98,8 +98,8 @@ pub enum ConsoleCommand {
 }
 
 impl ConsoleCommand {
-    /// Whether it changes the picture alone: no file, and nothing ends with it.
-    pub fn only_reads(&self) -> bool {
+    /// Whether it changes only the display: it writes no file and ends nothing.
+    pub fn is_read_only(&self) -> bool {
         use ConsoleCommand::{Keep, Quit, Record, Save, Screenshot};
         !matches!(self, Screenshot { .. } | Record { .. } | Keep { .. } | Save { .. } | Quit)
     }
@@ -124,7 +124,7 @@ pub enum ClientKind {
 
 impl ClientKind {
     /// The name of its settings file in a user's folder.
-    pub fn file(self) -> &'static str {
+    pub fn settings_file_name(self) -> &'static str {
         match self {
             ClientKind::Java => "client.properties",
             ClientKind::Librdkafka => "librdkafka.conf",
@@ -150,7 +150,7 @@ pub enum SortOrder {
 }
 
 /// An offset as people write it: `12,840`.
-fn offset(text: &str) -> Result<i64, String> {
+fn parse_offset(text: &str) -> Result<i64, String> {
     text.replace(',', "").parse().map_err(|_| "a number is expected: 12840".to_owned())
 }
 
@@ -160,8 +160,8 @@ impl Command {
         ConsoleCommand::augment_subcommands(clap::Command::default()).find_subcommand(verb).is_some()
     }
 
-    /// Whether `ctl` has a verb too that is about a console: it writes the file where it is called.
-    pub fn is_of_both(verb: &str) -> bool {
+    /// Whether `ctl` has this console command too: it writes the file where it is called.
+    pub fn is_shared_with_ctl(verb: &str) -> bool {
         verb == "keep"
     }
 
@@ -171,7 +171,7 @@ impl Command {
     }
 
     /// The error for a command of the console that is sent to a cluster, with what does the same elsewhere.
-    pub fn only_in_console(&self) -> String {
+    pub fn console_only_error(&self) -> String {
         let elsewhere = match self {
             Command::Console(ConsoleCommand::Sql { .. }) => ", and in a shell use `kafkarium sql`",
             Command::Console(ConsoleCommand::Learn { .. }) => ", and in a shell use `kafkarium play`",

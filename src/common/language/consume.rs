@@ -5,10 +5,10 @@
 //!
 //! Not here: the arguments that `kafkarium consume` has too (`verbs`).
 
-use super::display::Line;
+use super::display::LineBuilder;
 use super::reply::Reply;
+use super::subcommands::{ConsumeOptions, GroupProtocol};
 use super::values::Rate;
-use super::verbs::{Consume, GroupProtocol};
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand, ValueEnum};
 use serde_json::json;
 
@@ -16,15 +16,15 @@ use serde_json::json;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConsumeCommand {
     /// Read records.
-    Records(Consume),
+    Records(ConsumeOptions),
     /// Join a group and stay in it.
-    Join(Box<Join>),
+    Join(Box<BackgroundConsumer>),
     /// Let members leave their group in order; all that were started here, if none is named.
     Stop {
         /// What `--name` said.
         name: Option<String>,
     },
-    /// End a member's process without a word to anybody.
+    /// Kill a member without leaving its group.
     Kill {
         /// What `--name` said.
         name: String,
@@ -67,7 +67,7 @@ pub enum Acknowledgement {
 }
 
 impl Acknowledgement {
-    fn word(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
             Acknowledgement::Accept => "accept",
             Acknowledgement::Release => "release",
@@ -76,11 +76,11 @@ impl Acknowledgement {
     }
 }
 
-/// A member that stays.
+/// A consumer that joins a group and keeps running in the background.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Join {
+pub struct BackgroundConsumer {
     /// What it reads, and as what.
-    pub consume: Consume,
+    pub consume: ConsumeOptions,
     /// What it is called, and calls itself.
     pub name: String,
     /// How many records it processes at most.
@@ -89,7 +89,7 @@ pub struct Join {
 
 /// What can follow `consume` instead of a topic.
 #[derive(Subcommand)]
-enum ConsumeVerb {
+enum ConsumeSubcommand {
     /// Stop a background reader: it leaves its group
     Stop {
         /// The reader's name; the default is all
@@ -150,7 +150,7 @@ impl Args for ConsumeCommand {
             .value_parser(clap::value_parser!(Rate))
             .help_heading("Consumer group")
             .help("Process at most this many records");
-        ConsumeVerb::augment_subcommands(Consume::augment_args(command).arg(name).arg(rate))
+        ConsumeSubcommand::augment_subcommands(ConsumeOptions::augment_args(command).arg(name).arg(rate))
             .args_conflicts_with_subcommands(true)
             .subcommand_negates_reqs(true)
     }
@@ -162,20 +162,20 @@ impl Args for ConsumeCommand {
 impl FromArgMatches for ConsumeCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ConsumeCommand, Error> {
         if matches.subcommand_name().is_none() {
-            let consume = Consume::from_arg_matches(matches)?;
+            let consume = ConsumeOptions::from_arg_matches(matches)?;
             let rate = matches.get_one::<Rate>("rate").copied();
             return Ok(match matches.get_one::<String>("reader") {
-                Some(name) => ConsumeCommand::Join(Box::new(Join { consume, name: name.clone(), rate })),
+                Some(name) => ConsumeCommand::Join(Box::new(BackgroundConsumer { consume, name: name.clone(), rate })),
                 None => ConsumeCommand::Records(consume),
             });
         }
-        Ok(match ConsumeVerb::from_arg_matches(matches)? {
-            ConsumeVerb::Stop { name } => ConsumeCommand::Stop { name },
-            ConsumeVerb::Kill { name } => ConsumeCommand::Kill { name },
-            ConsumeVerb::Pause { name } => ConsumeCommand::Pause { name },
-            ConsumeVerb::Resume { name } => ConsumeCommand::Resume { name },
-            ConsumeVerb::Slow { name, rate } => ConsumeCommand::Slow { name, rate },
-            ConsumeVerb::Acknowledge { name, with } => ConsumeCommand::Acknowledge { name, with },
+        Ok(match ConsumeSubcommand::from_arg_matches(matches)? {
+            ConsumeSubcommand::Stop { name } => ConsumeCommand::Stop { name },
+            ConsumeSubcommand::Kill { name } => ConsumeCommand::Kill { name },
+            ConsumeSubcommand::Pause { name } => ConsumeCommand::Pause { name },
+            ConsumeSubcommand::Resume { name } => ConsumeCommand::Resume { name },
+            ConsumeSubcommand::Slow { name, rate } => ConsumeCommand::Slow { name, rate },
+            ConsumeSubcommand::Acknowledge { name, with } => ConsumeCommand::Acknowledge { name, with },
         })
     }
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
@@ -184,9 +184,9 @@ impl FromArgMatches for ConsumeCommand {
     }
 }
 
-impl Join {
-    /// What is said when it begins.
-    pub fn sentence(&self) -> String {
+impl BackgroundConsumer {
+    /// The message after the consumer has started.
+    pub fn started_message(&self) -> String {
         let group = self.consume.membership.group.as_deref().unwrap_or_default();
         let (name, topic) = (&self.name, &self.consume.topic);
         let kind = if self.consume.membership.protocol == GroupProtocol::Share { "share group" } else { "group" };
@@ -209,16 +209,16 @@ impl ConsumeCommand {
         }
     }
 
-    /// What is said when members were told to leave: the one that was meant, or all.
-    pub fn stopped(meant: Option<&str>, names: &[String]) -> Reply {
-        match (meant, names) {
+    /// The reply after the requested consumer, or all consumers, were stopped.
+    pub fn stopped_reply(requested: Option<&str>, names: &[String]) -> Reply {
+        match (requested, names) {
             (Some(name), []) => Reply::failed(format!("no reader {name} runs")),
             (None, []) => Reply::done("no reader runs"),
-            (_, names) => Reply::told(format!("stopped {}", names.join(", ")), json!({ "stopped": names })),
+            (_, names) => Reply::with_data(format!("stopped {}", names.join(", ")), json!({ "stopped": names })),
         }
     }
 
-    /// What takes it back.
+    /// The command that reverts this one.
     pub(super) fn undo(&self) -> Option<ConsumeCommand> {
         match self {
             ConsumeCommand::Join(join) => Some(ConsumeCommand::Stop { name: Some(join.name.clone()) }),
@@ -236,18 +236,22 @@ impl ConsumeCommand {
         }
     }
 
-    pub(super) fn line(&self) -> Line {
+    pub(super) fn to_line(&self) -> LineBuilder {
         match self {
             ConsumeCommand::Records(consume) => super::display::consume(consume),
             ConsumeCommand::Join(join) => {
                 super::display::consume(&join.consume).flag("--name", &join.name).optional("--rate", join.rate)
             }
-            ConsumeCommand::Stop { name } => name.iter().fold(Line::new("consume stop"), |line, name| line.word(name)),
-            ConsumeCommand::Kill { name } => Line::new("consume kill").word(name),
-            ConsumeCommand::Pause { name } => Line::new("consume pause").word(name),
-            ConsumeCommand::Resume { name } => Line::new("consume resume").word(name),
-            ConsumeCommand::Slow { name, rate } => Line::new("consume slow").word(name).word(&rate.to_string()),
-            ConsumeCommand::Acknowledge { name, with } => Line::new("consume acknowledge").word(name).word(with.word()),
+            ConsumeCommand::Stop { name } => {
+                name.iter().fold(LineBuilder::new("consume stop"), |line, name| line.word(name))
+            }
+            ConsumeCommand::Kill { name } => LineBuilder::new("consume kill").word(name),
+            ConsumeCommand::Pause { name } => LineBuilder::new("consume pause").word(name),
+            ConsumeCommand::Resume { name } => LineBuilder::new("consume resume").word(name),
+            ConsumeCommand::Slow { name, rate } => LineBuilder::new("consume slow").word(name).word(&rate.to_string()),
+            ConsumeCommand::Acknowledge { name, with } => {
+                LineBuilder::new("consume acknowledge").word(name).word(with.name())
+            }
         }
     }
 }

@@ -2,22 +2,22 @@
 //!
 //! Invariant: the line parses to the same command. Defaults are left out, and words are quoted where a shell needs it.
 //!
-//! Not here: the format of values (`values.rs`, `who.rs`, `predicate.rs`).
+//! Not here: the format of values (`values.rs`, `broker_selector.rs`, `predicate.rs`).
 
-use super::values::{LinkSpec, Setting, duration_text};
-use super::verbs::{
-    BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, Consume, DiskCommand, DropCommand, ElectCommand,
-    GroupCommand, GroupProtocol, LinkCommand, Membership, MessageCommand, Moving, Produce, ProduceCommand,
-    QuorumCommand, ReassignCommand, ResetTo, Switch, TopicCommand, TransactionCommand,
+use super::subcommands::{
+    AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConsumeOptions, DiskCommand, DropCommand,
+    ElectCommand, GroupCommand, GroupOptions, GroupProtocol, LinkCommand, MessageCommand, OnOff, ProduceCommand,
+    ProduceOptions, QuorumCommand, ReassignCommand, ReassignOptions, TopicCommand, TransactionCommand,
 };
-use super::{ClientKind, Command, ConsoleCommand, Partition, values};
+use super::values::{LinkSpec, Setting, duration_argument};
+use super::{ClientKind, Command, ConsoleCommand, PartitionArg, values};
 use crate::common::language::Acks;
 use clap::ValueEnum;
 use std::fmt;
 use std::time::Duration;
 
 /// A line under construction.
-pub(super) struct Line {
+pub(super) struct LineBuilder {
     verb: String,
     /// Words without a flag, not yet quoted.
     words: Vec<String>,
@@ -37,25 +37,25 @@ pub(super) fn quote(text: &str) -> String {
     quoted.unwrap_or_else(|_| text.to_owned())
 }
 
-impl Line {
-    pub(super) fn new(verb: &str) -> Line {
-        Line { verb: verb.to_owned(), words: Vec::new(), flags: Vec::new() }
+impl LineBuilder {
+    pub(super) fn new(verb: &str) -> LineBuilder {
+        LineBuilder { verb: verb.to_owned(), words: Vec::new(), flags: Vec::new() }
     }
 
     /// Words of a value that is written without quotes.
-    pub(super) fn words(mut self, words: impl fmt::Display) -> Line {
+    pub(super) fn words(mut self, words: impl fmt::Display) -> LineBuilder {
         self.words.extend(words.to_string().split_whitespace().map(str::to_owned));
         self
     }
 
     /// One word of any text.
-    pub(super) fn word(mut self, text: &str) -> Line {
+    pub(super) fn word(mut self, text: &str) -> LineBuilder {
         self.words.push(text.to_owned());
         self
     }
 
     /// A flag with a value of any text.
-    pub(super) fn flag(mut self, flag: &str, value: impl fmt::Display) -> Line {
+    pub(super) fn flag(mut self, flag: &str, value: impl fmt::Display) -> LineBuilder {
         let value = value.to_string();
         // What begins with a dash would be taken for another flag.
         let dashed = value.starts_with('-');
@@ -63,30 +63,30 @@ impl Line {
         self
     }
 
-    pub(super) fn optional(self, flag: &str, value: Option<impl fmt::Display>) -> Line {
+    pub(super) fn optional(self, flag: &str, value: Option<impl fmt::Display>) -> LineBuilder {
         match value {
             Some(value) => self.flag(flag, value),
             None => self,
         }
     }
 
-    fn each<T: fmt::Display>(self, flag: &str, values: &[T]) -> Line {
+    fn repeated_flag<T: fmt::Display>(self, flag: &str, values: &[T]) -> LineBuilder {
         values.iter().fold(self, |line, value| line.flag(flag, value))
     }
 
-    pub(super) fn switch(mut self, flag: &str, on: bool) -> Line {
+    pub(super) fn switch(mut self, flag: &str, on: bool) -> LineBuilder {
         if on {
             self.flags.push(flag.to_owned());
         }
         self
     }
 
-    fn partitions(self, partitions: &[Partition]) -> Line {
+    fn partitions(self, partitions: &[PartitionArg]) -> LineBuilder {
         partitions.iter().fold(self, |line, partition| line.word(&partition.to_string()))
     }
 
-    fn moving(self, moving: &Moving) -> Line {
-        let Moving { plan, throttle, batch } = moving;
+    fn reassign_options(self, moving: &ReassignOptions) -> LineBuilder {
+        let ReassignOptions { plan, throttle, batch } = moving;
         self.switch("--plan", *plan).optional("--throttle", *throttle).optional("--batch", *batch)
     }
 
@@ -110,94 +110,101 @@ impl fmt::Display for Command {
     }
 }
 
-fn line(command: &Command) -> Line {
+fn line(command: &Command) -> LineBuilder {
     match command {
-        Command::Stop { who } => Line::new("stop").words(who),
-        Command::Kill { who } => Line::new("kill").words(who),
-        Command::Powerloss { who } => Line::new("powerloss").words(who),
-        Command::Wipe { who } => Line::new("wipe").words(who),
-        Command::Suspend { who } => Line::new("suspend").words(who),
-        Command::Resume { who } => Line::new("resume").words(who),
-        Command::Start { who } => Line::new("start").words(who),
-        Command::Restart { who } => Line::new("restart").words(who),
-        Command::Broker(BrokerCommand::Add) => Line::new("broker add"),
-        Command::Broker(BrokerCommand::Remove { who }) => Line::new("broker remove").words(who),
-        Command::Broker(BrokerCommand::List) => Line::new("broker list"),
-        Command::Pause => Line::new("pause"),
-        Command::Run { far } => Line::new("run").words(far),
+        Command::Stop { who: brokers } => LineBuilder::new("stop").words(brokers),
+        Command::Kill { who: brokers } => LineBuilder::new("kill").words(brokers),
+        Command::Powerloss { who: brokers } => LineBuilder::new("powerloss").words(brokers),
+        Command::Wipe { who: brokers } => LineBuilder::new("wipe").words(brokers),
+        Command::Suspend { who: brokers } => LineBuilder::new("suspend").words(brokers),
+        Command::Resume { who: brokers } => LineBuilder::new("resume").words(brokers),
+        Command::Start { who: brokers } => LineBuilder::new("start").words(brokers),
+        Command::Restart { who: brokers } => LineBuilder::new("restart").words(brokers),
+        Command::Broker(BrokerCommand::Add) => LineBuilder::new("broker add"),
+        Command::Broker(BrokerCommand::Remove { who: brokers }) => LineBuilder::new("broker remove").words(brokers),
+        Command::Broker(BrokerCommand::List) => LineBuilder::new("broker list"),
+        Command::Pause => LineBuilder::new("pause"),
+        Command::Run { far } => LineBuilder::new("run").words(far),
         Command::Step { count, back, message } => step(*count, *back, message.as_deref()),
         Command::Rewind { by, to, violation, end } => rewind(*by, *to, *violation, *end),
-        Command::Branch => Line::new("branch"),
-        Command::Speed { speed } => Line::new("speed").words(speed),
+        Command::Branch => LineBuilder::new("branch"),
+        Command::Speed { speed } => LineBuilder::new("speed").words(speed),
         Command::Link(command) => link(command),
         Command::Drop(DropCommand::Next { traffic, broker, count }) => {
-            let line = Line::new("drop next").words(traffic).optional("--broker", *broker);
+            let line = LineBuilder::new("drop next").words(traffic).optional("--broker", *broker);
             if *count == 1 { line } else { line.flag("--count", count) }
         }
         Command::Message(command) => message(command),
-        Command::Break { api: Some(api), off } => Line::new("break").words(api).switch("--off", *off),
-        Command::Break { api: None, off } => Line::new("break").switch("--off", *off),
+        Command::Break { api: Some(api), off } => LineBuilder::new("break").words(api).switch("--off", *off),
+        Command::Break { api: None, off } => LineBuilder::new("break").switch("--off", *off),
         Command::Disk(command) => disk(command),
-        Command::Clock(ClockCommand::Skew(ClockSkew { who, skew })) => Line::new("clock skew").words(who).words(skew),
-        Command::Cert(command) => command.line(),
-        Command::User(command) => command.line(),
-        Command::Plant { bug } => Line::new("plant").words(bug),
-        Command::Chaos { seed, lasts } => {
-            Line::new("chaos").optional("--seed", *seed).flag("--for", duration_text(*lasts))
+        Command::Clock(ClockCommand::Skew(ClockSkew { brokers, skew })) => {
+            LineBuilder::new("clock skew").words(brokers).words(skew)
         }
-        Command::Heal => Line::new("heal"),
-        Command::Demo => Line::new("demo"),
-        Command::Undo => Line::new("undo"),
+        Command::Cert(command) => command.to_line(),
+        Command::User(command) => command.to_line(),
+        Command::Plant { bug } => LineBuilder::new("plant").words(bug),
+        Command::Chaos { seed, lasts } => {
+            LineBuilder::new("chaos").optional("--seed", *seed).flag("--for", duration_argument(*lasts))
+        }
+        Command::Heal => LineBuilder::new("heal"),
+        Command::Demo => LineBuilder::new("demo"),
+        Command::Undo => LineBuilder::new("undo"),
         Command::Topic(command) => topic(command),
         Command::Config(command) => config(command),
         Command::Reassign(command) => reassign(command),
-        Command::Drain { who, leaders, moving } => {
-            Line::new("drain").words(who).switch("--leaders", *leaders).moving(moving)
+        Command::Drain { who: brokers, leaders, moving } => {
+            LineBuilder::new("drain").words(brokers).switch("--leaders", *leaders).reassign_options(moving)
         }
         Command::Spread { topics, moving } => {
-            topics.iter().fold(Line::new("spread"), |line, topic| line.word(topic)).moving(moving)
+            topics.iter().fold(LineBuilder::new("spread"), |line, topic| line.word(topic)).reassign_options(moving)
         }
         Command::Elect(command) => elect(command),
         Command::Group(command) => group(command),
         Command::Transaction(command) => transaction(command),
-        Command::Acl(command) => command.line(),
-        Command::Quota(command) => command.line(),
-        Command::Quorum(QuorumCommand::Describe) => Line::new("quorum describe"),
-        Command::Produce(ProduceCommand::Stop { name }) => given(Line::new("produce stop"), name.as_deref()),
+        Command::Acl(command) => command.to_line(),
+        Command::Quota(command) => command.to_line(),
+        Command::Quorum(QuorumCommand::Describe) => LineBuilder::new("quorum describe"),
+        Command::Produce(ProduceCommand::Stop { name }) => {
+            with_optional_word(LineBuilder::new("produce stop"), name.as_deref())
+        }
         Command::Produce(ProduceCommand::Records(records)) => produce(records),
-        Command::Consume(command) => command.line(),
+        Command::Consume(command) => command.to_line(),
         Command::Wait { predicate, within } => {
-            Line::new("wait").words(predicate).flag("--within", duration_text(*within))
+            LineBuilder::new("wait").words(predicate).flag("--within", duration_argument(*within))
         }
-        Command::Status => Line::new("status"),
+        Command::Status => LineBuilder::new("status"),
         Command::Pipelines { name, tapping } => {
-            tapping.write(name.iter().fold(Line::new("pipelines"), |line, name| line.word(name)))
+            tapping.append_args(name.iter().fold(LineBuilder::new("pipelines"), |line, name| line.word(name)))
         }
-        Command::Expect { predicate } => Line::new("expect").words(predicate),
+        Command::Expect { predicate } => LineBuilder::new("expect").words(predicate),
         Command::Console(command) => console(command),
     }
 }
 
 /// A line with one word more, if there is one.
-fn given(line: Line, word: Option<&str>) -> Line {
-    word.into_iter().fold(line, Line::word)
+fn with_optional_word(line: LineBuilder, word: Option<&str>) -> LineBuilder {
+    word.into_iter().fold(line, LineBuilder::word)
 }
 
-fn elect(command: &ElectCommand) -> Line {
+fn elect(command: &ElectCommand) -> LineBuilder {
     match command {
-        ElectCommand::Preferred { partitions } => Line::new("elect preferred").partitions(partitions),
-        ElectCommand::Align => Line::new("elect align"),
-        ElectCommand::Unclean { partitions } => Line::new("elect unclean").partitions(partitions),
+        ElectCommand::Preferred { partitions } => LineBuilder::new("elect preferred").partitions(partitions),
+        ElectCommand::Align => LineBuilder::new("elect align"),
+        ElectCommand::Unclean { partitions } => LineBuilder::new("elect unclean").partitions(partitions),
     }
 }
 
-fn rewind(by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> Line {
-    let line = by.map_or_else(|| Line::new("rewind"), |by| Line::new("rewind").word(&values::duration_text(by)));
-    line.optional("--to", to.map(values::duration_text)).switch("--violation", violation).switch("--end", end)
+fn rewind(by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> LineBuilder {
+    let line = by.map_or_else(
+        || LineBuilder::new("rewind"),
+        |by| LineBuilder::new("rewind").word(&values::duration_argument(by)),
+    );
+    line.optional("--to", to.map(values::duration_argument)).switch("--violation", violation).switch("--end", end)
 }
 
-fn step(count: u64, back: bool, message: Option<&str>) -> Line {
-    let line = if count == 1 { Line::new("step") } else { Line::new("step").word(&count.to_string()) };
+fn step(count: u64, back: bool, message: Option<&str>) -> LineBuilder {
+    let line = if count == 1 { LineBuilder::new("step") } else { LineBuilder::new("step").word(&count.to_string()) };
     let line = line.switch("--back", back);
     match message {
         Some("") => line.switch("--message", true),
@@ -205,20 +212,22 @@ fn step(count: u64, back: bool, message: Option<&str>) -> Line {
     }
 }
 
-fn message(command: &MessageCommand) -> Line {
+fn message(command: &MessageCommand) -> LineBuilder {
     match command {
-        MessageCommand::Deliver { id } => Line::new("message deliver").words(id),
-        MessageCommand::Drop { id } => Line::new("message drop").words(id),
-        MessageCommand::Delay { id, by } => Line::new("message delay").words(id).word(&values::duration_text(*by)),
+        MessageCommand::Deliver { id } => LineBuilder::new("message deliver").words(id),
+        MessageCommand::Drop { id } => LineBuilder::new("message drop").words(id),
+        MessageCommand::Delay { id, by } => {
+            LineBuilder::new("message delay").words(id).word(&values::duration_argument(*by))
+        }
     }
 }
 
-fn link(command: &LinkCommand) -> Line {
-    let line = |verb: &str, link: &LinkSpec| Line::new("link").words(verb).words(link);
+fn link(command: &LinkCommand) -> LineBuilder {
+    let line = |verb: &str, link: &LinkSpec| LineBuilder::new("link").words(verb).words(link);
     match command {
         LinkCommand::Cut { link } => line("cut", link),
         LinkCommand::Delay { link, by, jitter } => {
-            line("delay", link).words(duration_text(*by)).optional("--jitter", jitter.map(duration_text))
+            line("delay", link).words(duration_argument(*by)).optional("--jitter", jitter.map(duration_argument))
         }
         LinkCommand::Lose { link, share } => line("lose", link).words(share),
         LinkCommand::Reorder { link, share } => line("reorder", link).words(share),
@@ -229,100 +238,104 @@ fn link(command: &LinkCommand) -> Line {
     }
 }
 
-fn disk(command: &DiskCommand) -> Line {
+fn disk(command: &DiskCommand) -> LineBuilder {
     match command {
-        DiskCommand::Slow { who, by } => Line::new("disk slow").words(who).words(duration_text(*by)),
-        DiskCommand::Full { who } => Line::new("disk full").words(who),
-        DiskCommand::Fail { who } => Line::new("disk fail").words(who),
-        DiskCommand::Corrupt { who, partition, offset } => Line::new("disk corrupt")
+        DiskCommand::Slow { who, by } => LineBuilder::new("disk slow").words(who).words(duration_argument(*by)),
+        DiskCommand::Full { who } => LineBuilder::new("disk full").words(who),
+        DiskCommand::Fail { who } => LineBuilder::new("disk fail").words(who),
+        DiskCommand::Corrupt { who, partition, offset } => LineBuilder::new("disk corrupt")
             .words(who)
             .optional("--partition", partition.as_ref())
             .optional("--offset", *offset),
-        DiskCommand::Heal { who } => Line::new("disk heal").words(who),
+        DiskCommand::Heal { who } => LineBuilder::new("disk heal").words(who),
     }
 }
 
-fn topic(command: &TopicCommand) -> Line {
+fn topic(command: &TopicCommand) -> LineBuilder {
     match command {
-        TopicCommand::List { internal } => Line::new("topic list").switch("--internal", *internal),
-        TopicCommand::Describe { name } => Line::new("topic describe").word(name),
-        TopicCommand::Create { name, partitions, replicas, assignment, config } => Line::new("topic create")
+        TopicCommand::List { internal } => LineBuilder::new("topic list").switch("--internal", *internal),
+        TopicCommand::Describe { name } => LineBuilder::new("topic describe").word(name),
+        TopicCommand::Create { name, partitions, replicas, assignment, config } => LineBuilder::new("topic create")
             .word(name)
             .optional("--partitions", *partitions)
             .optional("--replicas", *replicas)
             .optional("--assignment", assignment.as_ref())
-            .each("--config", config),
-        TopicCommand::Alter { name, partitions, config } => {
-            Line::new("topic alter").word(name).optional("--partitions", *partitions).each("--config", config)
-        }
+            .repeated_flag("--config", config),
+        TopicCommand::Alter { name, partitions, config } => LineBuilder::new("topic alter")
+            .word(name)
+            .optional("--partitions", *partitions)
+            .repeated_flag("--config", config),
         TopicCommand::Replicate { name, replicas, moving } => {
-            Line::new("topic replicate").word(name).words(replicas).moving(moving)
+            LineBuilder::new("topic replicate").word(name).words(replicas).reassign_options(moving)
         }
-        TopicCommand::Delete { name } => Line::new("topic delete").word(name),
+        TopicCommand::Delete { name } => LineBuilder::new("topic delete").word(name),
         TopicCommand::DeleteRecords { partition, before } => {
-            Line::new("topic delete-records").word(&partition.to_string()).optional("--before", *before)
+            LineBuilder::new("topic delete-records").word(&partition.to_string()).optional("--before", *before)
         }
     }
 }
 
-fn reassign(command: &ReassignCommand) -> Line {
+fn reassign(command: &ReassignCommand) -> LineBuilder {
     match command {
-        ReassignCommand::Start { partitions, to, moving } => {
-            Line::new("reassign start").partitions(partitions).flag("--to", values::join_ids(to)).moving(moving)
-        }
+        ReassignCommand::Start { partitions, to, moving } => LineBuilder::new("reassign start")
+            .partitions(partitions)
+            .flag("--to", values::join_ids(to))
+            .reassign_options(moving),
         ReassignCommand::Topic { topics, to, moving } => {
-            let line = topics.iter().fold(Line::new("reassign topic"), |line, topic| line.word(topic));
-            line.flag("--to", values::join_ids(to)).moving(moving)
+            let line = topics.iter().fold(LineBuilder::new("reassign topic"), |line, topic| line.word(topic));
+            line.flag("--to", values::join_ids(to)).reassign_options(moving)
         }
-        ReassignCommand::List => Line::new("reassign list"),
-        ReassignCommand::Cancel { partitions } => Line::new("reassign cancel").partitions(partitions),
+        ReassignCommand::List => LineBuilder::new("reassign list"),
+        ReassignCommand::Cancel { partitions } => LineBuilder::new("reassign cancel").partitions(partitions),
     }
 }
 
-fn group(command: &GroupCommand) -> Line {
+fn group(command: &GroupCommand) -> LineBuilder {
     match command {
-        GroupCommand::List => Line::new("group list"),
-        GroupCommand::Describe { name } => Line::new("group describe").word(name),
+        GroupCommand::List => LineBuilder::new("group list"),
+        GroupCommand::Describe { name } => LineBuilder::new("group describe").word(name),
         GroupCommand::Reset { name, topic, to, execute } => {
-            Line::new("group reset").word(name).word(topic).flag("--to", to).switch("--execute", *execute)
+            LineBuilder::new("group reset").word(name).word(topic).flag("--to", to).switch("--execute", *execute)
         }
-        GroupCommand::Delete { name } => Line::new("group delete").word(name),
+        GroupCommand::Delete { name } => LineBuilder::new("group delete").word(name),
     }
 }
 
-fn transaction(command: &TransactionCommand) -> Line {
+fn transaction(command: &TransactionCommand) -> LineBuilder {
     match command {
-        TransactionCommand::List => Line::new("transaction list"),
-        TransactionCommand::Describe { name } => Line::new("transaction describe").word(name),
-        TransactionCommand::Abort { name: Some(name), .. } => Line::new("transaction abort").word(name),
-        TransactionCommand::Abort { name: None, partition, start_offset } => Line::new("transaction abort")
+        TransactionCommand::List => LineBuilder::new("transaction list"),
+        TransactionCommand::Describe { name } => LineBuilder::new("transaction describe").word(name),
+        TransactionCommand::Abort { name: Some(name), .. } => LineBuilder::new("transaction abort").word(name),
+        TransactionCommand::Abort { name: None, partition, start_offset } => LineBuilder::new("transaction abort")
             .optional("--partition", partition.as_ref())
             .optional("--start-offset", *start_offset),
     }
 }
 
-fn config(command: &ConfigCommand) -> Line {
+fn config(command: &ConfigCommand) -> LineBuilder {
     match command {
-        ConfigCommand::Describe { entity, all } => Line::new("config describe").words(entity).switch("--all", *all),
+        ConfigCommand::Describe { entity, all } => {
+            LineBuilder::new("config describe").words(entity).switch("--all", *all)
+        }
         ConfigCommand::Alter { entity, set, delete } => {
-            Line::new("config alter").words(entity).each("--set", set).each("--delete", delete)
+            LineBuilder::new("config alter").words(entity).repeated_flag("--set", set).repeated_flag("--delete", delete)
         }
     }
 }
 
-fn produce(records: &Produce) -> Line {
-    let Produce { topic, value, tombstone, key, header, partition, acks, open_transaction, load } = records;
+fn produce(records: &ProduceOptions) -> LineBuilder {
+    let ProduceOptions { topic, value, tombstone, key, header, partition, acks, open_transaction, load } = records;
     let acks: Option<&str> = match acks {
         Acks::All => None,
         Acks::Leader => Some("1"),
         Acks::None => Some("0"),
     };
-    Line::new("produce")
+    LineBuilder::new("produce")
         .word(topic)
         .optional("--key", key.as_ref())
         .optional("--value", value.as_ref())
         .switch("--tombstone", *tombstone)
-        .each::<Setting>("--header", header)
+        .repeated_flag::<Setting>("--header", header)
         .optional("--partition", *partition)
         .optional("--rate", load.rate)
         .optional("--count", load.count)
@@ -332,24 +345,24 @@ fn produce(records: &Produce) -> Line {
         .optional("--name", load.name.as_ref())
 }
 
-pub(super) fn consume(command: &Consume) -> Line {
-    let Consume { topic, from, partition, max, follow, read_committed, rack, membership } = command;
-    let from = (*from != values::From::Earliest).then_some(from);
-    let line = Line::new("consume")
+pub(super) fn consume(command: &ConsumeOptions) -> LineBuilder {
+    let ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership } = command;
+    let from = (*from != values::StartPosition::Earliest).then_some(from);
+    let line = LineBuilder::new("consume")
         .word(topic)
         .optional("--from", from)
-        .each("--partition", partition)
+        .repeated_flag("--partition", partition)
         .optional("--max", *max)
         .switch("--follow", *follow)
         .switch("--read-committed", *read_committed)
         .optional("--rack", rack.as_ref());
-    let Membership { group: Some(group), reset, instance_id, session_timeout, protocol } = membership else {
+    let GroupOptions { group: Some(group), reset, instance_id, session_timeout, protocol } = membership else {
         return line;
     };
     let reset = match reset {
-        ResetTo::Earliest => None,
-        ResetTo::Latest => Some("latest"),
-        ResetTo::None => Some("none"),
+        AutoOffsetReset::Earliest => None,
+        AutoOffsetReset::Latest => Some("latest"),
+        AutoOffsetReset::None => Some("none"),
     };
     let protocol = match protocol {
         GroupProtocol::Classic => None,
@@ -358,7 +371,7 @@ pub(super) fn consume(command: &Consume) -> Line {
         GroupProtocol::Share => Some("share"),
     };
     let session_timeout =
-        (*session_timeout != Membership::SESSION_TIMEOUT).then(|| values::duration_text(*session_timeout));
+        (*session_timeout != GroupOptions::SESSION_TIMEOUT).then(|| values::duration_argument(*session_timeout));
     line.flag("--group", group)
         .optional("--reset", reset)
         .optional("--instance-id", instance_id.as_ref())
@@ -366,36 +379,41 @@ pub(super) fn consume(command: &Consume) -> Line {
         .optional("--protocol", protocol)
 }
 
-fn console(command: &ConsoleCommand) -> Line {
-    let switch = |verb: &str, state: &Switch| Line::new(verb).word(if *state == Switch::On { "on" } else { "off" });
+fn console(command: &ConsoleCommand) -> LineBuilder {
+    let switch =
+        |verb: &str, state: &OnOff| LineBuilder::new(verb).word(if *state == OnOff::On { "on" } else { "off" });
     match command {
-        ConsoleCommand::Theme { name } => Line::new("theme").word(name),
+        ConsoleCommand::Theme { name } => LineBuilder::new("theme").word(name),
         ConsoleCommand::Mouse { state } => switch("mouse", state),
-        ConsoleCommand::Screenshot { file } => Line::new("screenshot").word(&file.to_string_lossy()),
-        ConsoleCommand::Record { file } => Line::new("record").word(&file.to_string_lossy()),
-        ConsoleCommand::Keep { file } => Line::new("keep").word(&file.to_string_lossy()),
+        ConsoleCommand::Screenshot { file } => LineBuilder::new("screenshot").word(&file.to_string_lossy()),
+        ConsoleCommand::Record { file } => LineBuilder::new("record").word(&file.to_string_lossy()),
+        ConsoleCommand::Keep { file } => LineBuilder::new("keep").word(&file.to_string_lossy()),
         ConsoleCommand::Save { name, force } => {
-            name.iter().fold(Line::new("save"), |line, word| line.word(word)).switch("--force", *force)
+            name.iter().fold(LineBuilder::new("save"), |line, word| line.word(word)).switch("--force", *force)
         }
-        ConsoleCommand::Filter { text } => given(Line::new("filter"), text.as_deref()),
+        ConsoleCommand::Filter { text } => with_optional_word(LineBuilder::new("filter"), text.as_deref()),
         ConsoleCommand::Sort { order } => {
-            Line::new("sort").word(order.to_possible_value().expect("every order has a name").get_name())
+            LineBuilder::new("sort").word(order.to_possible_value().expect("every order has a name").get_name())
         }
         ConsoleCommand::Legend { state } => switch("legend", state),
         ConsoleCommand::Motion { state } => switch("motion", state),
         ConsoleCommand::Xray { partition, offset } => {
-            let line = given(Line::new("xray"), partition.as_ref().map(ToString::to_string).as_deref());
+            let line =
+                with_optional_word(LineBuilder::new("xray"), partition.as_ref().map(ToString::to_string).as_deref());
             if let Some(offset) = offset { line.flag("--offset", offset) } else { line }
         }
-        ConsoleCommand::Sql { query } => given(Line::new("sql"), query.as_deref()),
-        ConsoleCommand::Learn { name } => given(Line::new("learn"), name.as_deref()),
+        ConsoleCommand::Sql { query } => with_optional_word(LineBuilder::new("sql"), query.as_deref()),
+        ConsoleCommand::Learn { name } => with_optional_word(LineBuilder::new("learn"), name.as_deref()),
         ConsoleCommand::Copy { client, user } => {
             let client = client.as_ref().and_then(ClientKind::to_possible_value);
-            given(
-                given(Line::new("copy"), client.map(|client| client.get_name().to_owned()).as_deref()),
+            with_optional_word(
+                with_optional_word(
+                    LineBuilder::new("copy"),
+                    client.map(|client| client.get_name().to_owned()).as_deref(),
+                ),
                 user.as_deref(),
             )
         }
-        ConsoleCommand::Quit => Line::new("quit"),
+        ConsoleCommand::Quit => LineBuilder::new("quit"),
     }
 }

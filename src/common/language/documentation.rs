@@ -18,7 +18,7 @@ pub struct CommandDoc {
     /// Its arguments and flags.
     pub arguments: Vec<ArgumentDoc>,
     /// Its example changes nothing: neither the cluster nor a file.
-    pub only_reads: bool,
+    pub is_read_only: bool,
 }
 
 /// An argument or a flag of a command.

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 /// A group of commands under a heading.
 #[derive(Debug, Clone, Copy)]
-pub struct Section {
+pub struct ManualSection {
     /// The heading: `Brokers`.
     pub title: &'static str,
     /// The first word of each command.
@@ -14,22 +14,22 @@ pub struct Section {
 }
 
 /// The groups of the command language, in the order of the manual.
-pub const SECTIONS: &[Section] = &[
-    Section {
+pub const SECTIONS: &[ManualSection] = &[
+    ManualSection {
         title: "Brokers",
         commands: &["stop", "kill", "powerloss", "wipe", "suspend", "resume", "start", "restart", "broker"],
     },
-    Section { title: "Network", commands: &["link", "drop", "message"] },
-    Section { title: "Disks and clocks", commands: &["disk", "clock"] },
-    Section { title: "All faults", commands: &["chaos", "heal", "undo"] },
-    Section { title: "Time", commands: &["pause", "run", "speed", "step", "rewind", "branch", "break", "plant"] },
-    Section { title: "Topics and settings", commands: &["topic", "config"] },
-    Section { title: "Leaders and replicas", commands: &["spread", "drain", "reassign", "elect", "quorum"] },
-    Section { title: "Groups and transactions", commands: &["group", "transaction"] },
-    Section { title: "Access", commands: &["acl", "user", "quota", "cert"] },
-    Section { title: "Records and loads", commands: &["produce", "consume", "demo"] },
-    Section { title: "State and conditions", commands: &["status", "pipelines", "wait", "expect", "keep"] },
-    Section {
+    ManualSection { title: "Network", commands: &["link", "drop", "message"] },
+    ManualSection { title: "Disks and clocks", commands: &["disk", "clock"] },
+    ManualSection { title: "All faults", commands: &["chaos", "heal", "undo"] },
+    ManualSection { title: "Time", commands: &["pause", "run", "speed", "step", "rewind", "branch", "break", "plant"] },
+    ManualSection { title: "Topics and settings", commands: &["topic", "config"] },
+    ManualSection { title: "Leaders and replicas", commands: &["spread", "drain", "reassign", "elect", "quorum"] },
+    ManualSection { title: "Groups and transactions", commands: &["group", "transaction"] },
+    ManualSection { title: "Access", commands: &["acl", "user", "quota", "cert"] },
+    ManualSection { title: "Records and loads", commands: &["produce", "consume", "demo"] },
+    ManualSection { title: "State and conditions", commands: &["status", "pipelines", "wait", "expect", "keep"] },
+    ManualSection {
         title: "Console only",
         commands: &[
             "theme",
@@ -87,7 +87,7 @@ pub const CONDITIONS: &[(&str, &str)] = &[
 ];
 
 /// The conditions as a list for `--help`.
-pub(super) fn conditions() -> String {
+pub(super) fn conditions_help() -> String {
     let width = CONDITIONS.iter().map(|(example, _)| example.len()).max().unwrap_or(0);
     let mut text = "Conditions (in a shell put < and > in quotes):".to_owned();
     for (example, meaning) in CONDITIONS {

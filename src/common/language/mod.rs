@@ -1,6 +1,6 @@
 //! The command language: every command that a user, a lesson, a program or a test can send to a cluster.
 //!
-//! There is one type, [`Command`], one parser (for lines and for words), one trait that executes commands ([`Execute`]) and one source of
+//! There is one type, [`Command`], one parser (for lines and for words), one trait that executes commands ([`CommandExecutor`]) and one source of
 //! documentation ([`catalogue()`]): `?`, `--help`, the manual pages and the console's `:` prompt print the same texts.
 //!
 //! Invariants: a [`Command`] written with `Display` parses to the same command; each command has a summary, an effect and an example that parses
@@ -9,50 +9,51 @@
 //! Not here: the effect of a command on a cluster (`hosts`), and the arguments of the program itself (`cli`).
 
 pub mod access;
-mod answer;
-mod catalogue;
-mod complete;
-pub mod condition;
+pub mod broker_selector;
+mod completion;
 mod console;
 mod consume;
+pub mod decimal;
 mod display;
 mod documentation;
-mod line;
+mod help;
+mod json_reply;
 pub mod manual;
-pub mod number;
+mod multiword_args;
+mod parser;
+mod pipeline_records;
 pub mod predicate;
+pub mod record_filter;
 mod records;
 mod reply;
-mod secured;
-mod tapping;
+mod security;
+mod subcommands;
 #[cfg(test)]
 mod tests;
-pub mod times;
+pub mod timeouts;
 pub mod values;
-mod verbs;
-pub mod who;
-mod words;
 
 pub use access::{AclCommand, CredentialCommand, QuotaCommand};
-pub use answer::{Answer, run_line};
-pub use catalogue::{catalogue, document, grammar};
-pub use complete::{Completion, CompletionValue, Names, complete};
+pub use broker_selector::{BrokerSelector, resolve_selector};
+pub use completion::{Completion, CompletionSource, CompletionValue, complete};
 pub use console::{ClientKind, ConsoleCommand, SortOrder};
-pub use consume::{Acknowledgement, ConsumeCommand, Join};
+pub use consume::{Acknowledgement, BackgroundConsumer, ConsumeCommand};
 pub use documentation::{ArgumentDoc, CommandDoc};
-pub use line::{ParseError, parse_line, parse_words, split_words, without_secrets};
+pub use help::{add_help_texts, command_docs, grammar};
+pub use json_reply::{JsonReply, run_line};
+pub use parser::{ParseError, parse_line, parse_words, redact_line, split_words};
+pub use pipeline_records::PipelineRecordsArgs;
 pub use predicate::Predicate;
-pub use records::{Acks, ProduceDraft, TailRecord};
-pub use reply::{Execute, Outcome, Reply};
-pub use secured::{CertCommand, UserCommand};
-pub use tapping::Tapping;
-pub use values::Partition;
-pub use verbs::{
-    BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConfigEntity, Consume, Direction, DiskCommand, DropCommand,
-    ElectCommand, Far, GroupCommand, GroupProtocol, LinkCommand, Load, Membership, MessageCommand, Moving, Produce,
-    ProduceCommand, QuorumCommand, ReassignCommand, ResetTo, Switch, TopicCommand, Traffic, TransactionCommand, acks,
+pub use records::{Acks, DisplayRecord, ProduceDraft};
+pub use reply::{CommandExecutor, CommandOutcome, Reply};
+pub use security::{CertCommand, UserCommand};
+pub use subcommands::{
+    AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConfigEntity, ConsumeOptions, DiskCommand,
+    DropCommand, ElectCommand, GroupCommand, GroupOptions, GroupProtocol, LinkCommand, LoadOptions, MessageCommand,
+    MessageDirection, MessageKind, OnOff, ProduceCommand, ProduceOptions, QuorumCommand, ReassignCommand,
+    ReassignOptions, RunLimit, TopicCommand, TransactionCommand, parse_acks,
 };
-pub use who::{Who, pin};
+pub use values::PartitionArg;
 
 use crate::engine::controller::secrets;
 use clap::Subcommand;
@@ -70,49 +71,49 @@ pub enum Command {
     Stop {
         /// Which brokers.
         #[command(flatten)]
-        who: Who,
+        who: BrokerSelector,
     },
     /// Kill a broker's process, like kill -9
     Kill {
         /// Which brokers.
         #[command(flatten)]
-        who: Who,
+        who: BrokerSelector,
     },
     /// Cut a broker's power
     Powerloss {
         /// Which brokers.
         #[command(flatten)]
-        who: Who,
+        who: BrokerSelector,
     },
     /// Replace a broker's disk with an empty one
     Wipe {
         /// Which brokers.
         #[command(flatten)]
-        who: Who,
+        who: BrokerSelector,
     },
     /// Suspend a broker's process, like SIGSTOP
     Suspend {
         /// Which brokers.
         #[command(flatten)]
-        who: Who,
+        who: BrokerSelector,
     },
     /// Resume a suspended broker
     Resume {
         /// Which brokers.
         #[command(flatten)]
-        who: Who,
+        who: BrokerSelector,
     },
     /// Start a broker that is down
     Start {
         /// Which brokers.
         #[command(flatten)]
-        who: Who,
+        who: BrokerSelector,
     },
     /// Restart brokers, one after the other; start those that are down
     Restart {
         /// Which brokers.
         #[command(flatten)]
-        who: Who,
+        who: BrokerSelector,
     },
     /// Add, remove and list brokers
     #[command(subcommand, visible_alias = "brokers")]
@@ -122,7 +123,7 @@ pub enum Command {
     /// Continue a paused cluster, until a time or condition in a simulated one
     Run {
         #[command(flatten)]
-        far: Far,
+        far: RunLimit,
     },
     /// Step a simulated cluster forward or back, one event at a time
     Step {
@@ -140,10 +141,10 @@ pub enum Command {
     #[command(group = clap::ArgGroup::new("where").args(["by", "to", "violation", "end"]).required(true))]
     Rewind {
         /// How far to go back
-        #[arg(value_name = "DURATION", value_parser = values::duration)]
+        #[arg(value_name = "DURATION", value_parser = values::parse_duration)]
         by: Option<Duration>,
         /// Go to this time after the start
-        #[arg(long, value_name = "DURATION", value_parser = values::duration)]
+        #[arg(long, value_name = "DURATION", value_parser = values::parse_duration)]
         to: Option<Duration>,
         /// Go to the first broken rule; the run continues to find it
         #[arg(long)]
@@ -201,7 +202,7 @@ pub enum Command {
         #[arg(long, value_name = "N")]
         seed: Option<u64>,
         /// How long to inject faults
-        #[arg(long = "for", value_name = "DURATION", default_value = "30s", value_parser = values::duration)]
+        #[arg(long = "for", value_name = "DURATION", default_value = "30s", value_parser = values::parse_duration)]
         lasts: Duration,
     },
     /// Remove every fault, and start every broker that is down
@@ -221,13 +222,13 @@ pub enum Command {
     Drain {
         /// Which brokers.
         #[command(flatten)]
-        who: Who,
+        who: BrokerSelector,
         /// Move the leaders only; the replicas stay and follow
         #[arg(long)]
         leaders: bool,
         /// How its copies move.
         #[command(flatten)]
-        moving: Moving,
+        moving: ReassignOptions,
     },
     /// Spread partitions evenly over the running brokers and racks
     Spread {
@@ -236,7 +237,7 @@ pub enum Command {
         topics: Vec<String>,
         /// How they move.
         #[command(flatten)]
-        moving: Moving,
+        moving: ReassignOptions,
     },
     /// Elect partition leaders
     #[command(subcommand)]
@@ -271,7 +272,7 @@ pub enum Command {
         name: Option<String>,
         /// Which of its records.
         #[command(flatten)]
-        tapping: Tapping,
+        tapping: PipelineRecordsArgs,
     },
     /// Wait until a condition is true
     Wait {
@@ -279,7 +280,7 @@ pub enum Command {
         #[command(flatten)]
         predicate: Predicate,
         /// The timeout, in real time
-        #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = values::duration)]
+        #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = values::parse_duration)]
         within: Duration,
     },
     /// Fail unless a condition is true now
@@ -301,7 +302,7 @@ fn is_retention(key: &str) -> bool {
 
 impl Command {
     /// How a command moves partitions, if it does.
-    pub fn moving(&self) -> Option<&Moving> {
+    pub fn reassign_options(&self) -> Option<&ReassignOptions> {
         match self {
             Command::Drain { moving, .. }
             | Command::Spread { moving, .. }
@@ -314,19 +315,19 @@ impl Command {
     }
 
     /// Whether the command calls every move off.
-    pub fn calls_all_moves_off(&self) -> bool {
+    pub fn cancels_all_moves(&self) -> bool {
         matches!(self, Command::Reassign(ReassignCommand::Cancel { partitions }) if partitions.is_empty())
     }
 
     /// Whether the command only shows what it would do.
-    fn only_plans(&self) -> bool {
-        self.moving().is_some_and(|moving| moving.plan)
+    fn is_dry_run(&self) -> bool {
+        self.reassign_options().is_some_and(|moving| moving.plan)
     }
 
     /// Whether the command has to wait for the cluster to do something, and so fails while time is paused.
-    pub fn needs_time(&self) -> bool {
+    pub fn needs_running_clock(&self) -> bool {
         match self {
-            planned if planned.only_plans() => false,
+            planned if planned.is_dry_run() => false,
             Command::Stop { .. }
             | Command::Start { .. }
             | Command::Restart { .. }
@@ -343,40 +344,40 @@ impl Command {
             Command::Config(config) => matches!(config, ConfigCommand::Alter { .. }),
             Command::Reassign(reassign) => !matches!(reassign, ReassignCommand::List),
             Command::Broker(broker) => !matches!(broker, BrokerCommand::List),
-            Command::Acl(_) | Command::Quota(_) => !self.is_question(),
+            Command::Acl(_) | Command::Quota(_) => !self.is_query(),
             _ => false,
         }
     }
 
-    /// Whether the command only asks: it may be given again and again, and changes nothing.
-    pub fn is_question(&self) -> bool {
+    /// Whether the command only queries the cluster, so that it can be repeated.
+    pub fn is_query(&self) -> bool {
         match self {
             Command::Status | Command::Pipelines { .. } | Command::Expect { .. } | Command::Quorum(_) => true,
-            planned if planned.only_plans() => true,
+            planned if planned.is_dry_run() => true,
             Command::Broker(broker) => matches!(broker, BrokerCommand::List),
             Command::Topic(topic) => matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
             Command::Config(config) => !matches!(config, ConfigCommand::Alter { .. }),
             Command::Reassign(reassign) => matches!(reassign, ReassignCommand::List),
             Command::Transaction(transaction) => !matches!(transaction, TransactionCommand::Abort { .. }),
-            Command::Group(group) => !group.changes(),
-            Command::Acl(acl) => !acl.changes(),
+            Command::Group(group) => !group.is_mutating(),
+            Command::Acl(acl) => !acl.is_mutating(),
             Command::User(user) => matches!(user, UserCommand::Scram(CredentialCommand::List)),
             Command::Quota(quota) => matches!(quota, QuotaCommand::List),
             _ => false,
         }
     }
 
-    /// Whether the command changes neither the cluster nor a file: it may be carried out by a key that was pressed once too often.
-    pub fn only_reads(&self) -> bool {
+    /// Whether the command changes neither the cluster nor a file.
+    pub fn is_read_only(&self) -> bool {
         match self {
-            Command::Console(console) => console.only_reads(),
+            Command::Console(console) => console.is_read_only(),
             Command::Consume(ConsumeCommand::Records(consume)) => consume.membership.group.is_none(),
             Command::Wait { .. } => true,
-            other => other.is_question(),
+            other => other.is_query(),
         }
     }
 
-    /// What the command destroys cannot be brought back by another one: the console asks first.
+    /// Whether the command destroys something that no other command restores. The console asks for confirmation.
     pub fn is_destructive(&self) -> bool {
         match self {
             Command::Powerloss { .. } | Command::Wipe { .. } => true,
@@ -384,7 +385,7 @@ impl Command {
             Command::Disk(disk) => matches!(disk, DiskCommand::Corrupt { .. }),
             Command::Topic(topic) => matches!(topic, TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. }),
             Command::Elect(elect) => matches!(elect, ElectCommand::Unclean { .. }),
-            Command::Group(group) => group.changes(),
+            Command::Group(group) => group.is_mutating(),
             Command::Transaction(transaction) => matches!(transaction, TransactionCommand::Abort { .. }),
             // Clients that work today may be refused from then on.
             Command::Acl(acl) => matches!(acl, AclCommand::Remove(_)),
@@ -394,8 +395,8 @@ impl Command {
         }
     }
 
-    /// Whether a command changes how long records are kept, so that those beyond it may go for good. Of one's own cluster that is part of the play;
-    /// of others' the console asks first.
+    /// Whether the command changes a retention setting, so that records may be deleted. The console asks for
+    /// confirmation on an attached cluster.
     pub fn may_expire_records(&self) -> bool {
         let shortens = |setting: &values::Setting| is_retention(&setting.key) && setting.value.trim() != "-1";
         match self {
@@ -407,16 +408,15 @@ impl Command {
         }
     }
 
-    /// Whether no command takes back what this one does: it destroys something, records may expire, a topic gets partitions that cannot go again, or a
-    /// line of history is forgotten. Screens ask first; lines that are piped in go on.
-    pub fn is_for_good(&self) -> bool {
+    /// Whether no command can revert this one: it destroys data, may expire records, adds partitions or discards
+    /// history. The console asks for confirmation; piped lines do not.
+    pub fn is_irreversible(&self) -> bool {
         let grows = matches!(self, Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }));
         grows || self.is_destructive() || self.may_expire_records() || matches!(self, Command::Branch)
     }
 
-    /// The same command as it may be told and kept: of a broker's secrets it says that they are set, and not to what. Our brokers ask for no
-    /// more.
-    pub fn without_secrets(mut self) -> Command {
+    /// The command with the values of a broker's secret settings hidden, for output and storage.
+    pub fn redacted(mut self) -> Command {
         if let Command::Config(ConfigCommand::Alter {
             entity: ConfigEntity::Broker(_) | ConfigEntity::Brokers,
             set,
@@ -430,43 +430,58 @@ impl Command {
         self
     }
 
-    /// Whether nothing is left to be taken back by `undo` once this command has been carried out: who was killed runs again.
-    pub fn settles(&self, undo: &Command) -> bool {
+    /// Whether this command does everything that the pending `undo` would do.
+    pub fn completes_undo(&self, undo: &Command) -> bool {
         match (self, undo) {
-            (Command::Start { who: Who::Ids(done) }, Command::Start { who: Who::Ids(wanted) })
-            | (Command::Resume { who: Who::Ids(done) }, Command::Resume { who: Who::Ids(wanted) }) => {
-                wanted.iter().all(|id| done.contains(id))
-            }
+            (
+                Command::Start { who: BrokerSelector::Ids(done) },
+                Command::Start { who: BrokerSelector::Ids(pending) },
+            )
+            | (
+                Command::Resume { who: BrokerSelector::Ids(done) },
+                Command::Resume { who: BrokerSelector::Ids(pending) },
+            ) => pending.iter().all(|id| done.contains(id)),
             _ => self == undo,
         }
     }
 
-    /// The command that takes this one back, where the command alone says it. What was before a change (a setting, a
-    /// replica list) only the host knows.
+    /// The command that reverts this one, if it follows from the command alone. Only the host knows earlier settings
+    /// and replica lists.
     pub fn undo(&self) -> Option<Command> {
         match self {
-            Command::Stop { who } | Command::Kill { who } | Command::Powerloss { who } => match who {
-                Who::Ids(_) => Some(Command::Start { who: who.clone() }),
-                // Who led or controlled then no longer does: only the host knows whom to start.
-                Who::LeaderOf(_) | Who::Controller | Who::CoordinatorOf(_) | Who::Killed => None,
-            },
-            Command::Suspend { who: who @ Who::Ids(_) } => Some(Command::Resume { who: who.clone() }),
-            Command::Resume { who: who @ Who::Ids(_) } => Some(Command::Suspend { who: who.clone() }),
-            Command::Pause => Some(Command::Run { far: Far::On }),
-            Command::Run { far: Far::On } => Some(Command::Pause),
+            Command::Stop { who: brokers } | Command::Kill { who: brokers } | Command::Powerloss { who: brokers } => {
+                match brokers {
+                    BrokerSelector::Ids(_) => Some(Command::Start { who: brokers.clone() }),
+                    // Who led or controlled then no longer does: only the host knows whom to start.
+                    BrokerSelector::LeaderOf(_)
+                    | BrokerSelector::Controller
+                    | BrokerSelector::CoordinatorOf(_)
+                    | BrokerSelector::Killed => None,
+                }
+            }
+            Command::Suspend { who: brokers @ BrokerSelector::Ids(_) } => {
+                Some(Command::Resume { who: brokers.clone() })
+            }
+            Command::Resume { who: brokers @ BrokerSelector::Ids(_) } => {
+                Some(Command::Suspend { who: brokers.clone() })
+            }
+            Command::Pause => Some(Command::Run { far: RunLimit::Unlimited }),
+            Command::Run { far: RunLimit::Unlimited } => Some(Command::Pause),
             Command::Link(link) => match link {
                 LinkCommand::Heal { .. } => None,
                 LinkCommand::Hold { link } => Some(Command::Link(LinkCommand::Release { link: link.clone() })),
                 other => Some(Command::Link(LinkCommand::Heal { link: other.link().clone() })),
             },
-            Command::Disk(DiskCommand::Slow { who, .. } | DiskCommand::Full { who } | DiskCommand::Fail { who }) => {
-                Some(Command::Disk(DiskCommand::Heal { who: who.clone() }))
-            }
-            Command::Clock(ClockCommand::Skew(ClockSkew { who, .. })) => {
+            Command::Disk(
+                DiskCommand::Slow { who: brokers, .. }
+                | DiskCommand::Full { who: brokers }
+                | DiskCommand::Fail { who: brokers },
+            ) => Some(Command::Disk(DiskCommand::Heal { who: brokers.clone() })),
+            Command::Clock(ClockCommand::Skew(ClockSkew { brokers, .. })) => {
                 let skew = values::Skew { millis: 0 };
-                Some(Command::Clock(ClockCommand::Skew(ClockSkew { who: who.clone(), skew })))
+                Some(Command::Clock(ClockCommand::Skew(ClockSkew { brokers: brokers.clone(), skew })))
             }
-            Command::Produce(ProduceCommand::Records(Produce { topic, load, .. })) if load.rate.is_some() => {
+            Command::Produce(ProduceCommand::Records(ProduceOptions { topic, load, .. })) if load.rate.is_some() => {
                 let name = load.name.clone().unwrap_or_else(|| topic.clone());
                 Some(Command::Produce(ProduceCommand::Stop { name: Some(name) }))
             }

@@ -1,11 +1,11 @@
 //! CONDITION, for `wait` and `expect`.
 //!
 //! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation ([`Predicate::check`]) of a few
-//! values ([`Facts`]). A condition on an unknown value is false, also with `!=`.
+//! values ([`ClusterQuery`]). A condition on an unknown value is false, also with `!=`.
 //!
 //! Not here: waiting, and the source of the values.
 
-use super::values::{Partition, broker_id, broker_ids, join_ids};
+use super::values::{PartitionArg, join_ids, parse_broker_id, parse_broker_ids};
 use crate::protocol::ids::BrokerId;
 use crate::sorted::Sorting;
 use std::fmt;
@@ -23,7 +23,7 @@ pub enum Comparison {
     /// `<=`
     AtMost,
     /// `>`
-    More,
+    Greater,
     /// `>=`
     AtLeast,
 }
@@ -37,7 +37,7 @@ impl Comparison {
         ("==", Comparison::Equal),
         ("=", Comparison::Equal),
         ("<", Comparison::Less),
-        (">", Comparison::More),
+        (">", Comparison::Greater),
     ];
 
     fn holds<T: PartialOrd>(self, left: &T, right: &T) -> bool {
@@ -46,7 +46,7 @@ impl Comparison {
             Comparison::NotEqual => left != right,
             Comparison::Less => left < right,
             Comparison::AtMost => left <= right,
-            Comparison::More => left > right,
+            Comparison::Greater => left > right,
             Comparison::AtLeast => left >= right,
         }
     }
@@ -59,7 +59,7 @@ impl fmt::Display for Comparison {
             Comparison::NotEqual => "!=",
             Comparison::Less => "<",
             Comparison::AtMost => "<=",
-            Comparison::More => ">",
+            Comparison::Greater => ">",
             Comparison::AtLeast => ">=",
         })
     }
@@ -67,7 +67,7 @@ impl fmt::Display for Comparison {
 
 /// What a predicate counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Count {
+pub enum ClusterMetric {
     /// Brokers that run and are not fenced.
     Alive,
     /// Records acknowledged to our own producers.
@@ -90,30 +90,30 @@ pub enum Count {
     QuorumEpoch,
 }
 
-impl Count {
+impl ClusterMetric {
     /// Every count with its word.
-    pub const WORDS: [(&'static str, Count); 10] = [
-        ("alive", Count::Alive),
-        ("acked", Count::Acked),
-        ("readable", Count::Readable),
-        ("lost", Count::Lost),
-        ("duplicated", Count::Duplicated),
-        ("reordered", Count::Reordered),
-        ("under-replicated", Count::UnderReplicated),
-        ("leaderless", Count::Leaderless),
-        ("faults", Count::Faults),
-        ("quorum-epoch", Count::QuorumEpoch),
+    pub const NAMES: [(&'static str, ClusterMetric); 10] = [
+        ("alive", ClusterMetric::Alive),
+        ("acked", ClusterMetric::Acked),
+        ("readable", ClusterMetric::Readable),
+        ("lost", ClusterMetric::Lost),
+        ("duplicated", ClusterMetric::Duplicated),
+        ("reordered", ClusterMetric::Reordered),
+        ("under-replicated", ClusterMetric::UnderReplicated),
+        ("leaderless", ClusterMetric::Leaderless),
+        ("faults", ClusterMetric::Faults),
+        ("quorum-epoch", ClusterMetric::QuorumEpoch),
     ];
 
     /// Its word in the language.
-    pub fn word(self) -> &'static str {
-        Count::WORDS.iter().find(|(_, count)| *count == self).expect("every count has a word").0
+    pub fn name(self) -> &'static str {
+        ClusterMetric::NAMES.iter().find(|(_, count)| *count == self).expect("every count has a word").0
     }
 }
 
 /// A number of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Measure {
+pub enum PartitionMetric {
     /// `epoch orders-0`: the leader epoch.
     LeaderEpoch,
     /// `high-watermark orders-0`: the offset below which records can be read.
@@ -124,22 +124,22 @@ pub enum Measure {
     LogStartOffset,
 }
 
-impl Measure {
-    const WORDS: [(&'static str, Measure); 4] = [
-        ("epoch", Measure::LeaderEpoch),
-        ("high-watermark", Measure::HighWatermark),
-        ("log-end", Measure::LogEndOffset),
-        ("log-start", Measure::LogStartOffset),
+impl PartitionMetric {
+    const NAMES: [(&'static str, PartitionMetric); 4] = [
+        ("epoch", PartitionMetric::LeaderEpoch),
+        ("high-watermark", PartitionMetric::HighWatermark),
+        ("log-end", PartitionMetric::LogEndOffset),
+        ("log-start", PartitionMetric::LogStartOffset),
     ];
 
-    fn word(self) -> &'static str {
-        Measure::WORDS.iter().find(|(_, measure)| *measure == self).expect("every measure has a word").0
+    fn name(self) -> &'static str {
+        PartitionMetric::NAMES.iter().find(|(_, measure)| *measure == self).expect("every measure has a word").0
     }
 }
 
 /// A number of a consumer group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum GroupMeasure {
+pub enum GroupMetric {
     /// `lag orders-app`: records between its committed offsets and the high watermarks, over all partitions that it has committed.
     Lag,
     /// `members orders-app`.
@@ -156,30 +156,30 @@ pub enum GroupMeasure {
     Archived,
 }
 
-impl GroupMeasure {
-    pub(super) const WORDS: [(&'static str, GroupMeasure); 7] = [
-        ("lag", GroupMeasure::Lag),
-        ("members", GroupMeasure::Members),
-        ("generation", GroupMeasure::Generation),
-        ("available", GroupMeasure::Available),
-        ("acquired", GroupMeasure::Acquired),
-        ("acknowledged", GroupMeasure::Acknowledged),
-        ("archived", GroupMeasure::Archived),
+impl GroupMetric {
+    pub(super) const NAMES: [(&'static str, GroupMetric); 7] = [
+        ("lag", GroupMetric::Lag),
+        ("members", GroupMetric::Members),
+        ("generation", GroupMetric::Generation),
+        ("available", GroupMetric::Available),
+        ("acquired", GroupMetric::Acquired),
+        ("acknowledged", GroupMetric::Acknowledged),
+        ("archived", GroupMetric::Archived),
     ];
 
-    fn word(self) -> &'static str {
-        GroupMeasure::WORDS.iter().find(|(_, measure)| *measure == self).expect("every measure has a word").0
+    fn name(self) -> &'static str {
+        GroupMetric::NAMES.iter().find(|(_, measure)| *measure == self).expect("every measure has a word").0
     }
 
-    fn of(self, facts: &GroupFacts) -> Option<i64> {
+    fn value_in(self, source: &GroupStats) -> Option<i64> {
         match self {
-            GroupMeasure::Lag => facts.lag,
-            GroupMeasure::Members => i64::try_from(facts.members).ok(),
-            GroupMeasure::Generation => facts.generation.map(i64::from),
-            GroupMeasure::Available => facts.shared.map(|shared| shared.available),
-            GroupMeasure::Acquired => facts.shared.map(|shared| shared.acquired),
-            GroupMeasure::Acknowledged => facts.shared.map(|shared| shared.acknowledged),
-            GroupMeasure::Archived => facts.shared.map(|shared| shared.archived),
+            GroupMetric::Lag => source.lag,
+            GroupMetric::Members => i64::try_from(source.members).ok(),
+            GroupMetric::Generation => source.generation.map(i64::from),
+            GroupMetric::Available => source.share_stats.map(|share_stats| share_stats.available),
+            GroupMetric::Acquired => source.share_stats.map(|share_stats| share_stats.acquired),
+            GroupMetric::Acknowledged => source.share_stats.map(|share_stats| share_stats.acknowledged),
+            GroupMetric::Archived => source.share_stats.map(|share_stats| share_stats.archived),
         }
     }
 }
@@ -196,40 +196,40 @@ pub enum GroupPhase {
 }
 
 impl GroupPhase {
-    const WORDS: [(&'static str, GroupPhase); 3] =
+    const NAMES: [(&'static str, GroupPhase); 3] =
         [("empty", GroupPhase::Empty), ("rebalancing", GroupPhase::Rebalancing), ("stable", GroupPhase::Stable)];
 
-    fn word(self) -> &'static str {
-        GroupPhase::WORDS.iter().find(|(_, phase)| *phase == self).expect("every phase has a word").0
+    fn name(self) -> &'static str {
+        GroupPhase::NAMES.iter().find(|(_, phase)| *phase == self).expect("every phase has a word").0
     }
 }
 
-/// What is known of a consumer group.
+/// The state, members, lag and committed offsets of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupFacts {
+pub struct GroupStats {
     pub phase: GroupPhase,
     pub members: usize,
-    /// Its generation, or its epoch; `None` where nobody is told.
+    /// Its generation or epoch; `None` if the cluster does not report it.
     pub generation: Option<i32>,
-    /// See [`GroupMeasure::Lag`]; `None` if it has committed nothing.
+    /// See [`GroupMetric::Lag`]; `None` if it has committed nothing.
     pub lag: Option<i64>,
-    pub committed: Vec<(Partition, i64)>,
+    pub committed: Vec<(PartitionArg, i64)>,
     /// How many records are in which state, if it is a share group.
-    pub shared: Option<SharedFacts>,
+    pub share_stats: Option<ShareGroupStats>,
 }
 
-impl GroupFacts {
+impl GroupStats {
     /// The same of a share group: its lag is what nobody has acknowledged yet.
     #[must_use]
-    pub fn with_shared(self, shared: Option<SharedFacts>) -> GroupFacts {
-        let lag = shared.map(|shared| shared.available + shared.acquired).or(self.lag);
-        GroupFacts { lag, shared, ..self }
+    pub fn with_share_stats(self, share_stats: Option<ShareGroupStats>) -> GroupStats {
+        let lag = share_stats.map(|share_stats| share_stats.available + share_stats.acquired).or(self.lag);
+        GroupStats { lag, share_stats, ..self }
     }
 }
 
 /// How many records of a share group are in which state, over all partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct SharedFacts {
+pub struct ShareGroupStats {
     /// They can be delivered.
     pub available: i64,
     /// Members have them.
@@ -242,7 +242,7 @@ pub struct SharedFacts {
 
 /// A list of brokers of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Members {
+pub enum ReplicaList {
     /// `isr orders-0`: the in-sync replicas. Compared as a set.
     Isr,
     /// `replicas orders-0`: the assigned replicas, the preferred leader first. Compared in order.
@@ -251,18 +251,18 @@ pub enum Members {
 
 /// What applications do with a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Does {
+pub enum TopicAccess {
     /// `reads orders = billing,audit`.
     Read,
     /// `writes orders = shop`.
     Write,
 }
 
-impl Does {
-    const WORDS: [(&'static str, Does); 2] = [("reads", Does::Read), ("writes", Does::Write)];
+impl TopicAccess {
+    const NAMES: [(&'static str, TopicAccess); 2] = [("reads", TopicAccess::Read), ("writes", TopicAccess::Write)];
 
-    fn word(self) -> &'static str {
-        Does::WORDS.iter().find(|(_, does)| *does == self).expect("each has a word").0
+    fn name(self) -> &'static str {
+        TopicAccess::NAMES.iter().find(|(_, access)| *access == self).expect("each has a word").0
     }
 }
 
@@ -271,7 +271,7 @@ impl Does {
 pub enum Predicate {
     /// `leader orders-0 = 2`, `leader orders-0 != none`.
     Leader {
-        partition: Partition,
+        partition: PartitionArg,
         /// `!=` instead of `=`.
         negated: bool,
         /// A broker, or none.
@@ -286,8 +286,8 @@ pub enum Predicate {
     },
     /// `isr orders-0 = 1,2`, `replicas orders-0 = 3,1,2`.
     Members {
-        list: Members,
-        partition: Partition,
+        list: ReplicaList,
+        partition: PartitionArg,
         /// `!=` instead of `=`.
         negated: bool,
         /// The brokers; empty is `none`.
@@ -295,15 +295,15 @@ pub enum Predicate {
     },
     /// `epoch orders-0 > 3`, `log-end orders-0 on 2 = 12`.
     Measure {
-        measure: Measure,
-        partition: Partition,
+        measure: PartitionMetric,
+        partition: PartitionArg,
         /// As which broker's replica has it; the leader's if none is named.
         on: Option<BrokerId>,
         comparison: Comparison,
         value: i64,
     },
     /// `lag orders-app < 10`, `members orders-app = 2`.
-    Group { measure: GroupMeasure, group: String, comparison: Comparison, value: i64 },
+    Group { measure: GroupMetric, group: String, comparison: Comparison, value: i64 },
     /// `state orders-app = stable`.
     GroupState {
         group: String,
@@ -312,10 +312,10 @@ pub enum Predicate {
         phase: GroupPhase,
     },
     /// `committed orders-app orders-0 >= 5`: the next offset that the group reads after a restart.
-    Committed { group: String, partition: Partition, comparison: Comparison, value: i64 },
+    Committed { group: String, partition: PartitionArg, comparison: Comparison, value: i64 },
     /// `reads orders = billing,audit`: exactly these applications do.
     Applications {
-        does: Does,
+        access: TopicAccess,
         topic: String,
         /// `!=` instead of `=`.
         negated: bool,
@@ -323,42 +323,43 @@ pub enum Predicate {
         names: Vec<String>,
     },
     /// `lost = 0`, `alive >= 2`.
-    Count { count: Count, comparison: Comparison, value: u64 },
+    Count { count: ClusterMetric, comparison: Comparison, value: u64 },
 }
 
-/// What a host has to know for predicates. `None` from a method means that it is not known (no such partition, no
-/// ledger).
-pub trait Facts {
+/// The values of a cluster that predicates are evaluated on. `None` from a method means that the value is unknown (no
+/// such partition, no ledger).
+pub trait ClusterQuery {
     /// The leader of a partition; `Some(None)` if it has none.
-    fn leader(&self, partition: &Partition) -> Option<Option<BrokerId>>;
+    fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>>;
     /// The active controller.
     fn controller(&self) -> Option<Option<BrokerId>>;
     /// A list of brokers of a partition.
-    fn members(&self, list: Members, partition: &Partition) -> Option<Vec<BrokerId>>;
+    fn replica_list(&self, list: ReplicaList, partition: &PartitionArg) -> Option<Vec<BrokerId>>;
     /// A number of a partition, as the leader's replica or a broker's own has it.
-    fn measure(&self, measure: Measure, partition: &Partition, on: Option<BrokerId>) -> Option<i64>;
-    fn count(&self, count: Count) -> Option<u64>;
+    fn partition_metric(&self, measure: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>)
+    -> Option<i64>;
+    fn cluster_metric(&self, count: ClusterMetric) -> Option<u64>;
     /// A consumer group; `None` if there is none of that name, or no coordinator to tell of it.
-    fn group(&self, _group: &str) -> Option<GroupFacts> {
+    fn group(&self, _group: &str) -> Option<GroupStats> {
         None
     }
     /// The applications that write or read a topic, by name; `None` if there is no such topic.
-    fn applications(&self, _does: Does, _topic: &str) -> Option<Vec<String>> {
+    fn applications(&self, _access: TopicAccess, _topic: &str) -> Option<Vec<String>> {
         None
     }
 }
 
-/// Whether a predicate holds, and what was seen instead of guessed: `isr orders-0 is 1,3`.
+/// Whether a predicate holds, and the observed value: `isr orders-0 is 1,3`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Checked {
+pub struct PredicateResult {
     pub holds: bool,
-    /// What is, in the words of the language.
-    pub seen: String,
+    /// The observed value, as a sentence.
+    pub observed: String,
 }
 
 impl Predicate {
     /// The partition that it is about, if it is about one.
-    pub fn partition(&self) -> Option<&Partition> {
+    pub fn partition(&self) -> Option<&PartitionArg> {
         match self {
             Predicate::Leader { partition, .. }
             | Predicate::Members { partition, .. }
@@ -388,66 +389,84 @@ impl Predicate {
     }
 
     /// Checks it against the facts of this moment.
-    pub fn check(&self, facts: &dyn Facts) -> Checked {
+    pub fn check(&self, source: &dyn ClusterQuery) -> PredicateResult {
         match self {
             Predicate::Leader { partition, negated, broker } => {
-                let seen = facts.leader(partition);
-                verdict(format!("leader {partition}"), seen, |seen| (seen == broker) != *negated, some_id)
+                let observed = source.leader(partition);
+                evaluate(
+                    format!("leader {partition}"),
+                    observed,
+                    |observed| (observed == broker) != *negated,
+                    format_optional_id,
+                )
             }
             Predicate::Controller { negated, broker } => {
-                let seen = facts.controller();
-                verdict("controller".to_owned(), seen, |seen| (seen == broker) != *negated, some_id)
+                let observed = source.controller();
+                evaluate(
+                    "controller".to_owned(),
+                    observed,
+                    |observed| (observed == broker) != *negated,
+                    format_optional_id,
+                )
             }
             Predicate::Members { list, partition, negated, brokers } => {
-                let seen = facts.members(*list, partition);
-                let same = |seen: &Vec<BrokerId>| match list {
-                    Members::Replicas => seen == brokers,
-                    Members::Isr => sorted(seen) == sorted(brokers),
+                let observed = source.replica_list(*list, partition);
+                let same = |observed: &Vec<BrokerId>| match list {
+                    ReplicaList::Replicas => observed == brokers,
+                    ReplicaList::Isr => sorted(observed) == sorted(brokers),
                 };
-                let what = format!("{} {partition}", list.word());
-                verdict(what, seen, |seen| same(seen) != *negated, |ids| ids_text(ids))
+                let what = format!("{} {partition}", list.name());
+                evaluate(what, observed, |observed| same(observed) != *negated, |ids| ids_text(ids))
             }
             Predicate::Measure { measure, partition, on, comparison, value } => {
-                let seen = facts.measure(*measure, partition, *on);
-                let what = format!("{} {partition}{}", measure.word(), on_text(*on));
-                verdict(what, seen, |seen| comparison.holds(seen, value), ToString::to_string)
+                let observed = source.partition_metric(*measure, partition, *on);
+                let what = format!("{} {partition}{}", measure.name(), on_text(*on));
+                evaluate(what, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
             Predicate::Group { measure, group, comparison, value } => {
-                let seen = facts.group(group).and_then(|facts| measure.of(&facts));
-                let what = format!("{} {group}", measure.word());
-                verdict(what, seen, |seen| comparison.holds(seen, value), ToString::to_string)
+                let observed = source.group(group).and_then(|source| measure.value_in(&source));
+                let what = format!("{} {group}", measure.name());
+                evaluate(what, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
             Predicate::GroupState { group, negated, phase } => {
-                let seen = facts.group(group).map(|facts| facts.phase);
-                let word = |seen: &GroupPhase| seen.word().to_owned();
-                verdict(format!("state {group}"), seen, |seen| (seen == phase) != *negated, word)
+                let observed = source.group(group).map(|source| source.phase);
+                let word = |observed: &GroupPhase| observed.name().to_owned();
+                evaluate(format!("state {group}"), observed, |observed| (observed == phase) != *negated, word)
             }
             Predicate::Committed { group, partition, comparison, value } => {
-                let all = facts.group(group).map(|facts| facts.committed).unwrap_or_default();
-                let seen = all.into_iter().find(|(one, _)| one == partition).map(|(_, offset)| offset);
+                let all = source.group(group).map(|source| source.committed).unwrap_or_default();
+                let observed = all.into_iter().find(|(one, _)| one == partition).map(|(_, offset)| offset);
                 let what = format!("committed {group} {partition}");
-                verdict(what, seen, |seen| comparison.holds(seen, value), ToString::to_string)
+                evaluate(what, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
-            Predicate::Applications { does, topic, negated, names } => {
-                let seen = facts.applications(*does, topic);
-                let same =
-                    |seen: &Vec<String>| seen.len() == names.len() && seen.iter().all(|name| names.contains(name));
-                let what = format!("{} {topic}", does.word());
-                verdict(what, seen, |seen| same(seen) != *negated, |names| names_text(names))
+            Predicate::Applications { access, topic, negated, names } => {
+                let observed = source.applications(*access, topic);
+                let same = |observed: &Vec<String>| {
+                    observed.len() == names.len() && observed.iter().all(|name| names.contains(name))
+                };
+                let what = format!("{} {topic}", access.name());
+                evaluate(what, observed, |observed| same(observed) != *negated, |names| names_text(names))
             }
             Predicate::Count { count, comparison, value } => {
-                let seen = facts.count(*count);
-                let holds = |seen: &u64| comparison.holds(seen, value);
-                verdict(count.word().to_owned(), seen, holds, ToString::to_string)
+                let observed = source.cluster_metric(*count);
+                let holds = |observed: &u64| comparison.holds(observed, value);
+                evaluate(count.name().to_owned(), observed, holds, ToString::to_string)
             }
         }
     }
 }
 
-fn verdict<T>(what: String, seen: Option<T>, holds: impl Fn(&T) -> bool, text: impl Fn(&T) -> String) -> Checked {
-    match seen {
-        Some(seen) => Checked { holds: holds(&seen), seen: format!("{what} is {}", text(&seen)) },
-        None => Checked { holds: false, seen: format!("{what} is not known") },
+fn evaluate<T>(
+    what: String,
+    observed: Option<T>,
+    holds: impl Fn(&T) -> bool,
+    text: impl Fn(&T) -> String,
+) -> PredicateResult {
+    match observed {
+        Some(observed) => {
+            PredicateResult { holds: holds(&observed), observed: format!("{what} is {}", text(&observed)) }
+        }
+        None => PredicateResult { holds: false, observed: format!("{what} is not known") },
     }
 }
 
@@ -461,7 +480,7 @@ fn sorted(ids: &[BrokerId]) -> Vec<BrokerId> {
     ids
 }
 
-fn some_id(id: &Option<BrokerId>) -> String {
+fn format_optional_id(id: &Option<BrokerId>) -> String {
     id.map_or_else(|| "none".to_owned(), |id| id.to_string())
 }
 
@@ -484,11 +503,11 @@ fn names(text: &str) -> Result<Vec<String>, String> {
     Ok(if names == ["none"] { Vec::new() } else { names })
 }
 
-impl Members {
-    fn word(self) -> &'static str {
+impl ReplicaList {
+    fn name(self) -> &'static str {
         match self {
-            Members::Isr => "isr",
-            Members::Replicas => "replicas",
+            ReplicaList::Isr => "isr",
+            ReplicaList::Replicas => "replicas",
         }
     }
 }
@@ -528,9 +547,9 @@ pub const SUBJECTS: [&str; 28] = [
 impl FromStr for Predicate {
     type Err = String;
     fn from_str(text: &str) -> Result<Predicate, String> {
-        let (subject, comparison, value) = split(text)?;
+        let (subject, comparison, value) = split_comparison(text)?;
         let words: Vec<&str> = subject.split_whitespace().collect();
-        let one_id = || if value == "none" { Ok(None) } else { broker_id(value).map(Some) };
+        let one_id = || if value == "none" { Ok(None) } else { parse_broker_id(value).map(Some) };
         match words.as_slice() {
             ["leader", partition] => Ok(Predicate::Leader {
                 partition: partition.parse()?,
@@ -539,10 +558,10 @@ impl FromStr for Predicate {
             }),
             ["controller"] => Ok(Predicate::Controller { negated: negated(comparison, text)?, broker: one_id()? }),
             [word @ ("isr" | "replicas"), partition] => Ok(Predicate::Members {
-                list: if *word == "isr" { Members::Isr } else { Members::Replicas },
+                list: if *word == "isr" { ReplicaList::Isr } else { ReplicaList::Replicas },
                 partition: partition.parse()?,
                 negated: negated(comparison, text)?,
-                brokers: if value == "none" { Vec::new() } else { broker_ids(value)? },
+                brokers: if value == "none" { Vec::new() } else { parse_broker_ids(value)? },
             }),
             ["state", group] => Ok(Predicate::GroupState {
                 group: (*group).to_owned(),
@@ -550,7 +569,7 @@ impl FromStr for Predicate {
                 phase: phase(value)?,
             }),
             [word @ ("reads" | "writes"), topic] => Ok(Predicate::Applications {
-                does: if *word == "reads" { Does::Read } else { Does::Write },
+                access: if *word == "reads" { TopicAccess::Read } else { TopicAccess::Write },
                 topic: (*topic).to_owned(),
                 negated: negated(comparison, text).map_err(|error| error.replace("brokers", "applications"))?,
                 names: names(value)?,
@@ -560,32 +579,32 @@ impl FromStr for Predicate {
                 Ok(Predicate::Committed { group, partition, comparison, value: number(value)? })
             }
             [word, rest @ ..] => {
-                if let (Some((_, measure)), [group]) = (GroupMeasure::WORDS.iter().find(|(name, _)| name == word), rest)
+                if let (Some((_, measure)), [group]) = (GroupMetric::NAMES.iter().find(|(name, _)| name == word), rest)
                 {
                     let group = (*group).to_owned();
                     return Ok(Predicate::Group { measure: *measure, group, comparison, value: number(value)? });
                 }
-                let measure = Measure::WORDS.iter().find(|(name, _)| name == word);
+                let measure = PartitionMetric::NAMES.iter().find(|(name, _)| name == word);
                 if let (Some((_, measure)), [partition, on @ ..]) = (measure, rest) {
                     let on = match on {
                         [] => None,
-                        ["on", broker] => Some(broker_id(broker)?),
+                        ["on", broker] => Some(parse_broker_id(broker)?),
                         _ => return Err(format!("`{text}`: write {word} {partition} on 2 for what broker 2 has")),
                     };
                     let (measure, partition, value) = (*measure, partition.parse()?, number(value)?);
                     return Ok(Predicate::Measure { measure, partition, on, comparison, value });
                 }
-                match (Count::WORDS.iter().find(|(name, _)| name == word), rest) {
+                match (ClusterMetric::NAMES.iter().find(|(name, _)| name == word), rest) {
                     (Some((_, count)), []) => Ok(Predicate::Count { count: *count, comparison, value: number(value)? }),
-                    _ => Err(unknown_subject(&subject)),
+                    _ => Err(unknown_subject_error(&subject)),
                 }
             }
-            [] => Err(unknown_subject(&subject)),
+            [] => Err(unknown_subject_error(&subject)),
         }
     }
 }
 
-fn split(text: &str) -> Result<(String, Comparison, &str), String> {
+fn split_comparison(text: &str) -> Result<(String, Comparison, &str), String> {
     // The sign that comes first, and of those at one place the longest (the order of SIGNS).
     let found = Comparison::SIGNS
         .iter()
@@ -610,7 +629,7 @@ fn negated(comparison: Comparison, text: &str) -> Result<bool, String> {
 }
 
 fn phase(text: &str) -> Result<GroupPhase, String> {
-    let found = GroupPhase::WORDS.iter().find(|(word, _)| *word == text);
+    let found = GroupPhase::NAMES.iter().find(|(word, _)| *word == text);
     found
         .map(|(_, phase)| *phase)
         .ok_or_else(|| format!("`{text}` is not a state of a group: stable, rebalancing or empty"))
@@ -620,7 +639,7 @@ fn number<T: FromStr>(text: &str) -> Result<T, String> {
     text.replace(['_', ','], "").parse().map_err(|_| format!("`{text}` is no number"))
 }
 
-fn unknown_subject(subject: &str) -> String {
+fn unknown_subject_error(subject: &str) -> String {
     format!("`{subject}` is not a subject of conditions: {}", SUBJECTS.join(", "))
 }
 
@@ -629,30 +648,30 @@ impl fmt::Display for Predicate {
         let sign = |negated: &bool| if *negated { "!=" } else { "=" };
         match self {
             Predicate::Leader { partition, negated, broker } => {
-                write!(f, "leader {partition} {} {}", sign(negated), some_id(broker))
+                write!(f, "leader {partition} {} {}", sign(negated), format_optional_id(broker))
             }
             Predicate::Controller { negated, broker } => {
-                write!(f, "controller {} {}", sign(negated), some_id(broker))
+                write!(f, "controller {} {}", sign(negated), format_optional_id(broker))
             }
             Predicate::Members { list, partition, negated, brokers } => {
-                write!(f, "{} {partition} {} {}", list.word(), sign(negated), ids_text(brokers))
+                write!(f, "{} {partition} {} {}", list.name(), sign(negated), ids_text(brokers))
             }
             Predicate::Measure { measure, partition, on, comparison, value } => {
-                write!(f, "{} {partition}{} {comparison} {value}", measure.word(), on_text(*on))
+                write!(f, "{} {partition}{} {comparison} {value}", measure.name(), on_text(*on))
             }
             Predicate::Group { measure, group, comparison, value } => {
-                write!(f, "{} {group} {comparison} {value}", measure.word())
+                write!(f, "{} {group} {comparison} {value}", measure.name())
             }
             Predicate::GroupState { group, negated, phase } => {
-                write!(f, "state {group} {} {}", sign(negated), phase.word())
+                write!(f, "state {group} {} {}", sign(negated), phase.name())
             }
             Predicate::Committed { group, partition, comparison, value } => {
                 write!(f, "committed {group} {partition} {comparison} {value}")
             }
-            Predicate::Applications { does, topic, negated, names } => {
-                write!(f, "{} {topic} {} {}", does.word(), sign(negated), names_text(names))
+            Predicate::Applications { access, topic, negated, names } => {
+                write!(f, "{} {topic} {} {}", access.name(), sign(negated), names_text(names))
             }
-            Predicate::Count { count, comparison, value } => write!(f, "{} {comparison} {value}", count.word()),
+            Predicate::Count { count, comparison, value } => write!(f, "{} {comparison} {value}", count.name()),
         }
     }
 }

@@ -31,9 +31,9 @@ pub struct ProduceDraft {
     pub count: u32,
 }
 
-/// A record that was read.
+/// A record that was read, with its key, value and headers as text.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TailRecord {
+pub struct DisplayRecord {
     pub partition: i32,
     pub offset: i64,
     /// Its timestamp, milliseconds since 1970 UTC.

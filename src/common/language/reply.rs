@@ -8,9 +8,10 @@
 use super::Command;
 use serde_json::Value;
 
-/// What a console is told of a command. A command sends any number of `Progress` and exactly one of the others, last.
+/// The result of a command as the console shows it. A command sends any number of `Progress` and then exactly one of
+/// the others.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
+pub enum CommandOutcome {
     /// It still runs: `3 of 6 partitions moved`.
     Progress(String),
     Done {
@@ -28,7 +29,7 @@ pub enum Outcome {
     },
 }
 
-/// What came of a command.
+/// The result of a command, as text and as JSON.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Reply {
     Done {
@@ -56,13 +57,13 @@ impl Reply {
     /// It was not done in the time given.
     pub const TIMED_OUT: u8 = 4;
 
-    /// Done, with a sentence and nothing else to tell.
+    /// A successful reply with a text and no JSON.
     pub fn done(text: impl Into<String>) -> Reply {
         Reply::Done { text: text.into(), data: Value::Null }
     }
 
-    /// Done, told twice.
-    pub fn told(text: impl Into<String>, data: Value) -> Reply {
+    /// A successful reply with a text and the same content as JSON.
+    pub fn with_data(text: impl Into<String>, data: Value) -> Reply {
         Reply::Done { text: text.into(), data }
     }
 
@@ -81,19 +82,22 @@ impl Reply {
     }
 
     /// As a console shows it: one line is a sentence, several are output.
-    pub fn outcome(self) -> Outcome {
+    pub fn into_outcome(self) -> CommandOutcome {
         match self {
             Reply::Done { text, .. } => {
                 let mut lines = text.lines().map(str::to_owned);
                 let summary = lines.next().unwrap_or_default();
                 let rest: Vec<String> = lines.collect();
                 if rest.is_empty() {
-                    Outcome::Done { summary, output: Vec::new() }
+                    CommandOutcome::Done { summary, output: Vec::new() }
                 } else {
-                    Outcome::Done { summary: String::new(), output: std::iter::once(summary).chain(rest).collect() }
+                    CommandOutcome::Done {
+                        summary: String::new(),
+                        output: std::iter::once(summary).chain(rest).collect(),
+                    }
                 }
             }
-            Reply::Failed { reason, .. } => Outcome::Failed { reason, next: String::new() },
+            Reply::Failed { reason, .. } => CommandOutcome::Failed { reason, next: String::new() },
         }
     }
 
@@ -112,7 +116,7 @@ impl From<String> for Reply {
 
 /// Executes commands. Calls come from several threads at once and block until the command is done: `kill 2` until the
 /// broker is dead, `start 2` until it answers on its port and is unfenced, `wait` until its time is over.
-pub trait Execute: Send + Sync {
+pub trait CommandExecutor: Send + Sync {
     /// Carries out one command.
     fn execute(&self, command: Command) -> Reply;
 
@@ -128,12 +132,12 @@ pub trait Execute: Send + Sync {
     ///
     /// # Errors
     /// If nobody remembers it, in words.
-    fn diary(&self) -> Result<Vec<Value>, String> {
+    fn recent_events(&self) -> Result<Vec<Value>, String> {
         Err("this cluster does not remember what has happened".to_owned())
     }
 }
 
-impl<T: Execute + ?Sized> Execute for std::sync::Arc<T> {
+impl<T: CommandExecutor + ?Sized> CommandExecutor for std::sync::Arc<T> {
     fn execute(&self, command: Command) -> Reply {
         (**self).execute(command)
     }
@@ -142,7 +146,7 @@ impl<T: Execute + ?Sized> Execute for std::sync::Arc<T> {
         (**self).recording()
     }
 
-    fn diary(&self) -> Result<Vec<Value>, String> {
-        (**self).diary()
+    fn recent_events(&self) -> Result<Vec<Value>, String> {
+        (**self).recent_events()
     }
 }

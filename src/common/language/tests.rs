@@ -1,11 +1,13 @@
 //! The language as a table: lines and what they mean, lines that are wrong and what is said, and the round trip.
 
-use super::access::{AclChange, AclOperations, AclResource, Whose};
+use super::access::{AclChange, AclOperations, AclResource, QuotaTarget};
 use super::predicate::{
-    Checked, Comparison, Count, Does, Facts, GroupFacts, GroupMeasure, GroupPhase, Measure, Members, SharedFacts,
+    ClusterMetric, ClusterQuery, Comparison, GroupMetric, GroupPhase, GroupStats, PartitionMetric, PredicateResult,
+    ReplicaList, ShareGroupStats, TopicAccess,
 };
 use super::values::{
-    Api, Assignment, ByteRate, From, LinkSpec, MessageApi, Per, Rate, Setting, Share, Size, Skew, Speed,
+    ApiName, ByteRate, ByteSize, LinkSpec, MessageApi, Percentage, Rate, RateUnit, ReplicaAssignment, Setting, Skew,
+    Speed, StartPosition,
 };
 use super::*;
 use crate::common::language::Acks;
@@ -18,8 +20,8 @@ fn ids(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().map(|id| BrokerId(*id)).collect()
 }
 
-fn orders(partition: i32) -> Partition {
-    Partition { topic: "orders".to_owned(), partition }
+fn orders(partition: i32) -> PartitionArg {
+    PartitionArg { topic: "orders".to_owned(), partition }
 }
 
 fn parsed(line: &str) -> Command {
@@ -27,19 +29,22 @@ fn parsed(line: &str) -> Command {
 }
 
 #[test]
-fn who_takes_several_words() {
-    for (line, who) in [
-        ("kill 2", Who::Ids(ids(&[2]))),
-        ("kill 1 3", Who::Ids(ids(&[1, 3]))),
-        ("kill 1,3", Who::Ids(ids(&[1, 3]))),
-        ("kill 1, 3 3", Who::Ids(ids(&[1, 3]))),
-        ("kill leader of orders-0", Who::LeaderOf(orders(0))),
-        ("kill leader of eu-orders-12", Who::LeaderOf(Partition { topic: "eu-orders".to_owned(), partition: 12 })),
-        ("kill controller", Who::Controller),
-        ("kill killed", Who::Killed),
-        ("kill coordinator of billing", Who::CoordinatorOf("billing".to_owned())),
+fn a_broker_selector_takes_several_words() {
+    for (line, selector) in [
+        ("kill 2", BrokerSelector::Ids(ids(&[2]))),
+        ("kill 1 3", BrokerSelector::Ids(ids(&[1, 3]))),
+        ("kill 1,3", BrokerSelector::Ids(ids(&[1, 3]))),
+        ("kill 1, 3 3", BrokerSelector::Ids(ids(&[1, 3]))),
+        ("kill leader of orders-0", BrokerSelector::LeaderOf(orders(0))),
+        (
+            "kill leader of eu-orders-12",
+            BrokerSelector::LeaderOf(PartitionArg { topic: "eu-orders".to_owned(), partition: 12 }),
+        ),
+        ("kill controller", BrokerSelector::Controller),
+        ("kill killed", BrokerSelector::Killed),
+        ("kill coordinator of billing", BrokerSelector::CoordinatorOf("billing".to_owned())),
     ] {
-        assert_eq!(parsed(line), Command::Kill { who }, "{line}");
+        assert_eq!(parsed(line), Command::Kill { who: selector }, "{line}");
     }
 }
 
@@ -73,17 +78,18 @@ fn faults_take_their_amount_last() {
     let delay = |jitter| Command::Link(LinkCommand::Delay { link: link.clone(), by, jitter });
     assert_eq!(parsed("link delay 1 2 200ms"), delay(None));
     assert_eq!(parsed("link delay 1 2 200ms --jitter 50ms"), delay(Some(Duration::from_millis(50))));
-    let lose = Command::Link(LinkCommand::Lose { link: link.clone(), share: Share { per_million: 205_000 } });
+    let lose = Command::Link(LinkCommand::Lose { link: link.clone(), share: Percentage { per_million: 205_000 } });
     assert_eq!(parsed("link lose 1 2 20.5%"), lose);
-    let rate = ByteRate(Size(64 * 1024));
+    let rate = ByteRate(ByteSize(64 * 1024));
     assert_eq!(parsed("link throttle 1 2 64KiB/s"), Command::Link(LinkCommand::Throttle { link, rate }));
-    let skew =
-        |millis| Command::Clock(ClockCommand::Skew(ClockSkew { who: Who::Ids(ids(&[2])), skew: Skew { millis } }));
+    let skew = |millis| {
+        Command::Clock(ClockCommand::Skew(ClockSkew { brokers: BrokerSelector::Ids(ids(&[2])), skew: Skew { millis } }))
+    };
     assert_eq!(parsed("clock skew 2 +5s"), skew(5_000));
     assert_eq!(parsed("clock skew 2 -500ms"), skew(-500));
-    let slow = DiskCommand::Slow { who: Who::LeaderOf(orders(0)), by: Duration::from_millis(50) };
+    let slow = DiskCommand::Slow { who: BrokerSelector::LeaderOf(orders(0)), by: Duration::from_millis(50) };
     assert_eq!(parsed("disk slow leader of orders-0 50ms"), Command::Disk(slow));
-    let traffic = Traffic { direction: Direction::Response, api: Api(ApiKey::Produce) };
+    let traffic = MessageKind { direction: MessageDirection::Response, api: ApiName(ApiKey::Produce) };
     assert_eq!(
         parsed("drop next response of produce"),
         Command::Drop(DropCommand::Next { traffic, broker: None, count: 1 })
@@ -95,7 +101,7 @@ fn predicates_of_every_kind() {
     let wait = |predicate, seconds| Command::Wait { predicate, within: Duration::from_secs(seconds) };
     let leader = |negated, broker| Predicate::Leader { partition: orders(0), negated, broker };
     let isr = |brokers: &[i32]| Predicate::Members {
-        list: Members::Isr,
+        list: ReplicaList::Isr,
         partition: orders(0),
         negated: false,
         brokers: ids(brokers),
@@ -106,9 +112,9 @@ fn predicates_of_every_kind() {
         ("wait leader orders-0 != none", wait(leader(true, None), 10)),
         ("wait --within 1m isr orders-0 = 1,2", wait(isr(&[1, 2]), 60)),
         ("wait isr orders-0=1,2", wait(isr(&[1, 2]), 10)),
-        ("wait lost = 0", wait(count(Count::Lost, Comparison::Equal, 0), 10)),
-        ("wait alive >= 2", wait(count(Count::Alive, Comparison::AtLeast, 2), 10)),
-        ("wait acked > 10,000", wait(count(Count::Acked, Comparison::More, 10_000), 10)),
+        ("wait lost = 0", wait(count(ClusterMetric::Lost, Comparison::Equal, 0), 10)),
+        ("wait alive >= 2", wait(count(ClusterMetric::Alive, Comparison::AtLeast, 2), 10)),
+        ("wait acked > 10,000", wait(count(ClusterMetric::Acked, Comparison::Greater, 10_000), 10)),
         ("wait controller = 1", wait(Predicate::Controller { negated: false, broker: Some(BrokerId(1)) }, 10)),
     ] {
         assert_eq!(parsed(line), command, "{line}");
@@ -116,37 +122,37 @@ fn predicates_of_every_kind() {
 }
 
 #[test]
-fn verdicts_say_what_is_seen() {
-    struct Seen;
-    impl Facts for Seen {
-        fn leader(&self, partition: &Partition) -> Option<Option<BrokerId>> {
+fn predicate_results_name_the_observed_value() {
+    struct FakeCluster;
+    impl ClusterQuery for FakeCluster {
+        fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
             (partition == &orders(0)).then_some(None)
         }
         fn controller(&self) -> Option<Option<BrokerId>> {
             Some(Some(BrokerId(1)))
         }
-        fn members(&self, _: Members, _: &Partition) -> Option<Vec<BrokerId>> {
+        fn replica_list(&self, _: ReplicaList, _: &PartitionArg) -> Option<Vec<BrokerId>> {
             Some(ids(&[3, 1]))
         }
-        fn measure(&self, _: Measure, _: &Partition, on: Option<BrokerId>) -> Option<i64> {
+        fn partition_metric(&self, _: PartitionMetric, _: &PartitionArg, on: Option<BrokerId>) -> Option<i64> {
             Some(if on.is_some() { 9 } else { 4 })
         }
-        fn count(&self, count: Count) -> Option<u64> {
-            (count == Count::Alive).then_some(2)
+        fn cluster_metric(&self, count: ClusterMetric) -> Option<u64> {
+            (count == ClusterMetric::Alive).then_some(2)
         }
-        fn group(&self, group: &str) -> Option<GroupFacts> {
+        fn group(&self, group: &str) -> Option<GroupStats> {
             let phase = GroupPhase::Rebalancing;
             let committed = vec![(orders(0), 5)];
-            let shared = Some(SharedFacts { available: 3, acquired: 0, acknowledged: 9, archived: 1 });
+            let share_stats = Some(ShareGroupStats { available: 3, acquired: 0, acknowledged: 9, archived: 1 });
             let generation = Some(7);
-            (group == "app").then_some(GroupFacts { phase, members: 2, generation, lag: None, committed, shared })
+            (group == "app").then_some(GroupStats { phase, members: 2, generation, lag: None, committed, share_stats })
         }
-        fn applications(&self, does: Does, topic: &str) -> Option<Vec<String>> {
+        fn applications(&self, does: TopicAccess, topic: &str) -> Option<Vec<String>> {
             let readers = vec!["audit".to_owned(), "billing".to_owned()];
-            (topic == "orders").then(|| if does == Does::Read { readers } else { Vec::new() })
+            (topic == "orders").then(|| if does == TopicAccess::Read { readers } else { Vec::new() })
         }
     }
-    for (predicate, holds, seen) in [
+    for (predicate, holds, observed) in [
         ("leader orders-0 = none", true, "leader orders-0 is none"),
         ("leader orders-0 != none", false, "leader orders-0 is none"),
         ("leader orders-1 != none", false, "leader orders-1 is not known"),
@@ -174,8 +180,8 @@ fn verdicts_say_what_is_seen() {
         ("writes orders = none", true, "writes orders is none"),
         ("writes nothing = none", false, "writes nothing is not known"),
     ] {
-        let verdict = predicate.parse::<Predicate>().unwrap_or_else(|error| panic!("{error}")).check(&Seen);
-        assert_eq!(verdict, Checked { holds, seen: seen.to_owned() }, "{predicate}");
+        let verdict = predicate.parse::<Predicate>().unwrap_or_else(|error| panic!("{error}")).check(&FakeCluster);
+        assert_eq!(verdict, PredicateResult { holds, observed: observed.to_owned() }, "{predicate}");
     }
 }
 
@@ -186,7 +192,7 @@ fn produce_writes_or_stops() {
         panic!("no records")
     };
     assert_eq!((produce.topic.as_str(), produce.acks), ("orders", Acks::Leader));
-    assert_eq!(produce.load.rate, Some(Rate { count: 50, per: Per::Second }));
+    assert_eq!(produce.load.rate, Some(Rate { count: 50, per: RateUnit::Second }));
     assert_eq!(produce.load.rate.map(Rate::interval), Some(Duration::from_millis(20)));
     let stop = |name: Option<&str>| Command::Produce(ProduceCommand::Stop { name: name.map(str::to_owned) });
     assert_eq!(parsed("produce stop"), stop(None));
@@ -201,7 +207,7 @@ fn a_line_is_split_like_a_shell_does() {
         panic!("no records")
     };
     assert_eq!((produce.value.as_deref(), produce.key.as_deref()), (Some("two words"), Some("a b")));
-    assert_eq!(parse_line("kill '2"), Err(ParseError::Unclosed));
+    assert_eq!(parse_line("kill '2"), Err(ParseError::UnclosedQuote));
     assert_eq!(parse_line("  # nothing"), Err(ParseError::Empty));
 }
 
@@ -222,8 +228,8 @@ fn aliases_are_plurals_and_ls() {
 }
 
 #[test]
-fn unknown_verbs_are_answered_with_the_nearest() {
-    for (said, nearest) in [
+fn unknown_commands_suggest_the_nearest() {
+    for (typed, nearest) in [
         ("kil 2", "kill"),
         ("ikll 2", "kill"),
         ("cut 1 2", "link cut"),
@@ -240,24 +246,24 @@ fn unknown_verbs_are_answered_with_the_nearest() {
         ("move orders-0", "reassign start"),
         ("frobnicate", ""),
     ] {
-        match parse_line(said) {
-            Err(ParseError::UnknownVerb { nearest: named, .. }) => assert_eq!(named, nearest, "{said}"),
-            other => panic!("{said}: {other:?}"),
+        match parse_line(typed) {
+            Err(ParseError::UnknownCommand { nearest: named, .. }) => assert_eq!(named, nearest, "{typed}"),
+            other => panic!("{typed}: {other:?}"),
         }
     }
 }
 
 #[test]
-fn where_no_verb_is_near_those_there_are_are_named() {
-    let said = |line: &str| parse_line(line).expect_err(line).to_string();
-    assert_eq!(said("config frob"), "no such command `config frob`: `config` has describe, alter");
-    assert_eq!(said("frobnicate"), "no such command `frobnicate`: `help` lists them");
-    assert_eq!(said("config set brokers a=1"), "no such command `config set`: did you mean `config alter`?");
+fn without_a_similar_command_the_error_lists_the_commands() {
+    let error_of = |line: &str| parse_line(line).expect_err(line).to_string();
+    assert_eq!(error_of("config frob"), "no such command `config frob`: `config` has describe, alter");
+    assert_eq!(error_of("frobnicate"), "no such command `frobnicate`: `help` lists them");
+    assert_eq!(error_of("config set brokers a=1"), "no such command `config set`: did you mean `config alter`?");
 }
 
 #[test]
-fn a_line_is_kept_without_secrets() {
-    for (line, kept) in [
+fn a_line_is_stored_without_secrets() {
+    for (line, redacted) in [
         (
             "config alter broker 1 --set ssl.key.password=hunter2 --set log.retention.ms=1",
             "config alter broker 1 --set 'ssl.key.password=[hidden]' --set log.retention.ms=1",
@@ -267,7 +273,7 @@ fn a_line_is_kept_without_secrets() {
         ("config set brokers ssl.key.password=hunter2", "config set brokers ssl.key.password=[hidden]"),
         ("kil 2", "kil 2"),
     ] {
-        assert_eq!(without_secrets(line), kept);
+        assert_eq!(redact_line(line), redacted);
     }
 }
 
@@ -290,8 +296,8 @@ fn errors_are_one_sentence_with_the_usage() {
         ),
     ] {
         match parse_line(line) {
-            Err(ParseError::Usage { reason: said, usage: shown }) => {
-                assert_eq!(said, reason, "{line}");
+            Err(ParseError::Usage { reason: actual, usage: shown }) => {
+                assert_eq!(actual, reason, "{line}");
                 assert!(usage.is_empty() || shown.starts_with(usage), "{line}: {shown}");
             }
             other => panic!("{line}: {other:?}"),
@@ -300,14 +306,14 @@ fn errors_are_one_sentence_with_the_usage() {
 }
 
 #[test]
-fn help_is_text_and_no_error_to_frown_at() {
+fn help_is_returned_as_text() {
     for line in ["kill --help", "help kill", "topic --help", "help"] {
         assert!(matches!(parse_line(line), Err(ParseError::Help(text)) if text.contains("Usage")), "{line}");
     }
 }
 
 #[test]
-fn undo_is_the_opposite_where_the_line_alone_says_it() {
+fn undo_is_the_opposite_where_the_line_alone_determines_it() {
     for (line, opposite) in [
         ("kill 2", Some("start 2")),
         ("kill leader of orders-0", None),
@@ -330,14 +336,14 @@ fn undo_is_the_opposite_where_the_line_alone_says_it() {
 #[test]
 fn values_keep_their_meaning() {
     for (text, size) in [("500", 500), ("1KiB", 1_024), ("64MiB", 64 << 20), ("2MB", 2_000_000), ("1.5KiB", 1_536)] {
-        assert_eq!(text.parse(), Ok(Size(size)), "{text}");
+        assert_eq!(text.parse(), Ok(ByteSize(size)), "{text}");
     }
     for (text, from) in [
-        ("earliest", From::Earliest),
-        ("120", From::Offset(120)),
-        ("-10", From::Last(10)),
-        ("5m", From::Ago(Duration::from_secs(300))),
-        ("1970-01-01T00:00:01Z", From::Moment(1_000)),
+        ("earliest", StartPosition::Earliest),
+        ("120", StartPosition::Offset(120)),
+        ("-10", StartPosition::Last(10)),
+        ("5m", StartPosition::Ago(Duration::from_secs(300))),
+        ("1970-01-01T00:00:01Z", StartPosition::Timestamp(1_000)),
     ] {
         assert_eq!(text.parse(), Ok(from), "{text}");
     }
@@ -346,10 +352,10 @@ fn values_keep_their_meaning() {
     }
     assert_eq!("0.25x".parse(), Ok(Speed { permille: 250 }));
     for wrong in ["101%", "20", "%", "0.00001%"] {
-        assert!(wrong.parse::<Share>().is_err(), "{wrong}");
+        assert!(wrong.parse::<Percentage>().is_err(), "{wrong}");
     }
     for wrong in ["orders", "-0", "orders-", "orders--1x", "or ders-0", "orders-99999999999"] {
-        assert!(wrong.parse::<Partition>().is_err(), "{wrong}");
+        assert!(wrong.parse::<PartitionArg>().is_err(), "{wrong}");
     }
 }
 
@@ -365,21 +371,21 @@ fn any_name() -> impl Strategy<Value = String> {
     "[a-zA-Z0-9._-]{1,12}"
 }
 
-fn any_partition() -> impl Strategy<Value = Partition> {
-    (any_name(), 0..1_000_i32).prop_map(|(topic, partition)| Partition { topic, partition })
+fn any_partition() -> impl Strategy<Value = PartitionArg> {
+    (any_name(), 0..1_000_i32).prop_map(|(topic, partition)| PartitionArg { topic, partition })
 }
 
 fn any_duration() -> impl Strategy<Value = Duration> {
     (0..10_000_000_u64).prop_map(Duration::from_millis)
 }
 
-fn any_who() -> impl Strategy<Value = Who> {
+fn any_selector() -> impl Strategy<Value = BrokerSelector> {
     prop_oneof![
-        any_ids().prop_map(Who::Ids),
-        any_partition().prop_map(Who::LeaderOf),
-        Just(Who::Controller),
-        any_name().prop_map(Who::CoordinatorOf),
-        Just(Who::Killed)
+        any_ids().prop_map(BrokerSelector::Ids),
+        any_partition().prop_map(BrokerSelector::LeaderOf),
+        Just(BrokerSelector::Controller),
+        any_name().prop_map(BrokerSelector::CoordinatorOf),
+        Just(BrokerSelector::Killed)
     ]
 }
 
@@ -400,23 +406,27 @@ fn any_comparison() -> impl Strategy<Value = Comparison> {
         Just(Comparison::NotEqual),
         Just(Comparison::Less),
         Just(Comparison::AtMost),
-        Just(Comparison::More),
+        Just(Comparison::Greater),
         Just(Comparison::AtLeast)
     ]
 }
 
 fn any_rate() -> impl Strategy<Value = Rate> {
-    let per = prop_oneof![Just(Per::Second), Just(Per::Minute), Just(Per::Hour)];
+    let per = prop_oneof![Just(RateUnit::Second), Just(RateUnit::Minute), Just(RateUnit::Hour)];
     (1..u32::MAX, per).prop_map(|(count, per)| Rate { count, per })
 }
 
 fn any_predicate() -> impl Strategy<Value = Predicate> {
     let one = || proptest::option::of(any_id());
-    let list = prop_oneof![Just(Members::Isr), Just(Members::Replicas)];
-    let measure = prop_oneof![Just(Measure::LeaderEpoch), Just(Measure::LogStartOffset), Just(Measure::LogEndOffset)];
-    let of_group = prop_oneof![Just(GroupMeasure::Lag), Just(GroupMeasure::Members), Just(GroupMeasure::Generation)];
+    let list = prop_oneof![Just(ReplicaList::Isr), Just(ReplicaList::Replicas)];
+    let measure = prop_oneof![
+        Just(PartitionMetric::LeaderEpoch),
+        Just(PartitionMetric::LogStartOffset),
+        Just(PartitionMetric::LogEndOffset)
+    ];
+    let of_group = prop_oneof![Just(GroupMetric::Lag), Just(GroupMetric::Members), Just(GroupMetric::Generation)];
     let phase = prop_oneof![Just(GroupPhase::Empty), Just(GroupPhase::Rebalancing), Just(GroupPhase::Stable)];
-    let count = proptest::sample::select(Count::WORDS.to_vec()).prop_map(|(_, count)| count);
+    let count = proptest::sample::select(ClusterMetric::NAMES.to_vec()).prop_map(|(_, count)| count);
     prop_oneof![
         (any_partition(), any::<bool>(), one()).prop_map(|(partition, negated, broker)| Predicate::Leader {
             partition,
@@ -447,7 +457,7 @@ fn any_predicate() -> impl Strategy<Value = Predicate> {
         ),
         (any::<bool>(), any_name(), any::<bool>(), proptest::collection::btree_set(any_name(), 0..3)).prop_map(
             |(reads, topic, negated, names)| Predicate::Applications {
-                does: if reads { Does::Read } else { Does::Write },
+                access: if reads { TopicAccess::Read } else { TopicAccess::Write },
                 topic,
                 negated,
                 names: names.into_iter().filter(|name| name != "none").collect()
@@ -461,14 +471,14 @@ fn any_predicate() -> impl Strategy<Value = Predicate> {
     ]
 }
 
-fn any_from() -> impl Strategy<Value = From> {
+fn any_start_position() -> impl Strategy<Value = StartPosition> {
     prop_oneof![
-        Just(From::Earliest),
-        Just(From::Latest),
-        (0..i64::MAX).prop_map(From::Offset),
-        any::<u32>().prop_map(From::Last),
-        any_duration().prop_map(From::Ago),
-        (0..4_000_000_000_000_i64).prop_map(From::Moment),
+        Just(StartPosition::Earliest),
+        Just(StartPosition::Latest),
+        (0..i64::MAX).prop_map(StartPosition::Offset),
+        any::<u32>().prop_map(StartPosition::Last),
+        any_duration().prop_map(StartPosition::Ago),
+        (0..4_000_000_000_000_i64).prop_map(StartPosition::Timestamp),
     ]
 }
 
@@ -478,7 +488,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
     let load = (
         proptest::option::of(1..u64::MAX),
         proptest::option::of(rate),
-        any::<u64>().prop_map(Size),
+        any::<u64>().prop_map(ByteSize),
         proptest::option::of(".{1,8}"),
     );
     let acks = prop_oneof![Just(Acks::All), Just(Acks::Leader), Just(Acks::None)];
@@ -488,9 +498,9 @@ fn any_produce() -> impl Strategy<Value = Command> {
             let size = value.is_none().then_some(size);
             // A transaction takes neither.
             let open_transaction = (acks == Acks::All && rate.is_none()).then(|| name.clone()).flatten();
-            let load = Load { count, rate, size, name };
+            let load = LoadOptions { count, rate, size, name };
             let topic = if topic == "stop" || topic == "help" { "halt".to_owned() } else { topic };
-            Command::Produce(ProduceCommand::Records(Produce {
+            Command::Produce(ProduceCommand::Records(ProduceOptions {
                 topic,
                 tombstone: value.is_none() && load.size.is_none() && key.is_some(),
                 value,
@@ -505,8 +515,9 @@ fn any_produce() -> impl Strategy<Value = Command> {
     )
 }
 
-fn any_membership() -> impl Strategy<Value = Membership> {
-    let reset = prop_oneof![Just(ResetTo::Earliest), Just(ResetTo::Latest), Just(ResetTo::None)];
+fn any_membership() -> impl Strategy<Value = GroupOptions> {
+    let reset =
+        prop_oneof![Just(AutoOffsetReset::Earliest), Just(AutoOffsetReset::Latest), Just(AutoOffsetReset::None)];
     let protocol = prop_oneof![
         Just(GroupProtocol::Classic),
         Just(GroupProtocol::Cooperative),
@@ -514,7 +525,7 @@ fn any_membership() -> impl Strategy<Value = Membership> {
         Just(GroupProtocol::Share)
     ];
     (".{1,12}", reset, proptest::option::of(".{1,8}"), any_duration(), protocol).prop_map(
-        |(group, reset, instance_id, session_timeout, protocol)| Membership {
+        |(group, reset, instance_id, session_timeout, protocol)| GroupOptions {
             group: Some(group),
             reset,
             instance_id,
@@ -535,7 +546,7 @@ fn any_topic_command() -> impl Strategy<Value = TopicCommand> {
             }
         ),
         (any_name(), proptest::collection::vec(any_ids(), 1..4), settings()).prop_map(|(name, replicas, config)| {
-            let assignment = Some(Assignment(replicas));
+            let assignment = Some(ReplicaAssignment(replicas));
             TopicCommand::Create { name, partitions: None, replicas: None, assignment, config }
         }),
         (any_name(), 1..i32::MAX, settings()).prop_map(|(name, count, config)| TopicCommand::Alter {
@@ -550,27 +561,31 @@ fn any_topic_command() -> impl Strategy<Value = TopicCommand> {
 }
 
 fn any_fault() -> impl Strategy<Value = Command> {
-    let api = proptest::sample::select(ApiKey::iter().collect::<Vec<_>>()).prop_map(Api);
-    let direction = prop_oneof![Just(Direction::Request), Just(Direction::Response)];
+    let api = proptest::sample::select(ApiKey::iter().collect::<Vec<_>>()).prop_map(ApiName);
+    let direction = prop_oneof![Just(MessageDirection::Request), Just(MessageDirection::Response)];
     let link = prop_oneof![
         any_link().prop_map(|link| LinkCommand::Cut { link }),
         (any_link(), any_duration(), proptest::option::of(any_duration()))
             .prop_map(|(link, by, jitter)| LinkCommand::Delay { link, by, jitter }),
         (any_link(), 0..=1_000_000_u32)
-            .prop_map(|(link, per_million)| LinkCommand::Lose { link, share: Share { per_million } }),
+            .prop_map(|(link, per_million)| LinkCommand::Lose { link, share: Percentage { per_million } }),
         (any_link(), 0..=1_000_000_u32)
-            .prop_map(|(link, per_million)| LinkCommand::Reorder { link, share: Share { per_million } }),
-        (any_link(), 1..u64::MAX).prop_map(|(link, bytes)| LinkCommand::Throttle { link, rate: ByteRate(Size(bytes)) }),
+            .prop_map(|(link, per_million)| LinkCommand::Reorder { link, share: Percentage { per_million } }),
+        (any_link(), 1..u64::MAX)
+            .prop_map(|(link, bytes)| LinkCommand::Throttle { link, rate: ByteRate(ByteSize(bytes)) }),
         any_link().prop_map(|link| LinkCommand::Hold { link }),
         any_link().prop_map(|link| LinkCommand::Release { link }),
         any_link().prop_map(|link| LinkCommand::Heal { link }),
     ];
     let disk = prop_oneof![
-        (any_who(), any_duration()).prop_map(|(who, by)| DiskCommand::Slow { who, by }),
-        any_who().prop_map(|who| DiskCommand::Full { who }),
-        any_who().prop_map(|who| DiskCommand::Fail { who }),
-        (any_who(), any_partition(), proptest::option::of(0..i64::MAX))
-            .prop_map(|(who, partition, offset)| { DiskCommand::Corrupt { who, partition: Some(partition), offset } }),
+        (any_selector(), any_duration()).prop_map(|(selector, by)| DiskCommand::Slow { who: selector, by }),
+        any_selector().prop_map(|selector| DiskCommand::Full { who: selector }),
+        any_selector().prop_map(|selector| DiskCommand::Fail { who: selector }),
+        (any_selector(), any_partition(), proptest::option::of(0..i64::MAX)).prop_map(
+            |(selector, partition, offset)| {
+                DiskCommand::Corrupt { who: selector, partition: Some(partition), offset }
+            }
+        ),
     ];
     let message = prop_oneof![
         any::<u64>().prop_map(|id| MessageCommand::Deliver { id }),
@@ -578,7 +593,7 @@ fn any_fault() -> impl Strategy<Value = Command> {
         (any::<u64>(), any_duration()).prop_map(|(id, by)| MessageCommand::Delay { id, by }),
     ];
     let watched = proptest::sample::select(vec!["Produce", "Vote", "QuorumFetch"]).prop_map(MessageApi);
-    let bugs: Vec<&str> = Bug::words().collect();
+    let bugs: Vec<&str> = Bug::names().collect();
     let bug = proptest::sample::select(bugs).prop_map(|word| word.parse().expect("a bug"));
     prop_oneof![
         bug.prop_map(|bug| Command::Plant { bug }),
@@ -591,18 +606,19 @@ fn any_fault() -> impl Strategy<Value = Command> {
         }),
         link.prop_map(Command::Link),
         disk.prop_map(Command::Disk),
-        (any_who(), -10_000_000..10_000_000_i64)
-            .prop_map(|(who, millis)| Command::Clock(ClockCommand::Skew(ClockSkew { who, skew: Skew { millis } }))),
+        (any_selector(), -10_000_000..10_000_000_i64).prop_map(|(selector, millis)| Command::Clock(
+            ClockCommand::Skew(ClockSkew { brokers: selector, skew: Skew { millis } })
+        )),
         (direction, api, proptest::option::of(any_id()), 1..9_u32).prop_map(|(direction, api, broker, count)| {
-            Command::Drop(DropCommand::Next { traffic: Traffic { direction, api }, broker, count })
+            Command::Drop(DropCommand::Next { traffic: MessageKind { direction, api }, broker, count })
         }),
     ]
 }
 
 fn any_move() -> impl Strategy<Value = Command> {
-    let throttle = proptest::option::of((1..u64::MAX).prop_map(|bytes| ByteRate(Size(bytes))));
+    let throttle = proptest::option::of((1..u64::MAX).prop_map(|bytes| ByteRate(ByteSize(bytes))));
     let moving = (any::<bool>(), throttle, proptest::option::of(1..u32::MAX));
-    let moving = moving.prop_map(|(plan, throttle, batch)| Moving { plan, throttle, batch }).boxed();
+    let moving = moving.prop_map(|(plan, throttle, batch)| ReassignOptions { plan, throttle, batch }).boxed();
     let partitions = || proptest::collection::vec(any_partition(), 1..4);
     let topics = || proptest::collection::vec(any_name(), 1..3);
     prop_oneof![
@@ -611,8 +627,8 @@ fn any_move() -> impl Strategy<Value = Command> {
         (topics(), any_ids(), moving.clone())
             .prop_map(|(topics, to, moving)| Command::Reassign(ReassignCommand::Topic { topics, to, moving })),
         partitions().prop_map(|partitions| Command::Reassign(ReassignCommand::Cancel { partitions })),
-        (any_who(), any::<bool>(), moving.clone()).prop_map(|(who, leaders, moving)| Command::Drain {
-            who,
+        (any_selector(), any::<bool>(), moving.clone()).prop_map(|(selector, leaders, moving)| Command::Drain {
+            who: selector,
             leaders,
             moving
         }),
@@ -640,10 +656,10 @@ fn any_access() -> impl Strategy<Value = Command> {
         },
     );
     let name = || proptest::option::of("[a-z.]{0,9}");
-    let whose = (".{0,9}", name()).prop_map(|(user, client)| {
+    let target = (".{0,9}", name()).prop_map(|(user, client)| {
         // The sign for every other one cannot be a name.
         let user = Some(if user == "*" { String::new() } else { user });
-        Whose { user, client, ip: None }
+        QuotaTarget { user, client, ip: None }
     });
     let quotas = proptest::collection::vec(("[a-z_]{1,9}", 1..u32::MAX), 1..3);
     prop_oneof![
@@ -653,9 +669,9 @@ fn any_access() -> impl Strategy<Value = Command> {
             Command::Acl(AclCommand::Explain { principal, operation, resource, host })
         }),
         any_name().prop_map(|name| Command::User(UserCommand::Scram(CredentialCommand::Remove { name }))),
-        (whose, quotas).prop_map(|(whose, quotas)| {
+        (target, quotas).prop_map(|(target, quotas)| {
             let quota = |(key, value): (String, u32)| Setting { key, value: value.to_string() };
-            Command::Quota(QuotaCommand::Set { whose, quotas: quotas.into_iter().map(quota).collect() })
+            Command::Quota(QuotaCommand::Set { whose: target, quotas: quotas.into_iter().map(quota).collect() })
         }),
     ]
 }
@@ -671,8 +687,8 @@ fn any_command() -> impl Strategy<Value = Command> {
     let partitions = || proptest::collection::vec(any_partition(), 1..4);
     let partition_numbers = proptest::collection::vec(0..99_i32, 0..3);
     prop_oneof![
-        any_who().prop_map(|who| Command::Kill { who }),
-        any_who().prop_map(|who| Command::Broker(BrokerCommand::Remove { who })),
+        any_selector().prop_map(|selector| Command::Kill { who: selector }),
+        any_selector().prop_map(|selector| Command::Broker(BrokerCommand::Remove { who: selector })),
         (1..100_000_u32).prop_map(|permille| Command::Speed { speed: Speed { permille } }),
         any_fault(),
         any_topic_command().prop_map(Command::Topic),
@@ -682,20 +698,19 @@ fn any_command() -> impl Strategy<Value = Command> {
         any_access(),
         partitions().prop_map(|partitions| Command::Elect(ElectCommand::Unclean { partitions })),
         any_produce(),
-        (any_name(), any_from(), partition_numbers, proptest::option::of(1..u64::MAX), any::<[bool; 2]>()).prop_map(
-            |(topic, from, partition, max, [follow, read_committed])| {
-                let (membership, rack) = (Membership::default(), follow.then(|| topic.clone()));
-                let consume = Consume { topic, from, partition, max, follow, read_committed, rack, membership };
+        (any_name(), any_start_position(), partition_numbers, proptest::option::of(1..u64::MAX), any::<[bool; 2]>())
+            .prop_map(|(topic, from, partition, max, [follow, read_committed])| {
+                let (membership, rack) = (GroupOptions::default(), follow.then(|| topic.clone()));
+                let consume = ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership };
                 Command::Consume(ConsumeCommand::Records(consume))
-            }
-        ),
+            }),
         (any_name(), any_membership(), proptest::option::of((any_name(), proptest::option::of(any_rate())))).prop_map(
             |(topic, membership, stays)| {
-                let (from, partition, read_committed) = (From::Earliest, Vec::new(), stays.is_some());
+                let (from, partition, read_committed) = (StartPosition::Earliest, Vec::new(), stays.is_some());
                 let (max, follow, rack) = (None, false, None);
-                let consume = Consume { topic, from, partition, max, follow, read_committed, rack, membership };
+                let consume = ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership };
                 Command::Consume(match stays.filter(|_| consume.membership.group.is_some()) {
-                    Some((name, rate)) => ConsumeCommand::Join(Box::new(Join { consume, name, rate })),
+                    Some((name, rate)) => ConsumeCommand::Join(Box::new(BackgroundConsumer { consume, name, rate })),
                     None => ConsumeCommand::Records(consume),
                 })
             }
@@ -706,7 +721,7 @@ fn any_command() -> impl Strategy<Value = Command> {
             let with = Acknowledgement::Release;
             Command::Consume(ConsumeCommand::Acknowledge { name, with })
         }),
-        (".{1,12}", any_name(), any_from(), any::<bool>())
+        (".{1,12}", any_name(), any_start_position(), any::<bool>())
             .prop_map(|(name, topic, to, execute)| Command::Group(GroupCommand::Reset { name, topic, to, execute })),
         ".{1,12}".prop_map(|name| Command::Group(GroupCommand::Delete { name })),
         (any_predicate(), any_duration()).prop_map(|(predicate, within)| Command::Wait { predicate, within }),

@@ -6,7 +6,7 @@
 //! Not here: whether a broker, topic or partition exists (the host knows), and valid topic names (the broker returns
 //! Kafka's error).
 
-use crate::common::link;
+use crate::common::link_faults;
 use crate::engine::mutant::Mutant;
 use crate::protocol::ids::BrokerId;
 use jiff::Timestamp;
@@ -19,34 +19,34 @@ use std::time::Duration;
 
 /// A partition as people write it: `orders-0`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Partition {
+pub struct PartitionArg {
     /// The topic's name.
     pub topic: String,
     /// The partition's number, from 0.
     pub partition: i32,
 }
 
-impl FromStr for Partition {
+impl FromStr for PartitionArg {
     type Err = String;
-    fn from_str(text: &str) -> Result<Partition, String> {
+    fn from_str(text: &str) -> Result<PartitionArg, String> {
         let wrong = || format!("`{text}` is not a partition: write orders-0");
         let (topic, number) = text.rsplit_once('-').ok_or_else(wrong)?;
         let partition = number.parse::<u32>().ok().and_then(|number| i32::try_from(number).ok()).ok_or_else(wrong)?;
         if topic.is_empty() || topic.contains(char::is_whitespace) {
             return Err(wrong());
         }
-        Ok(Partition { topic: topic.to_owned(), partition })
+        Ok(PartitionArg { topic: topic.to_owned(), partition })
     }
 }
 
-impl fmt::Display for Partition {
+impl fmt::Display for PartitionArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-{}", self.topic, self.partition)
     }
 }
 
 /// Reads a broker's id. Ours begin with 1, other clusters' with 0.
-pub fn broker_id(text: &str) -> Result<BrokerId, String> {
+pub fn parse_broker_id(text: &str) -> Result<BrokerId, String> {
     match text.parse::<i32>() {
         Ok(id) if id >= 0 => Ok(BrokerId(id)),
         _ => Err(format!("`{text}` is not a broker: ids are numbers")),
@@ -54,8 +54,8 @@ pub fn broker_id(text: &str) -> Result<BrokerId, String> {
 }
 
 /// Reads `1,2,3`.
-pub fn broker_ids(text: &str) -> Result<Vec<BrokerId>, String> {
-    text.split(',').map(|id| broker_id(id.trim())).collect()
+pub fn parse_broker_ids(text: &str) -> Result<Vec<BrokerId>, String> {
+    text.split(',').map(|id| parse_broker_id(id.trim())).collect()
 }
 
 /// Writes `1,2,3`.
@@ -64,23 +64,23 @@ pub fn join_ids(ids: &[BrokerId]) -> String {
 }
 
 /// `1 partition`, `3 partitions`.
-pub fn count(number: usize, what: &str) -> String {
+pub fn pluralize(number: usize, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Reads a duration as people write it: `500ms`, `2s`, `1m30s`.
-pub fn duration(text: &str) -> Result<Duration, String> {
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
     humantime::parse_duration(text).map_err(|_| format!("`{text}` is not a duration: write 500ms, 2s or 1m30s"))
 }
 
 /// Writes a duration so that it is one word and is read back exactly.
-pub fn duration_text(duration: Duration) -> String {
+pub fn duration_argument(duration: Duration) -> String {
     humantime::format_duration(duration).to_string().replace(' ', "")
 }
 
 /// Reads a moment as programs write it (ISO 8601): `2026-01-31T12:00:00+02:00`, also with a blank for the `T` and before the offset from UTC.
 /// Without an offset it is UTC. In milliseconds since 1970 UTC; `None` before that, and if it is no moment.
-pub fn moment(text: &str) -> Option<i64> {
+pub fn parse_timestamp(text: &str) -> Option<i64> {
     let text = text.trim();
     // `git log --date=iso` has a blank there.
     let joined = text.replace(" +", "+").replace(" -", "-");
@@ -89,13 +89,13 @@ pub fn moment(text: &str) -> Option<i64> {
     Some(at.as_millisecond()).filter(|since| *since >= 0)
 }
 
-/// Writes what [`moment`] reads.
-fn moment_text(millis: i64) -> String {
+/// Writes what [`parse_timestamp`] reads.
+fn format_timestamp(millis: i64) -> String {
     Timestamp::from_millisecond(millis).map_or_else(|_| millis.to_string(), |at| format!("{at:.3}"))
 }
 
 /// Text with the escapes that shells leave in it: `\t`, `\n`, `\r`, `\0` and `\\`. Any other backslash is one.
-pub fn unescaped(text: &str) -> String {
+pub fn unescape(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     let mut rest = text.chars();
     while let Some(character) = rest.next() {
@@ -119,21 +119,21 @@ pub fn unescaped(text: &str) -> String {
 pub const CLIENTS: &str = "clients";
 
 /// One side of a link: brokers, or the clients of those on the other side.
-fn link_side(text: &str) -> Result<Vec<BrokerId>, String> {
-    let end = |word: &str| if word == CLIENTS { Ok(link::CLIENTS) } else { broker_id(word) };
+fn parse_link_side(text: &str) -> Result<Vec<BrokerId>, String> {
+    let end = |word: &str| if word == CLIENTS { Ok(link_faults::CLIENTS) } else { parse_broker_id(word) };
     text.split(',').map(|word| end(word.trim())).collect()
 }
 
 /// Writes a link's end: `2`, `clients`.
-pub fn link_end(end: BrokerId) -> String {
-    if end == link::CLIENTS { CLIENTS.to_owned() } else { end.to_string() }
+pub fn format_link_end(end: BrokerId) -> String {
+    if end == link_faults::CLIENTS { CLIENTS.to_owned() } else { end.to_string() }
 }
 
 /// Links between brokers, and between brokers and their clients: both ways (`1 2`) or one way (`1>2`, in a shell
 /// `1 to 2`). Each side may name several ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkSpec {
-    /// The ends on one side; the senders, if it is one way. [`link::CLIENTS`] stands for the clients.
+    /// The ends on one side; the senders, if it is one way. [`link_faults::CLIENTS`] stands for the clients.
     pub from: Vec<BrokerId>,
     /// The ends on the other side.
     pub to: Vec<BrokerId>,
@@ -167,14 +167,14 @@ impl FromStr for LinkSpec {
             [from, to] => (from, to, false),
             _ => return Err(format!("`{text}` is not a link: write 1 2 (both ways), 1 to 2 (one way) or 1 clients")),
         };
-        let link = LinkSpec { from: link_side(from)?, to: link_side(to)?, one_way };
+        let link = LinkSpec { from: parse_link_side(from)?, to: parse_link_side(to)?, one_way };
         if link.directed().is_empty() {
-            let who = if link.from.contains(&link::CLIENTS) {
+            let message = if link.from.contains(&link_faults::CLIENTS) {
                 "clients have no link to each other"
             } else {
                 "a broker has no link to itself"
             };
-            return Err(who.to_owned());
+            return Err(message.to_owned());
         }
         Ok(link)
     }
@@ -183,30 +183,30 @@ impl FromStr for LinkSpec {
 impl fmt::Display for LinkSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let between = if self.one_way { " to " } else { " " };
-        let side = |ends: &[BrokerId]| ends.iter().copied().map(link_end).collect::<Vec<_>>().join(",");
+        let side = |ends: &[BrokerId]| ends.iter().copied().map(format_link_end).collect::<Vec<_>>().join(",");
         write!(f, "{}{between}{}", side(&self.from), side(&self.to))
     }
 }
 
 /// A number of bytes: `500`, `1KiB`, `64MiB`, `2MB`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Size(pub u64);
+pub struct ByteSize(pub u64);
 
-impl FromStr for Size {
+impl FromStr for ByteSize {
     type Err = String;
-    fn from_str(text: &str) -> Result<Size, String> {
+    fn from_str(text: &str) -> Result<ByteSize, String> {
         let digits = text.trim();
         if let Ok(bytes) = digits.parse::<u64>() {
-            return Ok(Size(bytes));
+            return Ok(ByteSize(bytes));
         }
         digits
             .parse::<bytesize::ByteSize>()
-            .map(|size| Size(size.as_u64()))
+            .map(|size| ByteSize(size.as_u64()))
             .map_err(|_| format!("`{text}` is not a size: write 500, 1KiB or 64MiB"))
     }
 }
 
-impl fmt::Display for Size {
+impl fmt::Display for ByteSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Beyond 2^53 the units would pass through a float when read back.
         let units = [
@@ -227,7 +227,7 @@ impl fmt::Display for Size {
 
 /// The unit of time a rate counts in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Per {
+pub enum RateUnit {
     /// `/s`
     Second,
     /// `/m`
@@ -242,16 +242,16 @@ pub struct Rate {
     /// How many, from 1.
     pub count: u32,
     /// In which time.
-    pub per: Per,
+    pub per: RateUnit,
 }
 
 impl Rate {
     /// The pause between two records that keeps the rate.
     pub fn interval(self) -> Duration {
         let unit = match self.per {
-            Per::Second => Duration::from_secs(1),
-            Per::Minute => Duration::from_secs(60),
-            Per::Hour => Duration::from_secs(3_600),
+            RateUnit::Second => Duration::from_secs(1),
+            RateUnit::Minute => Duration::from_secs(60),
+            RateUnit::Hour => Duration::from_secs(3_600),
         };
         unit / self.count
     }
@@ -264,9 +264,9 @@ impl FromStr for Rate {
         let (count, unit) = text.split_once('/').unwrap_or((text, "s"));
         let count = count.trim().parse::<u32>().ok().filter(|count| *count > 0).ok_or_else(wrong)?;
         let per = match unit.trim() {
-            "s" | "sec" | "second" => Per::Second,
-            "m" | "min" | "minute" => Per::Minute,
-            "h" | "hour" => Per::Hour,
+            "s" | "sec" | "second" => RateUnit::Second,
+            "m" | "min" | "minute" => RateUnit::Minute,
+            "h" | "hour" => RateUnit::Hour,
             _ => return Err(wrong()),
         };
         Ok(Rate { count, per })
@@ -276,9 +276,9 @@ impl FromStr for Rate {
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let unit = match self.per {
-            Per::Second => "s",
-            Per::Minute => "m",
-            Per::Hour => "h",
+            RateUnit::Second => "s",
+            RateUnit::Minute => "m",
+            RateUnit::Hour => "h",
         };
         write!(f, "{}/{unit}", self.count)
     }
@@ -286,12 +286,12 @@ impl fmt::Display for Rate {
 
 /// So many bytes a second: `1MiB/s`. The `/s` may be left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ByteRate(pub Size);
+pub struct ByteRate(pub ByteSize);
 
 impl FromStr for ByteRate {
     type Err = String;
     fn from_str(text: &str) -> Result<ByteRate, String> {
-        match text.strip_suffix("/s").unwrap_or(text).parse::<Size>() {
+        match text.strip_suffix("/s").unwrap_or(text).parse::<ByteSize>() {
             Ok(size) if size.0 > 0 => Ok(ByteRate(size)),
             _ => Err(format!("`{text}` is not a throughput: write 64KiB/s or 1MiB/s")),
         }
@@ -305,22 +305,22 @@ impl fmt::Display for ByteRate {
 }
 
 /// Reads a decimal with at most `places` places as an integer of that scale: `0.25` with 3 places is 250.
-fn scaled(text: &str, places: usize) -> Option<u32> {
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+fn parse_fixed_point(text: &str, places: usize) -> Option<u32> {
+    let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-    if whole.is_empty() || !digits(whole) || !digits(fraction) || fraction.len() > places {
+    if integer.is_empty() || !digits(integer) || !digits(fraction) || fraction.len() > places {
         return None;
     }
-    format!("{whole}{fraction:0<places$}").parse().ok()
+    format!("{integer}{fraction:0<places$}").parse().ok()
 }
 
-/// Writes what [`scaled`] reads, without needless zeros.
-fn unscaled(value: u32, places: u32) -> String {
+/// Writes what [`parse_fixed_point`] reads, without needless zeros.
+fn format_fixed_point(value: u32, places: u32) -> String {
     let unit = 10_u32.pow(places);
-    let (whole, fraction) = (value / unit, value % unit);
+    let (integer, fraction) = (value / unit, value % unit);
     let fraction = format!("{fraction:0>width$}", width = places as usize);
     let fraction = fraction.trim_end_matches('0');
-    if fraction.is_empty() { whole.to_string() } else { format!("{whole}.{fraction}") }
+    if fraction.is_empty() { integer.to_string() } else { format!("{integer}.{fraction}") }
 }
 
 /// How fast the cluster's time runs against real time: `0.1` is ten times slower.
@@ -338,7 +338,7 @@ impl Speed {
 impl FromStr for Speed {
     type Err = String;
     fn from_str(text: &str) -> Result<Speed, String> {
-        match scaled(text.strip_suffix(['x', '×']).unwrap_or(text), 3) {
+        match parse_fixed_point(text.strip_suffix(['x', '×']).unwrap_or(text), 3) {
             Some(0) => Err("speed 0 is not possible: use `pause`".to_owned()),
             Some(permille) => Ok(Speed { permille }),
             None => Err(format!("`{text}` is not a speed: write 1, 0.5 or 0.1")),
@@ -348,7 +348,7 @@ impl FromStr for Speed {
 
 impl fmt::Display for Speed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&unscaled(self.permille, 3))
+        f.write_str(&format_fixed_point(self.permille, 3))
     }
 }
 
@@ -361,7 +361,7 @@ impl Bug {
     const NONE: &str = "none";
 
     /// Every word that is one.
-    pub fn words() -> impl Iterator<Item = &'static str> {
+    pub fn names() -> impl Iterator<Item = &'static str> {
         std::iter::once(Bug::NONE).chain(Mutant::all().map(Mutant::name))
     }
 }
@@ -386,24 +386,24 @@ impl fmt::Display for Bug {
 
 /// A share of messages: `20%`, `0.5%`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Share {
+pub struct Percentage {
     /// Of a million messages, so many.
     pub per_million: u32,
 }
 
-impl FromStr for Share {
+impl FromStr for Percentage {
     type Err = String;
-    fn from_str(text: &str) -> Result<Share, String> {
-        match scaled(text.strip_suffix('%').unwrap_or(text), 4) {
-            Some(per_million) if per_million <= 1_000_000 && text.ends_with('%') => Ok(Share { per_million }),
+    fn from_str(text: &str) -> Result<Percentage, String> {
+        match parse_fixed_point(text.strip_suffix('%').unwrap_or(text), 4) {
+            Some(per_million) if per_million <= 1_000_000 && text.ends_with('%') => Ok(Percentage { per_million }),
             _ => Err(format!("`{text}` is not a share: write 20% or 0.5%")),
         }
     }
 }
 
-impl fmt::Display for Share {
+impl fmt::Display for Percentage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}%", unscaled(self.per_million, 4))
+        write!(f, "{}%", format_fixed_point(self.per_million, 4))
     }
 }
 
@@ -422,7 +422,8 @@ impl FromStr for Skew {
             None => (false, text.strip_prefix('+').unwrap_or(text)),
         };
         let wrong = || format!("`{text}` is not a skew: write +5s (ahead) or -500ms (behind)");
-        let millis = duration(size).ok().and_then(|size| i64::try_from(size.as_millis()).ok()).ok_or_else(wrong)?;
+        let millis =
+            parse_duration(size).ok().and_then(|size| i64::try_from(size.as_millis()).ok()).ok_or_else(wrong)?;
         Ok(Skew { millis: if behind { -millis } else { millis } })
     }
 }
@@ -430,7 +431,7 @@ impl FromStr for Skew {
 impl fmt::Display for Skew {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.millis < 0 { '-' } else { '+' };
-        write!(f, "{sign}{}", duration_text(Duration::from_millis(self.millis.unsigned_abs())))
+        write!(f, "{sign}{}", duration_argument(Duration::from_millis(self.millis.unsigned_abs())))
     }
 }
 
@@ -463,21 +464,21 @@ impl fmt::Display for Setting {
 
 /// Replicas by hand, as Kafka's own tools write them: `1:2:3,2:3:1` is two partitions, the first replica preferred.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Assignment(pub Vec<Vec<BrokerId>>);
+pub struct ReplicaAssignment(pub Vec<Vec<BrokerId>>);
 
-impl FromStr for Assignment {
+impl FromStr for ReplicaAssignment {
     type Err = String;
-    fn from_str(text: &str) -> Result<Assignment, String> {
-        let replicas = |part: &str| part.split(':').map(|id| broker_id(id.trim())).collect::<Result<Vec<_>, _>>();
+    fn from_str(text: &str) -> Result<ReplicaAssignment, String> {
+        let replicas = |part: &str| part.split(':').map(|id| parse_broker_id(id.trim())).collect::<Result<Vec<_>, _>>();
         text.split(',')
             .map(replicas)
             .collect::<Result<Vec<_>, _>>()
-            .map(Assignment)
+            .map(ReplicaAssignment)
             .map_err(|reason| format!("{reason} (two partitions on three brokers: 1:2:3,2:3:1)"))
     }
 }
 
-impl fmt::Display for Assignment {
+impl fmt::Display for ReplicaAssignment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let part = |ids: &Vec<BrokerId>| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(":");
         f.write_str(&self.0.iter().map(part).collect::<Vec<_>>().join(","))
@@ -486,7 +487,7 @@ impl fmt::Display for Assignment {
 
 /// Where reading begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum From {
+pub enum StartPosition {
     /// With the oldest record kept.
     Earliest,
     /// With what is written from now on.
@@ -498,41 +499,41 @@ pub enum From {
     /// With what was written in the last while: `5m`.
     Ago(Duration),
     /// With the first record stamped at or after a moment, milliseconds since 1970 UTC: `2026-01-31T12:00:00Z`.
-    Moment(i64),
+    Timestamp(i64),
 }
 
-impl FromStr for From {
+impl FromStr for StartPosition {
     type Err = String;
-    fn from_str(text: &str) -> Result<From, String> {
+    fn from_str(text: &str) -> Result<StartPosition, String> {
         match text {
-            "earliest" | "beginning" | "start" => return Ok(From::Earliest),
-            "latest" | "end" => return Ok(From::Latest),
+            "earliest" | "beginning" | "start" => return Ok(StartPosition::Earliest),
+            "latest" | "end" => return Ok(StartPosition::Latest),
             _ => {}
         }
         if let Some(last) = text.strip_prefix('-').and_then(|last| last.parse().ok()) {
-            return Ok(From::Last(last));
+            return Ok(StartPosition::Last(last));
         }
         if let Some(offset) = text.parse().ok().filter(|offset| *offset >= 0) {
-            return Ok(From::Offset(offset));
+            return Ok(StartPosition::Offset(offset));
         }
-        if let Ok(ago) = duration(text) {
-            return Ok(From::Ago(ago));
+        if let Ok(ago) = parse_duration(text) {
+            return Ok(StartPosition::Ago(ago));
         }
-        moment(text).map(From::Moment).ok_or_else(|| {
+        parse_timestamp(text).map(StartPosition::Timestamp).ok_or_else(|| {
             format!("`{text}` is not a start position: write earliest, latest, 120, -10, 5m or 2026-01-31T12:00:00Z")
         })
     }
 }
 
-impl fmt::Display for From {
+impl fmt::Display for StartPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            From::Earliest => f.write_str("earliest"),
-            From::Latest => f.write_str("latest"),
-            From::Offset(offset) => offset.fmt(f),
-            From::Last(last) => write!(f, "-{last}"),
-            From::Ago(ago) => f.write_str(&duration_text(*ago)),
-            From::Moment(millis) => f.write_str(&moment_text(*millis)),
+            StartPosition::Earliest => f.write_str("earliest"),
+            StartPosition::Latest => f.write_str("latest"),
+            StartPosition::Offset(offset) => offset.fmt(f),
+            StartPosition::Last(last) => write!(f, "-{last}"),
+            StartPosition::Ago(ago) => f.write_str(&duration_argument(*ago)),
+            StartPosition::Timestamp(millis) => f.write_str(&format_timestamp(*millis)),
         }
     }
 }
@@ -542,7 +543,7 @@ impl fmt::Display for From {
 pub struct MessageApi(pub &'static str);
 
 /// What brokers ask each other (`PeerRequest::api_name`).
-const AMONG_BROKERS: [&str; 18] = [
+const INTER_BROKER_APIS: [&str; 18] = [
     "AddPartitionsToTxn",
     "AllocateProducerIds",
     "AlterPartition",
@@ -567,7 +568,7 @@ impl FromStr for MessageApi {
     type Err = String;
     fn from_str(text: &str) -> Result<MessageApi, String> {
         let of_clients = crate::protocol::api::ApiKey::ALL.iter().map(|api| api.name());
-        AMONG_BROKERS
+        INTER_BROKER_APIS
             .into_iter()
             .chain(of_clients)
             .find(|name| name.eq_ignore_ascii_case(text))
@@ -586,19 +587,19 @@ impl fmt::Display for MessageApi {
 
 /// A request's name in Kafka's protocol, whatever its case: `Produce`, `AlterPartition`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Api(pub ApiKey);
+pub struct ApiName(pub ApiKey);
 
-impl FromStr for Api {
+impl FromStr for ApiName {
     type Err = String;
-    fn from_str(text: &str) -> Result<Api, String> {
+    fn from_str(text: &str) -> Result<ApiName, String> {
         ApiKey::iter()
             .find(|key| format!("{key:?}").eq_ignore_ascii_case(text))
-            .map(Api)
+            .map(ApiName)
             .ok_or_else(|| format!("`{text}` is not an API of Kafka: Produce, Fetch, Metadata, AlterPartition, …"))
     }
 }
 
-impl fmt::Display for Api {
+impl fmt::Display for ApiName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.0)
     }

@@ -4,8 +4,8 @@
 //!
 //! Not here: the presentation (`tui`).
 
-use super::shipped::lesson;
-use crate::common::picture::story::{Demo, Part, Question};
+use super::builtin::lesson;
+use crate::common::picture::lesson_model::{Lesson, QuizQuestion, ScenePart};
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Course {
@@ -14,38 +14,38 @@ pub struct Course {
     /// Its duration, in minutes.
     pub minutes: usize,
     /// Its parts, in order.
-    pub stops: &'static [Stop],
+    pub items: &'static [CourseItem],
 }
 
 /// A part of a course.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Stop {
+pub struct CourseItem {
     /// Its duration with a class, in minutes: longer than for a single reader.
     pub minutes: usize,
     /// Its content.
-    pub what: What,
+    pub content: CourseContent,
 }
 
 /// The content of a part of a course.
 #[derive(Debug, PartialEq, Eq)]
-pub enum What {
+pub enum CourseContent {
     Lesson {
         name: &'static str,
         /// The question to discuss, by its index in the lesson.
         question: usize,
         /// The most common answer, by its index among the choices.
-        usual: usize,
+        common_answer: usize,
     },
     /// Something else: a break, questions.
     Other(&'static str),
 }
 
-const fn show(minutes: usize, name: &'static str, question: usize, usual: usize) -> Stop {
-    Stop { minutes, what: What::Lesson { name, question, usual } }
+const fn lesson_item(minutes: usize, name: &'static str, question: usize, common_answer: usize) -> CourseItem {
+    CourseItem { minutes, content: CourseContent::Lesson { name, question, common_answer } }
 }
 
-const fn other(minutes: usize, text: &'static str) -> Stop {
-    Stop { minutes, what: What::Other(text) }
+const fn other_item(minutes: usize, text: &'static str) -> CourseItem {
+    CourseItem { minutes, content: CourseContent::Other(text) }
 }
 
 /// All courses, the shortest first.
@@ -53,57 +53,57 @@ pub const COURSES: [Course; 2] = [
     Course {
         name: "45m",
         minutes: 45,
-        stops: &[
-            show(7, "what-kafka-is-for", 0, 0),
-            show(12, "leader-failover", 1, 1),
-            show(10, "acks-all-is-not-enough", 0, 1),
-            show(11, "one-to-four-consumers", 0, 0),
-            other(5, "Questions"),
+        items: &[
+            lesson_item(7, "what-kafka-is-for", 0, 0),
+            lesson_item(12, "leader-failover", 1, 1),
+            lesson_item(10, "acks-all-is-not-enough", 0, 1),
+            lesson_item(11, "one-to-four-consumers", 0, 0),
+            other_item(5, "Questions"),
         ],
     },
     Course {
         name: "3h",
         minutes: 180,
-        stops: &[
-            show(10, "what-kafka-is-for", 0, 0),
-            show(14, "follow-one-record", 0, 0),
-            show(10, "keys-and-partitions", 0, 0),
-            show(16, "leader-failover", 1, 1),
-            other(10, "Break"),
-            show(15, "price-of-acks", 0, 0),
-            show(12, "acks-all-is-not-enough", 0, 1),
-            show(10, "power-cut", 0, 0),
-            show(13, "rolling-restart", 0, 0),
-            other(10, "Break"),
-            show(14, "one-to-four-consumers", 0, 0),
-            show(10, "consumer-dies", 0, 0),
-            show(10, "at-most-at-least", 1, 1),
-            show(10, "unreadable-record", 0, 0),
-            show(8, "five-alarms", 0, 0),
-            other(8, "Questions"),
+        items: &[
+            lesson_item(10, "what-kafka-is-for", 0, 0),
+            lesson_item(14, "follow-one-record", 0, 0),
+            lesson_item(10, "keys-and-partitions", 0, 0),
+            lesson_item(16, "leader-failover", 1, 1),
+            other_item(10, "Break"),
+            lesson_item(15, "price-of-acks", 0, 0),
+            lesson_item(12, "acks-all-is-not-enough", 0, 1),
+            lesson_item(10, "power-cut", 0, 0),
+            lesson_item(13, "rolling-restart", 0, 0),
+            other_item(10, "Break"),
+            lesson_item(14, "one-to-four-consumers", 0, 0),
+            lesson_item(10, "consumer-dies", 0, 0),
+            lesson_item(10, "at-most-at-least", 1, 1),
+            lesson_item(10, "unreadable-record", 0, 0),
+            lesson_item(8, "five-alarms", 0, 0),
+            other_item(8, "Questions"),
         ],
     },
 ];
 
 impl Course {
-    pub fn named(name: &str) -> Option<&'static Course> {
+    pub fn by_name(name: &str) -> Option<&'static Course> {
         COURSES.iter().find(|course| course.name == name)
     }
 }
 
-impl Stop {
+impl CourseItem {
     /// The lesson, the question to discuss, and the index of the most common answer; `None` if there is no lesson.
     ///
     /// # Panics
     /// If there is no such lesson or question, which a test prevents.
-    pub fn lesson(&self) -> Option<(&'static Demo, &'static Question, usize)> {
-        let What::Lesson { name, question, usual } = self.what else { return None };
-        let demo = lesson(name).expect("it ships");
-        let mut asked = demo.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
-            Part::Asked(asked) => Some(asked),
-            Part::Told(_) | Part::Done(_) | Part::Aside(_) => None,
+    pub fn lesson(&self) -> Option<(&'static Lesson, &'static QuizQuestion, usize)> {
+        let CourseContent::Lesson { name, question, common_answer } = self.content else { return None };
+        let found = lesson(name).expect("it ships");
+        let mut question_parts = found.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
+            ScenePart::Question(question_parts) => Some(question_parts),
+            ScenePart::Text(_) | ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => None,
         });
-        Some((demo, asked.nth(question).expect("it asks so much"), usual))
+        Some((found, question_parts.nth(question).expect("it asks so much"), common_answer))
     }
 }
 
@@ -112,14 +112,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_course_takes_as_long_as_it_says_and_every_lesson_has_its_time() {
+    fn a_course_has_its_stated_duration_and_every_lesson_has_its_time() {
         for course in &COURSES {
-            assert_eq!(course.stops.iter().map(|stop| stop.minutes).sum::<usize>(), course.minutes, "{}", course.name);
-            for stop in course.stops {
-                let Some((demo, question, usual)) = stop.lesson() else { continue };
-                let choice = question.choices.get(usual).expect("a choice");
-                assert!(!choice.is_right, "{}: {} is right", demo.name, choice.text);
-                assert!(stop.minutes >= demo.minutes(), "{} takes {} minutes", demo.name, demo.minutes());
+            assert_eq!(course.items.iter().map(|item| item.minutes).sum::<usize>(), course.minutes, "{}", course.name);
+            for item in course.items {
+                let Some((found, question, common_answer)) = item.lesson() else { continue };
+                let choice = question.choices.get(common_answer).expect("a choice");
+                assert!(!choice.is_right, "{}: {} is right", found.name, choice.text);
+                assert!(item.minutes >= found.minutes(), "{} takes {} minutes", found.name, found.minutes());
             }
         }
     }

@@ -4,16 +4,16 @@
 //!
 //! Not here: playing a lesson on a cluster (`cluster::player`), and showing it (`cli`, `tui`).
 
+mod builtin;
 pub mod course;
-mod digest;
+mod from_history;
+mod glossary;
 mod parse;
-mod saved;
-mod shipped;
-mod terms;
 #[cfg(test)]
-mod writing;
+mod style_tests;
+mod summary;
 
-pub use parse::{Mistake, ReadPlan};
-pub use saved::ANSWER;
-pub use shipped::{OLD_NAMES, SHIPPED, lesson, lessons, next_after, shipped};
-pub use terms::{TERMS, Term};
+pub use builtin::{BUILTIN_LESSONS, OLD_NAMES, lesson, lessons, next_lesson, parse_builtin};
+pub use from_history::OUTPUT_PLACEHOLDER;
+pub use glossary::{GLOSSARY, GlossaryTerm};
+pub use parse::{LessonParseError, PlanReader};

@@ -2,13 +2,13 @@
 //!
 //! Not here: drawing (`tui`), and the sources of the data (`hosts`).
 
-pub mod census;
-pub mod deeds;
+pub mod client_counters;
+pub mod cluster_api;
+pub mod command_history;
 pub mod ledger;
+pub mod lesson_model;
 pub mod messages;
 pub mod observation;
 pub mod pipelines;
 pub mod rules;
-pub mod story;
-pub mod tally;
 pub mod view;

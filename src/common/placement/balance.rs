@@ -3,158 +3,169 @@
 //! Invariants: each step moves a replica from a broker to one that has at least two fewer, so the steps end. No step
 //! puts a replica into a rack that already has one of the partition, unless it comes from such a rack.
 
-use super::{Ground, Placed};
+use super::{ClusterLayout, PartitionPlacement};
 use crate::protocol::ids::BrokerId;
 use crate::sorted::{Entry, SortedMap, SortedSet, Sorting};
 use std::collections::VecDeque;
 
 /// The number of replicas, or leaders, on each broker.
-pub(super) type Load = SortedMap<BrokerId, usize>;
+pub(super) type BrokerCounts = SortedMap<BrokerId, usize>;
 
-fn load_of(load: &Load, broker: BrokerId) -> usize {
+fn load_of(load: &BrokerCounts, broker: BrokerId) -> usize {
     load.get(&broker).copied().unwrap_or(0)
 }
 
 /// What is balanced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum What {
-    Copies,
+enum BalanceTarget {
+    Replicas,
     Leaders,
 }
 
 /// The replicas or leaders on brokers: of each topic, and in total.
 #[derive(Debug, Default)]
-struct Shares {
-    of_topic: Vec<Load>,
-    all: Load,
+struct LoadCounts {
+    of_topic: Vec<BrokerCounts>,
+    all: BrokerCounts,
 }
 
-impl Shares {
+impl LoadCounts {
     fn add(&mut self, topic: usize, broker: BrokerId) {
         *self.of_topic[topic].entry(broker).or_default() += 1;
         *self.all.entry(broker).or_default() += 1;
     }
 
-    fn take(&mut self, topic: usize, broker: BrokerId) {
+    fn remove(&mut self, topic: usize, broker: BrokerId) {
         for load in [&mut self.of_topic[topic], &mut self.all] {
             load.entry(broker).and_modify(|load| *load = load.saturating_sub(1));
         }
     }
 
     /// The number on a broker, for a topic and in total.
-    fn of(&self, topic: usize, broker: BrokerId) -> (usize, usize) {
+    fn counts(&self, topic: usize, broker: BrokerId) -> (usize, usize) {
         (load_of(&self.of_topic[topic], broker), load_of(&self.all, broker))
     }
 }
 
-/// See the module.
-pub(super) struct Table<'a> {
-    ground: &'a Ground,
+/// The replica assignment of partitions while it is balanced, with the replica and leader counts of each broker.
+pub(super) struct Balancer<'a> {
+    placement: &'a ClusterLayout,
     /// The brokers that may get replicas.
     pub(super) allowed: SortedSet<BrokerId>,
     /// The replicas of each partition.
-    pub(super) places: Vec<Vec<BrokerId>>,
+    pub(super) assignments: Vec<Vec<BrokerId>>,
     /// Their wanted number.
-    wanted: Vec<usize>,
+    replica_counts: Vec<usize>,
     /// The topic of each partition, and the partitions of each topic.
     topic_of: Vec<usize>,
     members: Vec<Vec<usize>>,
-    copies: Shares,
-    leaders: Shares,
+    copies: LoadCounts,
+    leaders: LoadCounts,
 }
 
-impl<'a> Table<'a> {
+impl<'a> Balancer<'a> {
     /// The present assignment, sorted by topic.
-    pub(super) fn new(ground: &'a Ground, held: &[&Placed], allowed: SortedSet<BrokerId>) -> Table<'a> {
+    pub(super) fn new(
+        placement: &'a ClusterLayout,
+        held: &[&PartitionPlacement],
+        allowed: SortedSet<BrokerId>,
+    ) -> Balancer<'a> {
         let (mut topic_of, mut members) = (Vec::new(), Vec::<Vec<usize>>::new());
-        for (place, placed) in held.iter().enumerate() {
-            if place == 0 || held[place - 1].partition.topic != placed.partition.topic {
+        for (index, placed) in held.iter().enumerate() {
+            if index == 0 || held[index - 1].partition.topic != placed.partition.topic {
                 members.push(Vec::new());
             }
             topic_of.push(members.len() - 1);
-            members.last_mut().expect("just begun").push(place);
+            members.last_mut().expect("just begun").push(index);
         }
-        let shares = || Shares { of_topic: vec![Load::new(); members.len()], all: Load::new() };
+        let shares = || LoadCounts { of_topic: vec![BrokerCounts::new(); members.len()], all: BrokerCounts::new() };
         let (copies, leaders) = (shares(), shares());
-        let places: Vec<Vec<BrokerId>> = held.iter().map(|placed| placed.replicas.clone()).collect();
-        let wanted = places.iter().map(Vec::len).collect();
-        let mut table = Table { ground, allowed, places, wanted, topic_of, members, copies, leaders };
-        table.count();
+        let assignments: Vec<Vec<BrokerId>> = held.iter().map(|placed| placed.replicas.clone()).collect();
+        let replica_counts = assignments.iter().map(Vec::len).collect();
+        let mut table =
+            Balancer { placement, allowed, assignments, replica_counts, topic_of, members, copies, leaders };
+        table.recount();
         table
     }
 
-    fn count(&mut self) {
+    fn recount(&mut self) {
         for shares in [&mut self.copies, &mut self.leaders] {
-            *shares = Shares { of_topic: vec![Load::new(); self.members.len()], all: Load::new() };
+            *shares = LoadCounts { of_topic: vec![BrokerCounts::new(); self.members.len()], all: BrokerCounts::new() };
         }
-        for (place, topic) in self.places.iter().zip(&self.topic_of) {
-            place.iter().for_each(|broker| self.copies.add(*topic, *broker));
-            place.first().into_iter().for_each(|leader| self.leaders.add(*topic, *leader));
+        for (index, topic) in self.assignments.iter().zip(&self.topic_of) {
+            index.iter().for_each(|broker| self.copies.add(*topic, *broker));
+            index.first().into_iter().for_each(|leader| self.leaders.add(*topic, *leader));
         }
     }
 
     fn is_same_rack(&self, one: BrokerId, other: BrokerId) -> bool {
-        let rack = |broker| self.ground.brokers.get(&broker).and_then(Option::as_ref);
+        let rack = |broker| self.placement.brokers.get(&broker).and_then(Option::as_ref);
         one != other && rack(one).is_some() && rack(one) == rack(other)
     }
 
     /// Whether a replica of the partition, except the one on `but`, is in a broker's rack.
-    fn is_rack_taken(&self, place: usize, broker: BrokerId, but: Option<BrokerId>) -> bool {
-        let mut others = self.places[place].iter().filter(|other| Some(**other) != but);
+    fn is_rack_taken(&self, index: usize, broker: BrokerId, but: Option<BrokerId>) -> bool {
+        let mut others = self.assignments[index].iter().filter(|other| Some(**other) != but);
         others.any(|other| self.is_same_rack(*other, broker))
     }
 
     /// The best broker for another replica of a partition.
-    fn best(&self, place: usize, is_meant: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
-        let free = self.allowed.iter().copied().filter(|broker| !self.places[place].contains(broker));
+    fn best_broker(&self, index: usize, is_eligible: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
+        let free = self.allowed.iter().copied().filter(|broker| !self.assignments[index].contains(broker));
         let cost = |broker: &BrokerId| {
-            let (of_topic, all) = self.copies.of(self.topic_of[place], *broker);
-            (self.is_rack_taken(place, *broker, None), of_topic, all)
+            let (of_topic, all) = self.copies.counts(self.topic_of[index], *broker);
+            (self.is_rack_taken(index, *broker, None), of_topic, all)
         };
-        free.filter(|broker| is_meant(*broker)).min_by_key(cost)
+        free.filter(|broker| is_eligible(*broker)).min_by_key(cost)
     }
 
-    /// Adds replicas until there are `wanted`, or until no broker is left.
-    pub(super) fn fill(&mut self, place: usize, wanted: usize) {
-        while self.places[place].len() < wanted {
-            let Some(next) = self.best(place, |_| true) else { return };
-            self.copies.add(self.topic_of[place], next);
-            self.places[place].push(next);
+    /// Adds replicas until there are `count`, or until no broker is left.
+    pub(super) fn add_replicas(&mut self, index: usize, count: usize) {
+        while self.assignments[index].len() < count {
+            let Some(next) = self.best_broker(index, |_| true) else { return };
+            self.copies.add(self.topic_of[index], next);
+            self.assignments[index].push(next);
         }
     }
 
-    /// Removes replicas until there are `wanted`: first those not in sync, then those that share a rack, then those on the fullest broker.
-    pub(super) fn thin_out(&mut self, place: usize, held: &Placed, wanted: usize) {
-        while self.places[place].len() > wanted.max(1) {
-            let leader = held.leader.filter(|leader| self.places[place].contains(leader));
-            let leader = leader.unwrap_or(self.places[place][0]);
+    /// Removes replicas until there are `count`: first those not in sync, then those that share a rack, then those on the fullest broker.
+    pub(super) fn remove_replicas(&mut self, index: usize, held: &PartitionPlacement, count: usize) {
+        while self.assignments[index].len() > count.max(1) {
+            let leader = held.leader.filter(|leader| self.assignments[index].contains(leader));
+            let leader = leader.unwrap_or(self.assignments[index][0]);
             let cost = |broker: &&BrokerId| {
-                let (of_topic, all) = self.copies.of(self.topic_of[place], **broker);
+                let (of_topic, all) = self.copies.counts(self.topic_of[index], **broker);
                 let is_behind = !held.in_sync.contains(*broker);
-                (is_behind, self.is_rack_taken(place, **broker, Some(**broker)), of_topic, all)
+                (is_behind, self.is_rack_taken(index, **broker, Some(**broker)), of_topic, all)
             };
-            let others = self.places[place].iter().filter(|broker| **broker != leader);
+            let others = self.assignments[index].iter().filter(|broker| **broker != leader);
             let Some(worst) = others.max_by_key(cost).copied() else { return };
-            self.copies.take(self.topic_of[place], worst);
-            self.places[place].retain(|broker| *broker != worst);
+            self.copies.remove(self.topic_of[index], worst);
+            self.assignments[index].retain(|broker| *broker != worst);
         }
     }
 
     /// Moves all replicas to the allowed brokers.
-    pub(super) fn gather(&mut self) {
-        for place in &mut self.places {
-            place.retain(|broker| self.allowed.contains(broker));
+    pub(super) fn move_to_allowed(&mut self) {
+        for index in &mut self.assignments {
+            index.retain(|broker| self.allowed.contains(broker));
         }
-        self.count();
-        for place in 0..self.places.len() {
-            self.fill(place, self.wanted[place]);
+        self.recount();
+        for index in 0..self.assignments.len() {
+            self.add_replicas(index, self.replica_counts[index]);
         }
-        self.count();
+        self.recount();
     }
 
     /// The new replicas of a partition on drained brokers: remaining ones first, beginning with one that can lead at once. With too few other
     /// brokers, or if only leaders move, the drained replicas stay.
-    pub(super) fn without(&mut self, place: usize, held: &Placed, copies: bool, leads: &mut Load) -> Vec<BrokerId> {
+    pub(super) fn drained_assignment(
+        &mut self,
+        index: usize,
+        held: &PartitionPlacement,
+        copies: bool,
+        leads: &mut BrokerCounts,
+    ) -> Vec<BrokerId> {
         let (stay, late): (Vec<BrokerId>, Vec<BrokerId>) = held
             .replicas
             .iter()
@@ -162,11 +173,11 @@ impl<'a> Table<'a> {
             .partition(|replica| held.in_sync.contains(replica));
         let may_lead = if stay.is_empty() { held.replicas.len() } else { stay.len() };
         let leads_on = held.replicas.first().is_some_and(|first| stay.contains(first));
-        self.places[place] = [stay, late].concat();
+        self.assignments[index] = [stay, late].concat();
         if copies {
-            self.fill(place, held.replicas.len());
+            self.add_replicas(index, held.replicas.len());
         }
-        let replicas = &mut self.places[place];
+        let replicas = &mut self.assignments[index];
         if leads_on {
             *leads.entry(replicas[0]).or_default() += 1;
         } else {
@@ -179,52 +190,58 @@ impl<'a> Table<'a> {
     }
 
     /// Separates replicas that share a rack while another rack has none.
-    pub(super) fn part_racks(&mut self) {
-        for place in 0..self.places.len() {
-            for _ in 0..self.places[place].len() {
-                let crowded = self.places[place].iter().copied().filter(|broker| {
-                    self.allowed.contains(broker) && self.is_rack_taken(place, *broker, Some(*broker))
+    pub(super) fn separate_racks(&mut self) {
+        for index in 0..self.assignments.len() {
+            for _ in 0..self.assignments[index].len() {
+                let crowded = self.assignments[index].iter().copied().filter(|broker| {
+                    self.allowed.contains(broker) && self.is_rack_taken(index, *broker, Some(*broker))
                 });
-                let is_first = |broker: &BrokerId| self.places[place].first() == Some(broker);
+                let is_first = |broker: &BrokerId| self.assignments[index].first() == Some(broker);
                 let from = crowded.max_by_key(|broker| (!is_first(broker), load_of(&self.copies.all, *broker)));
                 let Some(from) = from else { break };
-                let Some(to) = self.best(place, |broker| !self.is_rack_taken(place, broker, None)) else { break };
-                self.shift(place, from, to);
+                let Some(to) = self.best_broker(index, |broker| !self.is_rack_taken(index, broker, None)) else {
+                    break;
+                };
+                self.move_replica(index, from, to);
             }
         }
     }
 
-    fn shift(&mut self, place: usize, from: BrokerId, to: BrokerId) {
-        let topic = self.topic_of[place];
-        let at = self.places[place].iter().position(|broker| *broker == from).expect("who has it");
-        self.places[place][at] = to;
-        self.copies.take(topic, from);
+    fn move_replica(&mut self, index: usize, from: BrokerId, to: BrokerId) {
+        let topic = self.topic_of[index];
+        let at = self.assignments[index].iter().position(|broker| *broker == from).expect("who has it");
+        self.assignments[index][at] = to;
+        self.copies.remove(topic, from);
         self.copies.add(topic, to);
         if at == 0 {
-            self.leaders.take(topic, from);
+            self.leaders.remove(topic, from);
             self.leaders.add(topic, to);
         }
     }
 
     /// Balances the replicas, and then the leaders: of each topic, and then of all topics together.
-    pub(super) fn even_out(&mut self) {
-        for what in [What::Copies, What::Leaders] {
+    pub(super) fn balance(&mut self) {
+        for target in [BalanceTarget::Replicas, BalanceTarget::Leaders] {
             for topic in 0..self.members.len() {
-                while self.even_out_topic(what, topic) {}
+                while self.balance_topic(target, topic) {}
             }
-            while self.even_out_all(what) {}
+            while self.balance_all(target) {}
         }
     }
 
-    fn shares(&self, what: What) -> &Shares {
-        match what {
-            What::Copies => &self.copies,
-            What::Leaders => &self.leaders,
+    fn shares(&self, target: BalanceTarget) -> &LoadCounts {
+        match target {
+            BalanceTarget::Replicas => &self.copies,
+            BalanceTarget::Leaders => &self.leaders,
         }
     }
 
     /// Pairs of brokers with a difference of at least two, the largest first, or only that pair: it is almost always enough.
-    fn unequal(&self, load: impl Fn(BrokerId) -> (usize, usize), only_first: bool) -> Vec<(BrokerId, BrokerId)> {
+    fn unbalanced_pairs(
+        &self,
+        load: impl Fn(BrokerId) -> (usize, usize),
+        only_first: bool,
+    ) -> Vec<(BrokerId, BrokerId)> {
         let loads: Vec<(BrokerId, (usize, usize))> =
             self.allowed.iter().map(|broker| (*broker, load(*broker))).collect();
         let most = loads.iter().max_by_key(|(broker, load)| (*load, std::cmp::Reverse(*broker)));
@@ -247,55 +264,55 @@ impl<'a> Table<'a> {
     }
 
     /// A step for a topic. Whether one was possible.
-    fn even_out_topic(&mut self, what: What, topic: usize) -> bool {
+    fn balance_topic(&mut self, target: BalanceTarget, topic: usize) -> bool {
         [true, false].into_iter().any(|only_first| {
-            let pairs = self.unequal(|broker| self.shares(what).of(topic, broker), only_first);
-            pairs.into_iter().any(|(from, to)| self.step(what, topic, from, to))
+            let pairs = self.unbalanced_pairs(|broker| self.shares(target).counts(topic, broker), only_first);
+            pairs.into_iter().any(|(from, to)| self.step(target, topic, from, to))
         })
     }
 
     /// Steps between two unequal brokers that keep the balance of every topic. Whether one was possible.
-    fn even_out_all(&mut self, what: What) -> bool {
+    fn balance_all(&mut self, target: BalanceTarget) -> bool {
         [true, false].into_iter().any(|only_first| {
-            let pairs = self.unequal(|broker| (load_of(&self.shares(what).all, broker), 0), only_first);
-            pairs.into_iter().any(|(from, to)| self.even_out_pair(what, from, to))
+            let pairs = self.unbalanced_pairs(|broker| (load_of(&self.shares(target).all, broker), 0), only_first);
+            pairs.into_iter().any(|(from, to)| self.balance_pair(target, from, to))
         })
     }
 
-    fn even_out_pair(&mut self, what: What, from: BrokerId, to: BrokerId) -> bool {
+    fn balance_pair(&mut self, target: BalanceTarget, from: BrokerId, to: BrokerId) -> bool {
         let mut has_stepped = false;
         for topic in 0..self.members.len() {
-            let shares = self.shares(what);
+            let shares = self.shares(target);
             if load_of(&shares.all, from) < load_of(&shares.all, to) + 2 {
                 break;
             }
-            let is_uneven = shares.of(topic, from).0 > shares.of(topic, to).0;
-            has_stepped |= is_uneven && self.step(what, topic, from, to);
+            let is_uneven = shares.counts(topic, from).0 > shares.counts(topic, to).0;
+            has_stepped |= is_uneven && self.step(target, topic, from, to);
         }
         has_stepped
     }
 
     /// Moves a replica or a leader of a topic between two brokers, if possible. Followers move before leaders.
-    fn step(&mut self, what: What, topic: usize, from: BrokerId, to: BrokerId) -> bool {
+    fn step(&mut self, target: BalanceTarget, topic: usize, from: BrokerId, to: BrokerId) -> bool {
         let members = &self.members[topic];
-        match what {
-            What::Copies => {
-                let may_go = |place: &&usize| {
-                    let replicas = &self.places[**place];
-                    let crowds = || self.is_rack_taken(**place, to, Some(from));
-                    let is_crowded = || self.is_rack_taken(**place, from, Some(from));
+        match target {
+            BalanceTarget::Replicas => {
+                let may_go = |index: &&usize| {
+                    let replicas = &self.assignments[**index];
+                    let crowds = || self.is_rack_taken(**index, to, Some(from));
+                    let is_crowded = || self.is_rack_taken(**index, from, Some(from));
                     replicas.contains(&from) && !replicas.contains(&to) && (!crowds() || is_crowded())
                 };
                 let found =
-                    members.iter().filter(may_go).min_by_key(|place| self.places[**place].first() == Some(&from));
-                let Some(place) = found.copied() else { return false };
-                self.shift(place, from, to);
+                    members.iter().filter(may_go).min_by_key(|index| self.assignments[**index].first() == Some(&from));
+                let Some(index) = found.copied() else { return false };
+                self.move_replica(index, from, to);
             }
-            What::Leaders => {
-                let Some(path) = self.path(topic, from, to) else { return false };
-                for (place, leader) in path {
-                    let replicas = &mut self.places[place];
-                    self.leaders.take(topic, replicas[0]);
+            BalanceTarget::Leaders => {
+                let Some(path) = self.leader_chain(topic, from, to) else { return false };
+                for (index, leader) in path {
+                    let replicas = &mut self.assignments[index];
+                    self.leaders.remove(topic, replicas[0]);
                     self.leaders.add(topic, leader);
                     let at = replicas.iter().position(|broker| *broker == leader).expect("who has it");
                     replicas[..=at].rotate_right(1);
@@ -306,18 +323,18 @@ impl<'a> Table<'a> {
     }
 }
 
-impl Table<'_> {
+impl Balancer<'_> {
     /// The shortest chain of new leaders by which `from` leads one partition less and `to` one more, and all others as many as before.
-    fn path(&self, topic: usize, from: BrokerId, to: BrokerId) -> Option<Vec<(usize, BrokerId)>> {
+    fn leader_chain(&self, topic: usize, from: BrokerId, to: BrokerId) -> Option<Vec<(usize, BrokerId)>> {
         let mut came_by: SortedMap<BrokerId, (BrokerId, usize)> = SortedMap::new();
         let mut queue = VecDeque::from([from]);
         while let Some(leader) = queue.pop_front().filter(|_| !came_by.contains_key(&to)) {
-            let led = self.members[topic].iter().filter(|place| self.places[**place].first() == Some(&leader));
-            for place in led {
-                let others = self.places[*place][1..].iter().copied().filter(|other| self.allowed.contains(other));
+            let led = self.members[topic].iter().filter(|index| self.assignments[**index].first() == Some(&leader));
+            for index in led {
+                let others = self.assignments[*index][1..].iter().copied().filter(|other| self.allowed.contains(other));
                 for other in others.filter(|other| *other != from) {
                     if let Entry::Vacant(unknown) = came_by.entry(other) {
-                        unknown.insert((leader, *place));
+                        unknown.insert((leader, *index));
                         queue.push_back(other);
                     }
                 }
@@ -325,8 +342,8 @@ impl Table<'_> {
         }
         let (mut path, mut at) = (Vec::new(), to);
         while at != from {
-            let (before, place) = came_by.get(&at)?;
-            path.push((*place, at));
+            let (before, index) = came_by.get(&at)?;
+            path.push((*index, at));
             at = *before;
         }
         Some(path)
@@ -334,10 +351,10 @@ impl Table<'_> {
 }
 
 /// Puts one of the first `may_lead` replicas first: on the broker with the fewest leaders.
-fn put_leader_first(replicas: &mut [BrokerId], may_lead: usize, leads: &mut Load) {
-    let least = (0..may_lead.min(replicas.len())).min_by_key(|place| load_of(leads, replicas[*place]));
-    if let Some(place) = least {
-        replicas[..=place].rotate_right(1);
+fn put_leader_first(replicas: &mut [BrokerId], may_lead: usize, leads: &mut BrokerCounts) {
+    let least = (0..may_lead.min(replicas.len())).min_by_key(|index| load_of(leads, replicas[*index]));
+    if let Some(index) = least {
+        replicas[..=index].rotate_right(1);
         *leads.entry(replicas[0]).or_default() += 1;
     }
 }

@@ -10,20 +10,20 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
-pub use plan::bytes;
-pub use plan::{Move, Plan, reassign_options};
+pub use plan::format_bytes;
+pub use plan::{PartitionMove, ReassignmentPlan, reassign_options};
 
-use super::language::values::count;
-use super::language::{Command, Moving, Partition, ReassignCommand, TopicCommand, Who};
+use super::language::values::pluralize;
+use super::language::{BrokerSelector, Command, PartitionArg, ReassignCommand, ReassignOptions, TopicCommand};
 use crate::protocol::ids::BrokerId;
 use crate::sorted::{SortedMap, SortedSet, Sorting};
-use balance::Table;
+use balance::Balancer;
 
 /// The present state of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Placed {
+pub struct PartitionPlacement {
     /// Its name.
-    pub partition: Partition,
+    pub partition: PartitionArg,
     /// The replicas after the current moves, the preferred leader first.
     pub replicas: Vec<BrokerId>,
     pub in_sync: Vec<BrokerId>,
@@ -32,17 +32,18 @@ pub struct Placed {
     pub size_bytes: Option<u64>,
 }
 
+/// The running brokers and the current replica assignment, from which moves are planned.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Ground {
+pub struct ClusterLayout {
     /// The running brokers, and their racks.
     pub brokers: SortedMap<BrokerId, Option<String>>,
     /// Every partition, ordered by name.
-    pub partitions: Vec<Placed>,
+    pub partitions: Vec<PartitionPlacement>,
 }
 
 /// The wanted assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Wish<'a> {
+pub enum PlacementGoal<'a> {
     /// Evenly over some brokers, or over all that run; no topics means all.
     Spread {
         topics: &'a [String],
@@ -56,72 +57,83 @@ pub enum Wish<'a> {
         only_leaders: bool,
     },
     /// A replication factor.
-    Copies { topic: &'a str, count: usize },
+    ReplicationFactor { topic: &'a str, count: usize },
     /// These replicas.
-    To { partitions: &'a [Partition], to: &'a [BrokerId] },
+    Explicit { partitions: &'a [PartitionArg], to: &'a [BrokerId] },
 }
 
-impl Wish<'_> {
+impl PlacementGoal<'_> {
     /// The assignment that a command wants; `None` if it moves nothing, or does not name the brokers yet.
-    pub fn of(command: &Command) -> Option<(Wish<'_>, &Moving)> {
-        let wish = match command {
-            Command::Spread { topics, .. } => Wish::Spread { topics, over: None },
-            Command::Drain { who: Who::Ids(brokers), leaders, .. } => Wish::Drain { brokers, only_leaders: *leaders },
-            Command::Topic(TopicCommand::Replicate { name, replicas, .. }) => {
-                Wish::Copies { topic: name, count: usize::from(*replicas) }
+    pub fn from_command(command: &Command) -> Option<(PlacementGoal<'_>, &ReassignOptions)> {
+        let goal = match command {
+            Command::Spread { topics, .. } => PlacementGoal::Spread { topics, over: None },
+            Command::Drain { who: BrokerSelector::Ids(brokers), leaders, .. } => {
+                PlacementGoal::Drain { brokers, only_leaders: *leaders }
             }
-            Command::Reassign(ReassignCommand::Topic { topics, to, .. }) => Wish::Spread { topics, over: Some(to) },
-            Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => Wish::To { partitions, to },
+            Command::Topic(TopicCommand::Replicate { name, replicas, .. }) => {
+                PlacementGoal::ReplicationFactor { topic: name, count: usize::from(*replicas) }
+            }
+            Command::Reassign(ReassignCommand::Topic { topics, to, .. }) => {
+                PlacementGoal::Spread { topics, over: Some(to) }
+            }
+            Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => {
+                PlacementGoal::Explicit { partitions, to }
+            }
             _ => return None,
         };
-        Some((wish, command.moving()?))
+        Some((goal, command.reassign_options()?))
     }
 }
 
-impl Ground {
-    fn of_topic(&self, name: &str) -> Result<Vec<&Placed>, String> {
-        let held: Vec<&Placed> = self.partitions.iter().filter(|placed| placed.partition.topic == name).collect();
-        if held.is_empty() { Err(format!("there is no topic {name}")) } else { Ok(held) }
+impl ClusterLayout {
+    fn topic_partitions(&self, name: &str) -> Result<Vec<&PartitionPlacement>, String> {
+        let current: Vec<&PartitionPlacement> =
+            self.partitions.iter().filter(|placed| placed.partition.topic == name).collect();
+        if current.is_empty() { Err(format!("there is no topic {name}")) } else { Ok(current) }
     }
 
     /// The moves to a wanted assignment, if any.
     ///
     /// # Errors
     /// Why it is impossible.
-    pub fn plan(&self, wish: &Wish<'_>) -> Result<Vec<Move>, String> {
-        let placed: Vec<(&Placed, Vec<BrokerId>)> = match wish {
-            Wish::Spread { topics, over } => self.spread(topics, *over)?,
-            Wish::Drain { brokers, only_leaders } => self.drained(brokers, *only_leaders)?,
-            Wish::Copies { topic, count } => self.with_copies(topic, *count)?,
-            Wish::To { partitions, to } => {
+    pub fn plan(&self, goal: &PlacementGoal<'_>) -> Result<Vec<PartitionMove>, String> {
+        let placed: Vec<(&PartitionPlacement, Vec<BrokerId>)> = match goal {
+            PlacementGoal::Spread { topics, over } => self.spread(topics, *over)?,
+            PlacementGoal::Drain { brokers, only_leaders } => self.drain(brokers, *only_leaders)?,
+            PlacementGoal::ReplicationFactor { topic, count } => self.with_replication_factor(topic, *count)?,
+            PlacementGoal::Explicit { partitions, to } => {
                 let holds = |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
                 if let Some(unknown) = to.iter().find(|id| !self.brokers.contains_key(id) && !holds(id)) {
                     return Err(format!("there is no broker {unknown}"));
                 }
-                if let Some((_, twice)) = to.iter().enumerate().find(|(place, id)| to[..*place].contains(id)) {
+                if let Some((_, twice)) = to.iter().enumerate().find(|(index, id)| to[..*index].contains(id)) {
                     return Err(format!("broker {twice} is named twice: it can hold one copy"));
                 }
-                let find = |named: &Partition| {
+                let find = |named: &PartitionArg| {
                     let found = self.partitions.iter().find(|placed| placed.partition == *named);
                     found.map(|placed| (placed, to.to_vec())).ok_or_else(|| format!("there is no partition {named}"))
                 };
                 partitions.iter().map(find).collect::<Result<_, _>>()?
             }
         };
-        let moves = placed.into_iter().filter(|(held, to)| held.replicas != *to);
-        Ok(moves.map(|(held, to)| Move { held: held.clone(), to }).collect())
+        let moves = placed.into_iter().filter(|(current, to)| current.replicas != *to);
+        Ok(moves.map(|(current, to)| PartitionMove { current: current.clone(), to }).collect())
     }
 
-    fn spread(&self, topics: &[String], over: Option<&[BrokerId]>) -> Result<Vec<(&Placed, Vec<BrokerId>)>, String> {
-        let mut held: Vec<&Placed> = Vec::new();
+    fn spread(
+        &self,
+        topics: &[String],
+        over: Option<&[BrokerId]>,
+    ) -> Result<Vec<(&PartitionPlacement, Vec<BrokerId>)>, String> {
+        let mut current: Vec<&PartitionPlacement> = Vec::new();
         for name in topics {
-            held.extend(self.of_topic(name)?);
+            current.extend(self.topic_partitions(name)?);
         }
         if topics.is_empty() {
-            held.extend(&self.partitions);
+            current.extend(&self.partitions);
         }
-        held.order_by(|a, b| a.partition.cmp(&b.partition));
-        held.dedup_by(|a, b| a.partition == b.partition);
+        current.order_by(|a, b| a.partition.cmp(&b.partition));
+        current.dedup_by(|a, b| a.partition == b.partition);
         let allowed: SortedSet<BrokerId> = match over {
             Some(over) => over.iter().copied().collect(),
             None => self.brokers.keys().copied().collect(),
@@ -129,23 +141,28 @@ impl Ground {
         if allowed.is_empty() {
             return Err("no broker runs".to_owned());
         }
-        let mut table = Table::new(self, &held, allowed);
+        let mut table = Balancer::new(self, &current, allowed);
         if over.is_some() {
-            let most = held.iter().max_by_key(|placed| placed.replicas.len());
+            let most = current.iter().max_by_key(|placed| placed.replicas.len());
             if let Some(most) = most.filter(|most| most.replicas.len() > table.allowed.len()) {
-                let (replicas, brokers) = (count(most.replicas.len(), "replica"), count(table.allowed.len(), "broker"));
+                let (replicas, brokers) =
+                    (pluralize(most.replicas.len(), "replica"), pluralize(table.allowed.len(), "broker"));
                 let topic = &most.partition.topic;
                 return Err(format!("{topic} has {replicas} of each partition: {brokers} cannot hold them"));
             }
-            table.gather();
+            table.move_to_allowed();
         }
-        table.part_racks();
-        table.even_out();
-        Ok(held.into_iter().zip(table.places).collect())
+        table.separate_racks();
+        table.balance();
+        Ok(current.into_iter().zip(table.assignments).collect())
     }
 
     /// In-sync replicas take over from drained leaders before data is copied: remaining replicas come first.
-    fn drained(&self, brokers: &[BrokerId], only_leaders: bool) -> Result<Vec<(&Placed, Vec<BrokerId>)>, String> {
+    fn drain(
+        &self,
+        brokers: &[BrokerId],
+        only_leaders: bool,
+    ) -> Result<Vec<(&PartitionPlacement, Vec<BrokerId>)>, String> {
         let holds = |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
         if let Some(unknown) = brokers.iter().find(|id| !self.brokers.contains_key(id) && !holds(id)) {
             return Err(format!("there is no broker {unknown}"));
@@ -154,32 +171,37 @@ impl Ground {
         if others.is_empty() {
             return Err("no other broker runs that could take over".to_owned());
         }
-        let all: Vec<&Placed> = self.partitions.iter().collect();
-        let mut table = Table::new(self, &all, others);
-        let is_touched = |placed: &Placed| placed.replicas.iter().any(|replica| brokers.contains(replica));
+        let all: Vec<&PartitionPlacement> = self.partitions.iter().collect();
+        let mut table = Balancer::new(self, &all, others);
+        let is_touched = |placed: &PartitionPlacement| placed.replicas.iter().any(|replica| brokers.contains(replica));
         let mut leads = SortedMap::new();
         for leader in all.iter().filter(|placed| !is_touched(placed)).filter_map(|placed| placed.leader) {
             *leads.entry(leader).or_default() += 1;
         }
-        let touched: Vec<usize> = (0..all.len()).filter(|place| is_touched(all[*place])).collect();
-        let without = |place: usize| (all[place], table.without(place, all[place], !only_leaders, &mut leads));
+        let touched: Vec<usize> = (0..all.len()).filter(|index| is_touched(all[*index])).collect();
+        let without =
+            |index: usize| (all[index], table.drained_assignment(index, all[index], !only_leaders, &mut leads));
         Ok(touched.into_iter().map(without).collect())
     }
 
-    fn with_copies(&self, topic: &str, wanted: usize) -> Result<Vec<(&Placed, Vec<BrokerId>)>, String> {
-        self.of_topic(topic)?;
-        let all: Vec<&Placed> = self.partitions.iter().collect();
-        let mut table = Table::new(self, &all, self.brokers.keys().copied().collect());
+    fn with_replication_factor(
+        &self,
+        topic: &str,
+        wanted: usize,
+    ) -> Result<Vec<(&PartitionPlacement, Vec<BrokerId>)>, String> {
+        self.topic_partitions(topic)?;
+        let all: Vec<&PartitionPlacement> = self.partitions.iter().collect();
+        let mut table = Balancer::new(self, &all, self.brokers.keys().copied().collect());
         let mut placed = Vec::new();
-        for (place, held) in all.iter().enumerate().filter(|(_, held)| held.partition.topic == topic) {
-            table.fill(place, wanted);
-            if table.places[place].len() < wanted {
-                let (replicas, brokers) = (count(wanted, "replica"), count(self.brokers.len(), "broker"));
+        for (index, current) in all.iter().enumerate().filter(|(_, current)| current.partition.topic == topic) {
+            table.add_replicas(index, wanted);
+            if table.assignments[index].len() < wanted {
+                let (replicas, brokers) = (pluralize(wanted, "replica"), pluralize(self.brokers.len(), "broker"));
                 let run = if self.brokers.len() == 1 { "runs" } else { "run" };
                 return Err(format!("{replicas} need as many brokers, and {brokers} {run}"));
             }
-            table.thin_out(place, held, wanted);
-            placed.push((*held, table.places[place].clone()));
+            table.remove_replicas(index, current, wanted);
+            placed.push((*current, table.assignments[index].clone()));
         }
         Ok(placed)
     }

@@ -2,7 +2,7 @@
 //!
 //! The values of `serde_json` store numbers with a point or more than 64 bits as floats.
 
-use crate::common::language::number::Number;
+use crate::common::language::decimal::Decimal;
 use crate::sorted::Sorting;
 use std::collections::HashSet;
 use std::fmt;
@@ -16,7 +16,7 @@ pub enum Json {
     Null,
     /// `true` or `false`
     Bool(bool),
-    Number(Number),
+    Number(Decimal),
     /// A string
     Text(String),
     /// An array
@@ -31,33 +31,33 @@ impl Json {
     /// # Errors
     /// Why it is not JSON, with the position.
     pub fn parse(text: &str) -> Result<Json, String> {
-        Json::read(text, true)
+        Json::parse_with(text, true)
     }
 
     /// Parses a text that must not lose anything: it keeps repeated fields.
     ///
     /// # Errors
     /// Why it is not JSON, with the position.
-    pub fn parse_all(text: &str) -> Result<Json, String> {
-        Json::read(text, false)
+    pub fn parse_with_duplicates(text: &str) -> Result<Json, String> {
+        Json::parse_with(text, false)
     }
 
-    fn read(text: &str, is_once: bool) -> Result<Json, String> {
-        let mut parser = Parser { text, at: 0, is_once, depth: 0 };
-        let value = parser.value();
+    fn parse_with(text: &str, dedups_fields: bool) -> Result<Json, String> {
+        let mut parser = JsonParser { text, at: 0, dedups_fields, depth: 0 };
+        let value = parser.parse_value();
         let value = value.and_then(|value| {
-            parser.skip_blanks();
+            parser.skip_whitespace();
             if parser.at == text.len() { Ok(value) } else { Err("there is more after its end") }
         });
-        value.map_err(|why| {
+        value.map_err(|reason| {
             let before = &text[..parser.at];
             let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
-            format!("{why} at line {} column {column}", before.matches('\n').count() + 1)
+            format!("{reason} at line {} column {column}", before.matches('\n').count() + 1)
         })
     }
 
     /// The name of a repeated field of an object.
-    pub fn twice(&self) -> Option<&str> {
+    pub fn duplicate_field(&self) -> Option<&str> {
         let mut seen = HashSet::new();
         self.fields().iter().find_map(|(name, _)| (!seen.insert(name.as_str())).then_some(name.as_str()))
     }
@@ -86,22 +86,22 @@ impl Json {
     }
 
     /// A string's text.
-    pub fn text(&self) -> Option<&str> {
+    pub fn as_str(&self) -> Option<&str> {
         if let Json::Text(text) = self { Some(text) } else { None }
     }
 
     /// The text in an object's field.
-    pub fn text_of(&self, name: &str) -> Option<&str> {
-        self.get(name).and_then(Json::text)
+    pub fn get_str(&self, name: &str) -> Option<&str> {
+        self.get(name).and_then(Json::as_str)
     }
 
-    pub fn number(&self) -> Option<&Number> {
+    pub fn as_number(&self) -> Option<&Decimal> {
         if let Json::Number(number) = self { Some(number) } else { None }
     }
 
     /// The value of an integer.
-    pub fn whole(&self) -> Option<i64> {
-        self.number().and_then(Number::whole)
+    pub fn as_i64(&self) -> Option<i64> {
+        self.as_number().and_then(Decimal::to_i64)
     }
 
     /// The same with the fields of every object sorted by name.
@@ -119,7 +119,7 @@ impl Json {
     }
 
     /// Its type, for messages: `a string`.
-    pub fn kind(&self) -> &'static str {
+    pub fn type_name(&self) -> &'static str {
         match self {
             Json::Null => "null",
             Json::Bool(_) => "a truth value",
@@ -158,15 +158,15 @@ impl From<bool> for Json {
 /// Writes a string in quotes.
 pub(super) fn quote(text: &str, out: &mut String) {
     out.push('"');
-    for sign in text.chars() {
-        match sign {
+    for ch in text.chars() {
+        match ch {
             '"' => out.push_str("\\\""),
             '\\' => out.push_str("\\\\"),
             '\n' => out.push_str("\\n"),
             '\r' => out.push_str("\\r"),
             '\t' => out.push_str("\\t"),
-            sign if u32::from(sign) < 0x20 => out.push_str(&format!("\\u{:04x}", u32::from(sign))),
-            sign => out.push(sign),
+            ch if u32::from(ch) < 0x20 => out.push_str(&format!("\\u{:04x}", u32::from(ch))),
+            ch => out.push(ch),
         }
     }
     out.push('"');
@@ -187,15 +187,15 @@ impl fmt::Display for Json {
             Json::Text(text) => f.write_str(&quoted(text)),
             Json::List(items) => {
                 f.write_str("[")?;
-                for (place, item) in items.iter().enumerate() {
-                    write!(f, "{}{item}", if place > 0 { "," } else { "" })?;
+                for (index, item) in items.iter().enumerate() {
+                    write!(f, "{}{item}", if index > 0 { "," } else { "" })?;
                 }
                 f.write_str("]")
             }
             Json::Object(fields) => {
                 f.write_str("{")?;
-                for (place, (name, value)) in fields.iter().enumerate() {
-                    write!(f, "{}{}:{value}", if place > 0 { "," } else { "" }, quoted(name))?;
+                for (index, (name, value)) in fields.iter().enumerate() {
+                    write!(f, "{}{}:{value}", if index > 0 { "," } else { "" }, quoted(name))?;
                 }
                 f.write_str("}")
             }
@@ -204,7 +204,7 @@ impl fmt::Display for Json {
 }
 
 /// Of repeated fields the last one counts, as in other parsers.
-fn each_once(mut fields: Vec<(String, Json)>) -> Vec<(String, Json)> {
+fn dedup_fields(mut fields: Vec<(String, Json)>) -> Vec<(String, Json)> {
     let names: HashSet<&str> = fields.iter().map(|(name, _)| name.as_str()).collect();
     if names.len() < fields.len() {
         let mut seen = HashSet::new();
@@ -215,55 +215,57 @@ fn each_once(mut fields: Vec<(String, Json)>) -> Vec<(String, Json)> {
     fields
 }
 
-struct Parser<'a> {
+struct JsonParser<'a> {
     text: &'a str,
     at: usize,
-    is_once: bool,
+    dedups_fields: bool,
     depth: usize,
 }
 
-type Read<T> = Result<T, &'static str>;
+type ParseResult<T> = Result<T, &'static str>;
 
-impl Parser<'_> {
+impl JsonParser<'_> {
     fn rest(&self) -> &str {
         &self.text[self.at..]
     }
 
-    fn skip_blanks(&mut self) {
+    fn skip_whitespace(&mut self) {
         self.at = self.text.len() - self.rest().trim_start_matches([' ', '\t', '\r', '\n']).len();
     }
 
-    fn skips(&mut self, sign: char) -> bool {
-        self.skip_blanks();
-        let is_there = self.rest().starts_with(sign);
+    fn eat(&mut self, ch: char) -> bool {
+        self.skip_whitespace();
+        let is_there = self.rest().starts_with(ch);
         self.at += usize::from(is_there);
         is_there
     }
 
-    fn value(&mut self) -> Read<Json> {
-        const WORDS: [(&str, Json); 3] =
+    fn parse_value(&mut self) -> ParseResult<Json> {
+        const LITERALS: [(&str, Json); 3] =
             [("null", Json::Null), ("true", Json::Bool(true)), ("false", Json::Bool(false))];
-        self.skip_blanks();
+        self.skip_whitespace();
         match self.rest().as_bytes().first() {
-            Some(b'{') => self.inside(Parser::object),
-            Some(b'[') => self.inside(Parser::list),
-            Some(b'"') => self.string().map(Json::Text),
+            Some(b'{') => self.parse_nested(JsonParser::parse_object),
+            Some(b'[') => self.parse_nested(JsonParser::parse_array),
+            Some(b'"') => self.parse_string().map(Json::Text),
             Some(b'-' | b'0'..=b'9') => {
-                let number = Number::prefix(self.rest()).ok_or("invalid number")?;
+                let number = Decimal::parse_prefix(self.rest()).ok_or("invalid number")?;
                 self.at += number.text().len();
                 Ok(Json::Number(number))
             }
             None => Err("a value is missing"),
             Some(_) => {
-                let (word, value) =
-                    WORDS.into_iter().find(|(word, _)| self.rest().starts_with(word)).ok_or("expected value")?;
-                self.at += word.len();
+                let (literal, value) = LITERALS
+                    .into_iter()
+                    .find(|(literal, _)| self.rest().starts_with(literal))
+                    .ok_or("expected value")?;
+                self.at += literal.len();
                 Ok(value)
             }
         }
     }
 
-    fn inside(&mut self, read: fn(&mut Self) -> Read<Json>) -> Read<Json> {
+    fn parse_nested(&mut self, read: fn(&mut Self) -> ParseResult<Json>) -> ParseResult<Json> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             return Err("lists and objects stand in each other too often");
@@ -274,37 +276,37 @@ impl Parser<'_> {
         Ok(value)
     }
 
-    fn list(&mut self) -> Read<Json> {
+    fn parse_array(&mut self) -> ParseResult<Json> {
         let mut items = Vec::new();
-        while !self.skips(']') {
-            if !items.is_empty() && !self.skips(',') {
+        while !self.eat(']') {
+            if !items.is_empty() && !self.eat(',') {
                 return Err("expected `,` or `]`");
             }
-            items.push(self.value()?);
+            items.push(self.parse_value()?);
         }
         Ok(Json::List(items))
     }
 
-    fn object(&mut self) -> Read<Json> {
+    fn parse_object(&mut self) -> ParseResult<Json> {
         let mut fields = Vec::new();
-        while !self.skips('}') {
-            if !fields.is_empty() && !self.skips(',') {
+        while !self.eat('}') {
+            if !fields.is_empty() && !self.eat(',') {
                 return Err("expected `,` or `}`");
             }
-            self.skip_blanks();
+            self.skip_whitespace();
             if !self.rest().starts_with('"') {
                 return Err("put the name of a field in double quotes");
             }
-            let name = self.string()?;
-            if !self.skips(':') {
+            let name = self.parse_string()?;
+            if !self.eat(':') {
                 return Err("expected `:`");
             }
-            fields.push((name, self.value()?));
+            fields.push((name, self.parse_value()?));
         }
-        Ok(Json::Object(if self.is_once { each_once(fields) } else { fields }))
+        Ok(Json::Object(if self.dedups_fields { dedup_fields(fields) } else { fields }))
     }
 
-    fn string(&mut self) -> Read<String> {
+    fn parse_string(&mut self) -> ParseResult<String> {
         self.at += 1;
         let mut text = String::new();
         loop {
@@ -318,26 +320,26 @@ impl Parser<'_> {
             if self.text.as_bytes()[self.at - 1] == b'"' {
                 return Ok(text);
             }
-            text.push(self.escaped()?);
+            text.push(self.parse_escape()?);
         }
     }
 
     /// The character of an escape sequence.
-    fn escaped(&mut self) -> Read<char> {
-        let sign = *self.rest().as_bytes().first().ok_or("this string has no end")?;
-        self.at += usize::from(sign.is_ascii());
-        Ok(match sign {
-            b'"' | b'\\' | b'/' => char::from(sign),
+    fn parse_escape(&mut self) -> ParseResult<char> {
+        let ch = *self.rest().as_bytes().first().ok_or("this string has no end")?;
+        self.at += usize::from(ch.is_ascii());
+        Ok(match ch {
+            b'"' | b'\\' | b'/' => char::from(ch),
             b'b' => '\u{8}',
             b'f' => '\u{c}',
             b'n' => '\n',
             b'r' => '\r',
             b't' => '\t',
             b'u' => {
-                let first = self.unit()?;
+                let first = self.parse_code_unit()?;
                 let is_pair = (0xD800..0xDC00).contains(&first) && self.rest().starts_with("\\u");
                 self.at += 2 * usize::from(is_pair);
-                let units = [first, if is_pair { self.unit()? } else { 0 }];
+                let units = [first, if is_pair { self.parse_code_unit()? } else { 0 }];
                 let mut decoded = char::decode_utf16(units[..1 + usize::from(is_pair)].iter().copied());
                 decoded.next().and_then(Result::ok).ok_or("half of a character")?
             }
@@ -345,7 +347,7 @@ impl Parser<'_> {
         })
     }
 
-    fn unit(&mut self) -> Read<u16> {
+    fn parse_code_unit(&mut self) -> ParseResult<u16> {
         let digits = self.rest().get(..4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
         let unit = digits.and_then(|digits| u16::from_str_radix(digits, 16).ok()).ok_or("invalid escape")?;
         self.at += 4;
@@ -358,7 +360,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_what_was_read() {
+    fn parsed_json_prints_unchanged() {
         let text = r#"{"z":1,"a":[true,null,-2.5,"é\n\"\\\u0001"],"m":{}}"#;
         let json = Json::parse(text).expect("JSON");
         assert_eq!(json.to_string(), text);

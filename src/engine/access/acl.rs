@@ -18,10 +18,10 @@ use std::str::FromStr;
 pub const WILDCARD: &str = "*";
 
 /// The name of the cluster as a resource (`Resource.CLUSTER_NAME`).
-pub const CLUSTER: &str = "kafka-cluster";
+pub const CLUSTER_NAME: &str = "kafka-cluster";
 
 /// An enum with Kafka's codes on the wire and Kafka's names for people.
-macro_rules! coded {
+macro_rules! coded_enum {
     ($(#[$meta:meta])* $name:ident { $($(#[$doc:meta])* $variant:ident = $code:literal,)* }) => {
         $(#[$meta])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -69,14 +69,14 @@ macro_rules! coded {
     };
 }
 
-coded! {
+coded_enum! {
     /// The type of a resource.
     ResourceType {
         /// A topic, by name.
         Topic = 2,
         /// A group, by id.
         Group = 3,
-        /// The cluster: [`CLUSTER`].
+        /// The cluster: [`CLUSTER_NAME`].
         Cluster = 4,
         TransactionalId = 5,
         /// A delegation token, by id.
@@ -86,7 +86,7 @@ coded! {
     }
 }
 
-coded! {
+coded_enum! {
     /// The type of a name in an ACL.
     PatternType {
         /// The resource with this name, or any with [`WILDCARD`].
@@ -96,7 +96,7 @@ coded! {
     }
 }
 
-coded! {
+coded_enum! {
     /// An operation on a resource.
     Operation {
         All = 2,
@@ -124,7 +124,7 @@ coded! {
     }
 }
 
-coded! {
+coded_enum! {
     /// The effect of an ACL.
     Permission {
         Deny = 2,
@@ -162,7 +162,7 @@ impl fmt::Display for Acl {
 
 impl Acl {
     /// Whether its pattern matches a resource of its type.
-    pub fn covers(&self, name: &str) -> bool {
+    pub fn matches_resource(&self, name: &str) -> bool {
         match self.pattern {
             PatternType::Literal => self.name == WILDCARD || self.name == name,
             PatternType::Prefixed => name.starts_with(&self.name),
@@ -171,11 +171,11 @@ impl Acl {
 
     /// Whether it applies to a client and an operation. Some operations imply others, but only in `Allow`: a client
     /// that is denied Read may still have Describe.
-    fn matches(&self, who: Who, operation: Operation) -> bool {
-        let is_whom = self.principal == who.principal || self.principal == "User:*";
-        is_whom
+    fn matches(&self, subject: AclSubject, operation: Operation) -> bool {
+        let matches_principal = self.principal == subject.principal || self.principal == "User:*";
+        matches_principal
             && (self.operation == Operation::All || self.operation == operation || self.implies(operation))
-            && (self.host == WILDCARD || is_same_host(&self.host, who.host))
+            && (self.host == WILDCARD || is_same_host(&self.host, subject.host))
     }
 
     fn implies(&self, operation: Operation) -> bool {
@@ -198,7 +198,7 @@ fn is_same_host(host: &str, other: &str) -> bool {
 
 /// A client, as ACLs identify it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Who<'a> {
+pub struct AclSubject<'a> {
     /// Its principal, such as `User:app`.
     pub principal: &'a str,
     /// Its address, as text.
@@ -208,7 +208,7 @@ pub struct Who<'a> {
 /// The settings of logins and rights.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Settings {
+pub struct AccessConfig {
     /// `super.users`: principals with all rights.
     pub super_users: SortedSet<String>,
     /// `allow.everyone.if.no.acl.found`: whether all clients may access a resource without ACLs.
@@ -217,12 +217,12 @@ pub struct Settings {
     pub connections_max_reauth_ms: u64,
 }
 
-impl Settings {
+impl AccessConfig {
     /// Reads `super.users`: principals separated by semicolons.
     ///
     /// # Errors
     /// If one of them is not `TYPE:NAME`.
-    pub fn read_super_users(text: &str) -> Result<SortedSet<String>, String> {
+    pub fn parse_super_users(text: &str) -> Result<SortedSet<String>, String> {
         let users = text.split(';').map(str::trim).filter(|user| !user.is_empty());
         let checked = users.map(|user| match user.split_once(':') {
             Some(_) => Ok(user.to_owned()),
@@ -247,7 +247,7 @@ pub enum AccessDecision<'a> {
         allows: bool,
     },
     /// Denied: ACLs match the resource, but none allows this client the operation.
-    NoneAllows,
+    NoMatchingAllow,
 }
 
 impl AccessDecision<'_> {
@@ -325,21 +325,21 @@ impl Acls {
     }
 
     /// Decides whether a client may perform an operation on a resource.
-    pub fn decide(
+    pub fn authorize(
         &self,
-        settings: &Settings,
-        who: Who,
+        config: &AccessConfig,
+        subject: AclSubject,
         operation: Operation,
         on: (ResourceType, &str),
     ) -> AccessDecision<'_> {
-        if settings.super_users.contains(who.principal) {
+        if config.super_users.contains(subject.principal) {
             return AccessDecision::SuperUser;
         }
         let mut allows = None;
         let mut is_covered = false;
-        for acl in self.covering(on.0, on.1) {
+        for acl in self.matching_resource(on.0, on.1) {
             is_covered = true;
-            if acl.matches(who, operation) {
+            if acl.matches(subject, operation) {
                 match acl.permission {
                     Permission::Deny => return AccessDecision::Denied(acl),
                     Permission::Allow => allows = allows.or(Some(acl)),
@@ -348,25 +348,32 @@ impl Acls {
         }
         match allows {
             Some(acl) => AccessDecision::Allowed(acl),
-            None if is_covered => AccessDecision::NoneAllows,
-            None => AccessDecision::NoAclFound { allows: settings.allow_everyone_if_no_acl_found },
+            None if is_covered => AccessDecision::NoMatchingAllow,
+            None => AccessDecision::NoAclFound { allows: config.allow_everyone_if_no_acl_found },
         }
     }
 
     /// Whether a client may perform an operation on at least one resource of a type, which need not exist
     /// (`Authorizer.authorizeByResourceType`).
-    pub fn decide_any(&self, settings: &Settings, who: Who, operation: Operation, on: ResourceType) -> bool {
-        if self.decide(settings, who, operation, (on, "hardcode")).is_allowed() {
+    pub fn authorize_by_resource_type(
+        &self,
+        config: &AccessConfig,
+        subject: AclSubject,
+        operation: Operation,
+        on: ResourceType,
+    ) -> bool {
+        if self.authorize(config, subject, operation, (on, "hardcode")).is_allowed() {
             return true;
         }
         let of_kind = self.iter().filter(|acl| acl.resource == on);
         // Implied operations do not count here, as in Kafka.
-        let says_so = |acl: &&Acl| matches!(acl.operation, Operation::All) || acl.operation == operation;
-        let matching: Vec<&Acl> = of_kind.filter(says_so).filter(|acl| acl.matches(who, operation)).collect();
+        let names_operation = |acl: &&Acl| matches!(acl.operation, Operation::All) || acl.operation == operation;
+        let matching: Vec<&Acl> =
+            of_kind.filter(names_operation).filter(|acl| acl.matches(subject, operation)).collect();
         let (allowing, denying): (Vec<&Acl>, Vec<&Acl>) =
             matching.into_iter().partition(|acl| acl.permission == Permission::Allow);
         // A denied prefix covers all longer ones, and a denied name only itself.
-        let is_taken_away = |allowed: &Acl| {
+        let is_overridden = |allowed: &Acl| {
             denying.iter().any(|denied| match denied.pattern {
                 PatternType::Prefixed => allowed.name != WILDCARD && allowed.name.starts_with(&denied.name),
                 PatternType::Literal => {
@@ -374,18 +381,22 @@ impl Acls {
                 }
             })
         };
-        allowing.into_iter().any(|allowed| !is_taken_away(allowed))
+        allowing.into_iter().any(|allowed| !is_overridden(allowed))
     }
 
     /// The ACLs whose pattern matches a resource. Their names are prefixes of the resource's name, and are looked up
     /// from the longest on. The lookup skips the names between two of them, however many ACLs there are.
-    fn covering<'a, 'n>(&'a self, on: ResourceType, name: &'n str) -> impl Iterator<Item = &'a Acl> + use<'a, 'n> {
+    fn matching_resource<'a, 'n>(
+        &'a self,
+        on: ResourceType,
+        name: &'n str,
+    ) -> impl Iterator<Item = &'a Acl> + use<'a, 'n> {
         let of_kind = self.by_name.get(&on);
         let mut upto = Some(Bound::Included(name));
-        let beginnings = std::iter::from_fn(move || {
+        let prefixes = std::iter::from_fn(move || {
             loop {
                 let (found, acls) = of_kind?.range::<str, _>((Bound::Unbounded, upto?)).next_back()?;
-                let common = &name[..common_length(name, found)];
+                let common = &name[..common_prefix_length(name, found)];
                 if common.len() == found.len() {
                     upto = Some(Bound::Excluded(common));
                     return Some(acls);
@@ -394,12 +405,12 @@ impl Acls {
             }
         });
         let any = of_kind.and_then(|acls| acls.get(WILDCARD)).filter(|_| !name.starts_with(WILDCARD));
-        beginnings.chain(any).flat_map(SortedSet::iter).filter(move |acl| acl.covers(name))
+        prefixes.chain(any).flat_map(SortedSet::iter).filter(move |acl| acl.matches_resource(name))
     }
 }
 
 /// The length of the common prefix of two names, in bytes and without partial characters.
-fn common_length(name: &str, other: &str) -> usize {
+fn common_prefix_length(name: &str, other: &str) -> usize {
     let letters = name.char_indices().zip(other.chars());
     let last = letters.take_while(|((_, letter), other)| letter == other).last();
     last.map_or(0, |((at, letter), _)| at + letter.len_utf8())
@@ -432,15 +443,15 @@ mod tests {
         text.split(';').map(str::trim).filter(|one| !one.is_empty()).map(acl).collect()
     }
 
-    fn settings(allow_everyone: bool) -> Settings {
-        let super_users = Settings::read_super_users("User:admin; User:root").expect("principals");
-        Settings { super_users, allow_everyone_if_no_acl_found: allow_everyone, ..Settings::default() }
+    fn config(allow_everyone: bool) -> AccessConfig {
+        let super_users = AccessConfig::parse_super_users("User:admin; User:root").expect("principals");
+        AccessConfig { super_users, allow_everyone_if_no_acl_found: allow_everyone, ..AccessConfig::default() }
     }
 
-    const APP: Who<'_> = Who { principal: "User:app", host: "10.0.0.7" };
+    const APP: AclSubject<'_> = AclSubject { principal: "User:app", host: "10.0.0.7" };
 
-    fn may(acls: &Acls, operation: Operation, name: &str) -> bool {
-        acls.decide(&settings(false), APP, operation, (TOPIC, name)).is_allowed()
+    fn is_allowed(acls: &Acls, operation: Operation, name: &str) -> bool {
+        acls.authorize(&config(false), APP, operation, (TOPIC, name)).is_allowed()
     }
 
     /// ACLs, an operation of `User:app` from 10.0.0.7 on a topic, and whether it is allowed; after `StandardAuthorizerTest`.
@@ -491,7 +502,7 @@ mod tests {
     #[test]
     fn acls_decide_as_in_kafka() {
         for (text, operation, name, expected) in TABLE {
-            assert_eq!(may(&acls(text), *operation, name), *expected, "{text}: {operation} {name}");
+            assert_eq!(is_allowed(&acls(text), *operation, name), *expected, "{text}: {operation} {name}");
         }
     }
 
@@ -508,25 +519,26 @@ mod tests {
         ] {
             let acls = acls(&format!("allow User:app Read topic:*; deny User:app Read topic:*@{host}"));
             let decision =
-                acls.decide(&settings(false), Who { host: client, ..APP }, Operation::Read, (TOPIC, "orders"));
+                acls.authorize(&config(false), AclSubject { host: client, ..APP }, Operation::Read, (TOPIC, "orders"));
             assert_eq!(!decision.is_allowed(), is_denied, "{host} {client}");
         }
     }
 
     #[test]
-    fn super_users_may_everything_and_what_no_acl_covers_is_a_setting() {
+    fn super_users_are_always_allowed_and_a_setting_decides_without_acls() {
         let acls = acls("deny User:* All topic:*; allow User:app Read group:billing");
-        let admin = Who { principal: "User:admin", host: "10.0.0.7" };
-        let decide = |who, allow_everyone, on| acls.decide(&settings(allow_everyone), who, Operation::Write, on);
+        let admin = AclSubject { principal: "User:admin", host: "10.0.0.7" };
+        let decide =
+            |subject, allow_everyone, on| acls.authorize(&config(allow_everyone), subject, Operation::Write, on);
         assert_eq!(decide(admin, false, (TOPIC, "orders")), AccessDecision::SuperUser);
         assert!(matches!(decide(APP, true, (TOPIC, "orders")), AccessDecision::Denied(_)));
         // An ACL for another operation also matches the group.
-        assert_eq!(decide(APP, true, (ResourceType::Group, "billing")), AccessDecision::NoneAllows);
+        assert_eq!(decide(APP, true, (ResourceType::Group, "billing")), AccessDecision::NoMatchingAllow);
         for allows in [true, false] {
             let verdict = decide(APP, allows, (ResourceType::Group, "shipping"));
             assert_eq!((verdict, verdict.is_allowed()), (AccessDecision::NoAclFound { allows }, allows));
         }
-        assert!(Settings::read_super_users("admin").is_err());
+        assert!(AccessConfig::parse_super_users("admin").is_err());
     }
 
     #[test]
@@ -544,13 +556,13 @@ mod tests {
             ("allow User:app Write topic:ord*; deny User:* All topic:*", false),
             ("allow User:app All topic:orders; deny User:app Write topic:other", true),
         ] {
-            let found = acls(text).decide_any(&settings(false), APP, Operation::Write, TOPIC);
+            let found = acls(text).authorize_by_resource_type(&config(false), APP, Operation::Write, TOPIC);
             assert_eq!(found, expected, "{text}");
         }
     }
 
     #[test]
-    fn what_is_found_by_name_is_what_a_search_through_all_finds() {
+    fn the_lookup_by_name_agrees_with_a_linear_search() {
         let names = ["a", "ab", "abc", "abcé", "abcè", "abd", "b", "ba", "*", "é", "éa", "zz"];
         let mut all = Acls::default();
         for name in names {
@@ -559,9 +571,9 @@ mod tests {
             }
         }
         for name in names.into_iter().chain(["", "abce", "abcéd", "c", "**", "ê"]) {
-            let mut found: Vec<&Acl> = all.covering(TOPIC, name).collect();
+            let mut found: Vec<&Acl> = all.matching_resource(TOPIC, name).collect();
             found.sort();
-            assert_eq!(found, all.iter().filter(|acl| acl.covers(name)).collect::<Vec<_>>(), "{name}");
+            assert_eq!(found, all.iter().filter(|acl| acl.matches_resource(name)).collect::<Vec<_>>(), "{name}");
         }
         for acl in all.clone().iter() {
             assert!(all.contains(acl) && all.remove(acl) && !all.remove(acl));

@@ -6,7 +6,7 @@
 //!
 //! Not here: creating, renewing and expiring tokens (`controller/access/tokens.rs`).
 
-use crate::engine::access::scram::{ScramCredential, is_same};
+use crate::engine::access::scram::{ScramCredential, constant_time_eq};
 use crate::protocol::sasl::{ITERATIONS_MIN, ScramHash};
 use crate::sorted::SortedMap;
 use base64::Engine as _;
@@ -17,7 +17,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 
 /// The only type of principals that own and renew tokens (`KafkaPrincipal.USER_TYPE`).
-pub const USER: &str = "User";
+pub const USER_TYPE: &str = "User";
 
 /// The size of the salt for a token's password, in bytes.
 const SALT_BYTES: usize = 16;
@@ -48,19 +48,19 @@ impl DelegationToken {
     }
 
     /// Whether a principal may renew it, and see it (`TokenInformation.ownerOrRenewer`).
-    pub fn is_of(&self, principal: &str) -> bool {
+    pub fn is_owner_or_renewer(&self, principal: &str) -> bool {
         self.owner == principal || self.renewers.iter().any(|renewer| renewer == principal)
     }
 
     /// The owner's name, without its type.
-    pub fn user(&self) -> &str {
-        parts(&self.owner).1
+    pub fn owner_name(&self) -> &str {
+        split_principal(&self.owner).1
     }
 }
 
 /// A principal's type and name.
-pub fn parts(principal: &str) -> (&str, &str) {
-    principal.split_once(':').unwrap_or((USER, principal))
+pub fn split_principal(principal: &str) -> (&str, &str) {
+    principal.split_once(':').unwrap_or((USER_TYPE, principal))
 }
 
 /// All tokens, by id.
@@ -69,10 +69,10 @@ pub type DelegationTokens = SortedMap<String, DelegationToken>;
 /// `delegation.token.*`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct TokenSettings {
+pub struct DelegationTokenConfig {
     /// `delegation.token.secret.key`; `None`: delegation tokens are disabled. Not in recordings.
     #[serde(skip)]
-    pub key: Option<TokenKey>,
+    pub key: Option<TokenSecretKey>,
     /// `delegation.token.max.lifetime.ms`.
     pub max_lifetime_ms: u64,
     /// `delegation.token.expiry.time.ms`.
@@ -81,9 +81,9 @@ pub struct TokenSettings {
     pub expiry_check_interval_ms: u64,
 }
 
-impl Default for TokenSettings {
-    fn default() -> TokenSettings {
-        TokenSettings {
+impl Default for DelegationTokenConfig {
+    fn default() -> DelegationTokenConfig {
+        DelegationTokenConfig {
             key: None,
             max_lifetime_ms: 604_800_000,
             expiry_time_ms: 86_400_000,
@@ -94,18 +94,18 @@ impl Default for TokenSettings {
 
 /// `delegation.token.secret.key`.
 #[derive(Clone, PartialEq, Eq)]
-pub struct TokenKey(Arc<[u8]>);
+pub struct TokenSecretKey(Arc<[u8]>);
 
-impl fmt::Debug for TokenKey {
+impl fmt::Debug for TokenSecretKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("TokenKey(..)")
     }
 }
 
-impl TokenKey {
+impl TokenSecretKey {
     /// The key from a setting; `None` if it is empty, which disables tokens.
-    pub fn new(text: &str) -> Option<TokenKey> {
-        (!text.is_empty()).then(|| TokenKey(text.as_bytes().into()))
+    pub fn new(text: &str) -> Option<TokenSecretKey> {
+        (!text.is_empty()).then(|| TokenSecretKey(text.as_bytes().into()))
     }
 
     /// A token's HMAC, which its bearer has to know (`DelegationTokenManager.createHmac`).
@@ -118,13 +118,13 @@ impl TokenKey {
         let rounds = NonZeroU32::new(ITERATIONS_MIN).expect("more than none");
         let salt = ScramHash::Sha256.hmac(&self.0, format!("salt of {id}").as_bytes());
         let salt = &salt.as_ref()[..SALT_BYTES];
-        let salted = hash.salted(&BASE64_STANDARD.encode(self.hmac(id)), salt, rounds);
-        ScramCredential::of_salted(hash, &salted, salt, ITERATIONS_MIN)
+        let salted = hash.salted_password(&BASE64_STANDARD.encode(self.hmac(id)), salt, rounds);
+        ScramCredential::from_salted_password(hash, &salted, salt, ITERATIONS_MIN)
     }
 
     /// The token with an HMAC.
-    pub fn find<'a>(&self, tokens: &'a DelegationTokens, hmac: &[u8]) -> Option<&'a DelegationToken> {
-        tokens.values().find(|token| is_same(&self.hmac(&token.id), hmac))
+    pub fn find_token<'a>(&self, tokens: &'a DelegationTokens, hmac: &[u8]) -> Option<&'a DelegationToken> {
+        tokens.values().find(|token| constant_time_eq(&self.hmac(&token.id), hmac))
     }
 }
 
@@ -133,16 +133,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hmac_is_kafkas_and_lets_in() {
-        let key = TokenKey::new("secret").expect("a key");
+    fn the_hmac_matches_kafkas_and_works_as_a_password() {
+        let key = TokenSecretKey::new("secret").expect("a key");
         // printf id | openssl dgst -sha512 -hmac secret
         let hmac = key.hmac("id");
         assert_eq!((hmac.len(), format!("{key:?}").contains("secret")), (64, false));
         for hash in [ScramHash::Sha256, ScramHash::Sha512] {
             let credential = key.credential("id", hash);
-            assert!(credential.is_of(hash, &BASE64_STANDARD.encode(&hmac)) && credential.is_strong());
-            assert!(!key.credential("other", hash).is_of(hash, &BASE64_STANDARD.encode(&hmac)));
+            assert!(
+                credential.matches_password(hash, &BASE64_STANDARD.encode(&hmac)) && credential.has_min_iterations()
+            );
+            assert!(!key.credential("other", hash).matches_password(hash, &BASE64_STANDARD.encode(&hmac)));
         }
-        assert_eq!(TokenKey::new(""), None);
+        assert_eq!(TokenSecretKey::new(""), None);
     }
 }

@@ -11,13 +11,13 @@ const MATCH: i8 = 2;
 
 /// How a filter compares its name with an ACL's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Names {
+enum PatternFilter {
     /// The names are equal.
     Any,
     /// The ACL's pattern matches a resource with this name.
     Match,
     /// The names and the pattern types are equal.
-    Of(PatternType),
+    Exact(PatternType),
 }
 
 /// A filter for ACLs. `None` matches any value.
@@ -25,7 +25,7 @@ enum Names {
 pub(in crate::engine) struct AclFilter<'a> {
     resource: Option<ResourceType>,
     name: Option<&'a str>,
-    names: Names,
+    pattern: PatternFilter,
     principal: Option<&'a str>,
     host: Option<&'a str>,
     operation: Option<Operation>,
@@ -33,28 +33,28 @@ pub(in crate::engine) struct AclFilter<'a> {
 }
 
 /// Reads a code: "any", or a known value; `None` if it is neither.
-fn read<T>(code: i8, known: fn(i8) -> Option<T>) -> Option<Option<T>> {
+fn parse_code<T>(code: i8, known: fn(i8) -> Option<T>) -> Option<Option<T>> {
     if code == ANY { Some(None) } else { known(code).map(Some) }
 }
 
-macro_rules! read_from {
+macro_rules! define_constructors {
     ($($function:ident, $request:ident;)*) => {
         $(
             /// Reads a filter; `None` if it has an unknown value.
-            pub fn $function(asked: &'a $request) -> Option<AclFilter<'a>> {
-                let names = match asked.pattern_type_filter {
-                    ANY => Names::Any,
-                    MATCH => Names::Match,
-                    code => Names::Of(PatternType::from_code(code)?),
+            pub fn $function(request: &'a $request) -> Option<AclFilter<'a>> {
+                let names = match request.pattern_type_filter {
+                    ANY => PatternFilter::Any,
+                    MATCH => PatternFilter::Match,
+                    code => PatternFilter::Exact(PatternType::from_code(code)?),
                 };
                 Some(AclFilter {
-                    resource: read(asked.resource_type_filter, ResourceType::from_code)?,
-                    name: asked.resource_name_filter.as_deref(),
-                    names,
-                    principal: asked.principal_filter.as_deref(),
-                    host: asked.host_filter.as_deref(),
-                    operation: read(asked.operation, Operation::from_code)?,
-                    permission: read(asked.permission_type, Permission::from_code)?,
+                    resource: parse_code(request.resource_type_filter, ResourceType::from_code)?,
+                    name: request.resource_name_filter.as_deref(),
+                    pattern: names,
+                    principal: request.principal_filter.as_deref(),
+                    host: request.host_filter.as_deref(),
+                    operation: parse_code(request.operation, Operation::from_code)?,
+                    permission: parse_code(request.permission_type, Permission::from_code)?,
                 })
             }
         )*
@@ -62,23 +62,23 @@ macro_rules! read_from {
 }
 
 impl<'a> AclFilter<'a> {
-    read_from! {
-        of_description, DescribeAclsRequest;
-        of_deletion, DeleteAclsFilter;
+    define_constructors! {
+        from_describe_request, DescribeAclsRequest;
+        from_delete_filter, DeleteAclsFilter;
     }
 
     /// Whether the filter matches an ACL.
     pub fn matches(&self, acl: &Acl) -> bool {
-        let is_named = self.name.is_none_or(|name| match self.names {
-            Names::Match => match acl.pattern {
+        let is_named = self.name.is_none_or(|name| match self.pattern {
+            PatternFilter::Match => match acl.pattern {
                 PatternType::Literal => acl.name == name || acl.name == WILDCARD,
                 PatternType::Prefixed => name.starts_with(&acl.name),
             },
-            Names::Any | Names::Of(_) => acl.name == name,
+            PatternFilter::Any | PatternFilter::Exact(_) => acl.name == name,
         });
-        let is_pattern = match self.names {
-            Names::Of(pattern) => acl.pattern == pattern,
-            Names::Any | Names::Match => true,
+        let is_pattern = match self.pattern {
+            PatternFilter::Exact(expected) => acl.pattern == expected,
+            PatternFilter::Any | PatternFilter::Match => true,
         };
         is_named
             && is_pattern
@@ -107,7 +107,7 @@ mod tests {
         }
     }
 
-    fn asked(name: Option<&'static str>, pattern: i8) -> DescribeAclsRequest {
+    fn request(name: Option<&'static str>, pattern: i8) -> DescribeAclsRequest {
         DescribeAclsRequest::default()
             .with_resource_type_filter(ANY)
             .with_resource_name_filter(name.map(StrBytes::from_static_str))
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_compared_as_the_pattern_says() {
+    fn names_are_compared_by_the_pattern_type() {
         let acls = [
             acl("orders", PatternType::Literal),
             acl(WILDCARD, PatternType::Literal),
@@ -134,8 +134,8 @@ mod tests {
             (Some("orders"), 3, [true, false, false, false]),
             (None, 4, [false, false, true, true]),
         ] {
-            let asked = asked(name, pattern);
-            let filter = AclFilter::of_description(&asked).expect("known codes");
+            let request = request(name, pattern);
+            let filter = AclFilter::from_describe_request(&request).expect("known codes");
             assert_eq!(acls.each_ref().map(|acl| filter.matches(acl)), expected, "{name:?} {pattern}");
         }
     }
@@ -143,8 +143,10 @@ mod tests {
     #[test]
     fn everything_else_has_to_be_the_same() {
         let acl = acl("orders", PatternType::Literal);
-        let matches = |asked: DescribeAclsRequest| AclFilter::of_description(&asked).map(|filter| filter.matches(&acl));
-        let all = || asked(None, ANY);
+        let matches = |request: DescribeAclsRequest| {
+            AclFilter::from_describe_request(&request).map(|filter| filter.matches(&acl))
+        };
+        let all = || request(None, ANY);
         assert_eq!(matches(all().with_principal_filter(Some(StrBytes::from_static_str("User:app")))), Some(true));
         assert_eq!(matches(all().with_principal_filter(Some(StrBytes::from_static_str("User:other")))), Some(false));
         assert_eq!(matches(all().with_host_filter(Some(StrBytes::from_static_str("10.0.0.7")))), Some(false));

@@ -8,26 +8,26 @@ use crate::engine::controller::record::MetadataRecord;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// See the module.
+/// The part of the metadata image with ACLs, SCRAM credentials and delegation tokens.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AccessImage {
-    /// Who may do what.
+    /// The access control lists.
     pub acls: Acls,
-    /// Who can log in with a password.
+    /// The SCRAM credentials, by user.
     pub users: ScramUsers,
-    /// Who can log in with a token.
+    /// The delegation tokens, by id.
     #[serde(skip_serializing_if = "DelegationTokens::is_empty")]
     pub tokens: DelegationTokens,
 }
 
 impl AccessImage {
-    /// Whether there is nothing to keep.
+    /// Whether it is empty, so that snapshots can omit it.
     pub fn is_unused(access: &Arc<AccessImage>) -> bool {
         access.acls.is_empty() && access.users.is_empty() && access.tokens.is_empty()
     }
 
-    /// Applies a record about access; others are not its business.
+    /// Applies a record about ACLs, credentials or tokens, and ignores all others.
     pub(in crate::engine) fn apply(&mut self, record: &MetadataRecord) {
         match record {
             MetadataRecord::AccessControlEntry { acl } => {

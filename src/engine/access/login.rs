@@ -13,15 +13,15 @@
 //!
 //! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
 
-use crate::engine::access::acl::Who;
-use crate::engine::access::exchange::{self, Exchange, Kept, Next};
+use crate::engine::access::acl::AclSubject;
 use crate::engine::access::failure::{LoginError, LoginFailure};
-use crate::engine::access::{Arrival, Login, mapping, token};
+use crate::engine::access::sasl_exchange::{self, CredentialStore, SaslExchange, SaslStep};
+use crate::engine::access::{ConnectionInfo, ListenerAuth, oauthbearer, principal_mapping};
 use crate::engine::observe::EventKind;
 use crate::engine::time::Instant;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
-use crate::protocol::sasl::Mechanism;
+use crate::protocol::sasl::SaslMechanism;
 use bytes::Bytes;
 use core::net::IpAddr;
 use kafka_protocol::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
@@ -32,13 +32,13 @@ use std::sync::Arc;
 pub const ANONYMOUS: &str = "User:ANONYMOUS";
 
 /// The minimum time between two logins, in milliseconds (`MIN_REAUTH_INTERVAL_ONE_SECOND_NANOS`).
-const AGAIN_AFTER_MS: u64 = 1_000;
+const MIN_REAUTH_INTERVAL_MS: u64 = 1_000;
 /// The longest session, a hundred years in milliseconds. A client chooses `exp`, and monotonic time ends after 584 years.
 const LIFETIME_MAX_MS: u64 = 100 * 365 * 86_400_000;
 
 /// The type of a client's credentials.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Proof {
+pub enum CredentialKind {
     /// None: it is `User:ANONYMOUS`.
     None,
     /// Its own password, certificate or identity provider's token.
@@ -49,70 +49,70 @@ pub enum Proof {
 
 /// A client, as ACLs and quotas identify it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Client {
+pub struct ClientIdentity {
     /// Its principal, such as `User:app`.
     pub principal: String,
     /// Its address, as text.
     pub host: String,
     /// The type of its credentials.
-    pub proof: Proof,
+    pub credential_kind: CredentialKind,
 }
 
-impl Client {
+impl ClientIdentity {
     /// A client of a listener without a login. If the host does not know its address, that is empty.
-    pub fn anonymous(host: Option<IpAddr>) -> Client {
-        let host = host.map(address).unwrap_or_default();
-        Client { principal: ANONYMOUS.to_owned(), host, proof: Proof::None }
+    pub fn anonymous(host: Option<IpAddr>) -> ClientIdentity {
+        let host = host.map(format_address).unwrap_or_default();
+        ClientIdentity { principal: ANONYMOUS.to_owned(), host, credential_kind: CredentialKind::None }
     }
 
     /// The client, as ACLs identify it.
-    pub fn who(&self) -> Who<'_> {
-        Who { principal: &self.principal, host: &self.host }
+    pub fn acl_subject(&self) -> AclSubject<'_> {
+        AclSubject { principal: &self.principal, host: &self.host }
     }
 }
 
 /// An address as text. IPv4 addresses that came over IPv6 are shown as IPv4.
-fn address(host: IpAddr) -> String {
+fn format_address(host: IpAddr) -> String {
     host.to_canonical().to_string()
 }
 
 /// The state of a connection.
 #[derive(Debug, Clone)]
-enum Stage {
+enum AuthState {
     New {
         has_versions: bool,
     },
-    Exchange(Mechanism, Exchange),
+    Exchange(SaslMechanism, SaslExchange),
     /// It wants to log in again with another mechanism. Its next message gets the error.
-    OtherMechanism(Mechanism),
+    MechanismMismatch(SaslMechanism),
     /// Its token is invalid, which is reported already. Its next message gets the error.
     Rejected,
-    In,
+    Authenticated,
     /// The connection is being closed.
-    Out,
+    Closing,
 }
 
 /// The result for a request.
 #[derive(Debug)]
-pub(super) enum Gate {
+pub(super) enum AuthDecision {
     /// The request is handled for this client.
-    Serve(Arc<Client>),
+    Serve(Arc<ClientIdentity>),
     /// The request is part of the login, with this response.
-    Answer(Response),
+    Respond(Response),
     /// The same, but the connection is closed after the response.
-    LastAnswer(Response),
+    RespondAndClose(Response),
     /// The connection is closed without a response.
     Close,
 }
 
 /// The context of a login.
-pub(super) struct Doorkeeper<'a> {
+pub(super) struct AuthContext<'a> {
     /// Monotonic time.
     pub now: Instant,
     /// Wall time, in milliseconds.
     pub wall_ms: i64,
     /// The credentials.
-    pub kept: Kept<'a>,
+    pub credentials: CredentialStore<'a>,
     /// `connections.max.reauth.ms`; 0: a login is valid for as long as the connection.
     pub max_reauth_ms: u64,
     /// Creates an unpredictable nonce.
@@ -121,34 +121,44 @@ pub(super) struct Doorkeeper<'a> {
 
 /// A connection to a secured listener.
 #[derive(Debug, Clone)]
-pub(super) struct Session {
-    arrival: Arc<Arrival>,
-    client: Arc<Client>,
-    stage: Stage,
+pub(super) struct AuthSession {
+    info: Arc<ConnectionInfo>,
+    client: Arc<ClientIdentity>,
+    state: AuthState,
     /// The mechanism of its login.
-    mechanism: Option<Mechanism>,
+    mechanism: Option<SaslMechanism>,
     /// When the login expires.
-    ends_at: Option<Instant>,
+    expires_at: Option<Instant>,
     /// When its last repeated login started.
-    again_at: Option<Instant>,
+    last_reauth_at: Option<Instant>,
     /// A refusal that is not reported yet, with the requested mechanism.
-    failure: Option<(Option<Mechanism>, LoginFailure)>,
+    failure: Option<(Option<SaslMechanism>, LoginFailure)>,
 }
 
-impl Session {
+impl AuthSession {
     /// A new connection. `mapping_rules` determine the principal of its certificate.
-    pub fn new(arrival: Arc<Arrival>, mapping_rules: &str) -> Session {
-        let mut client = Client::anonymous(Some(arrival.host));
-        let (mut stage, mut failure) = (Stage::In, None);
-        match (&arrival.login, &arrival.certificate) {
-            (Login::Sasl { .. }, _) => stage = Stage::New { has_versions: false },
-            (Login::None, Some(subject)) => match mapping::name_of(subject, mapping_rules) {
-                Some(name) => (client.principal, client.proof) = (format!("User:{name}"), Proof::Own),
-                None => (stage, failure) = (Stage::Out, Some((None, LoginError::UnmappedCertificate.into()))),
+    pub fn new(info: Arc<ConnectionInfo>, mapping_rules: &str) -> AuthSession {
+        let mut client = ClientIdentity::anonymous(Some(info.host));
+        let (mut state, mut failure) = (AuthState::Authenticated, None);
+        match (&info.auth, &info.certificate) {
+            (ListenerAuth::Sasl { .. }, _) => state = AuthState::New { has_versions: false },
+            (ListenerAuth::None, Some(subject)) => match principal_mapping::principal_name(subject, mapping_rules) {
+                Some(name) => {
+                    (client.principal, client.credential_kind) = (format!("User:{name}"), CredentialKind::Own)
+                }
+                None => (state, failure) = (AuthState::Closing, Some((None, LoginError::UnmappedCertificate.into()))),
             },
-            (Login::None, None) => {}
+            (ListenerAuth::None, None) => {}
         }
-        Session { arrival, client: Arc::new(client), stage, mechanism: None, ends_at: None, again_at: None, failure }
+        AuthSession {
+            info,
+            client: Arc::new(client),
+            state,
+            mechanism: None,
+            expires_at: None,
+            last_reauth_at: None,
+            failure,
+        }
     }
 
     /// The client's principal.
@@ -158,17 +168,17 @@ impl Session {
 
     /// Whether the client may send every request.
     pub fn is_logged_in(&self) -> bool {
-        matches!(self.stage, Stage::In)
+        matches!(self.state, AuthState::Authenticated)
     }
 
-    /// The event for a refusal by the last call of [`Session::admit`].
+    /// The event for a refusal by the last call of [`AuthSession::on_request`].
     pub fn take_failure(&mut self) -> Option<EventKind> {
         let (mechanism, LoginFailure { error, user }) = self.failure.take()?;
         Some(EventKind::AuthenticationFailed { host: self.client.host.clone(), mechanism, user, error })
     }
 
     /// Notes a refusal for its event. A client that has logged in before is known by that login.
-    fn fail(&mut self, mechanism: Option<Mechanism>, failure: impl Into<LoginFailure>) {
+    fn fail(&mut self, mechanism: Option<SaslMechanism>, failure: impl Into<LoginFailure>) {
         let mut failure = failure.into();
         let previous = self.mechanism.and(self.client.principal.strip_prefix("User:"));
         failure.user = failure.user.or_else(|| previous.map(str::to_owned));
@@ -176,129 +186,139 @@ impl Session {
     }
 
     /// Checks a request before any other part of the broker.
-    pub fn admit(&mut self, by: &mut Doorkeeper, version: i16, request: &Request) -> Gate {
-        match (request, std::mem::replace(&mut self.stage, Stage::Out)) {
-            (_, Stage::Out) => Gate::Close,
-            (Request::SaslHandshake(handshake), stage) => self.shake(by, &handshake.mechanism, stage),
-            (_, Stage::In) => self.serve(by.now),
-            (Request::ApiVersions(_), Stage::New { has_versions: false }) => {
-                self.stage = Stage::New { has_versions: true };
-                Gate::Serve(Arc::clone(&self.client))
+    pub fn on_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> AuthDecision {
+        match (request, std::mem::replace(&mut self.state, AuthState::Closing)) {
+            (_, AuthState::Closing) => AuthDecision::Close,
+            (Request::SaslHandshake(handshake), state) => self.on_handshake(context, &handshake.mechanism, state),
+            (_, AuthState::Authenticated) => self.serve_unless_expired(context.now),
+            (Request::ApiVersions(_), AuthState::New { has_versions: false }) => {
+                self.state = AuthState::New { has_versions: true };
+                AuthDecision::Serve(Arc::clone(&self.client))
             }
-            (Request::SaslAuthenticate(said), Stage::Exchange(mechanism, exchange)) => {
-                self.hear(by, version, &said.auth_bytes, mechanism, exchange)
+            (Request::SaslAuthenticate(message), AuthState::Exchange(mechanism, exchange)) => {
+                self.on_authenticate(context, version, &message.auth_bytes, mechanism, exchange)
             }
-            (Request::SaslAuthenticate(_), Stage::OtherMechanism(wanted)) => {
-                self.fail(Some(wanted), LoginError::MechanismChanged);
-                let was = self.mechanism.map_or("none", Mechanism::name);
-                refused(format!(
-                    "SASL mechanism '{wanted}' requested by client is not supported for re-authentication of mechanism '{was}'"
+            (Request::SaslAuthenticate(_), AuthState::MechanismMismatch(requested)) => {
+                self.fail(Some(requested), LoginError::MechanismChanged);
+                let was = self.mechanism.map_or("none", SaslMechanism::name);
+                authentication_failed(format!(
+                    "SASL mechanism '{requested}' requested by client is not supported for re-authentication of mechanism '{was}'"
                 ))
             }
-            (Request::SaslAuthenticate(_), Stage::Rejected) => refused(token::INVALID.to_owned()),
-            (_, Stage::Rejected) => Gate::Close,
+            (Request::SaslAuthenticate(_), AuthState::Rejected) => {
+                authentication_failed(oauthbearer::INVALID_TOKEN_RESPONSE.to_owned())
+            }
+            (_, AuthState::Rejected) => AuthDecision::Close,
             _ => {
                 self.fail(None, LoginError::UnexpectedRequest);
-                Gate::Close
+                AuthDecision::Close
             }
         }
     }
 
-    fn serve(&mut self, now: Instant) -> Gate {
-        if self.ends_at.is_some_and(|end| end < now) {
+    fn serve_unless_expired(&mut self, now: Instant) -> AuthDecision {
+        if self.expires_at.is_some_and(|end| end < now) {
             self.fail(self.mechanism, LoginError::SessionExpired);
-            return Gate::Close;
+            return AuthDecision::Close;
         }
-        self.stage = Stage::In;
-        Gate::Serve(Arc::clone(&self.client))
+        self.state = AuthState::Authenticated;
+        AuthDecision::Serve(Arc::clone(&self.client))
     }
 
     /// Handles SaslHandshake, which selects a mechanism.
-    fn shake(&mut self, by: &Doorkeeper, wanted: &str, stage: Stage) -> Gate {
-        let is_again = matches!(stage, Stage::In);
-        let Login::Sasl { mechanisms } = &self.arrival.login else { return self.serve(by.now) };
-        let answer = |error: ErrorCode, mechanisms: &[Mechanism]| {
+    fn on_handshake(&mut self, context: &AuthContext, requested: &str, state: AuthState) -> AuthDecision {
+        let is_reauth = matches!(state, AuthState::Authenticated);
+        let ListenerAuth::Sasl { mechanisms } = &self.info.auth else { return self.serve_unless_expired(context.now) };
+        let response = |error: ErrorCode, mechanisms: &[SaslMechanism]| {
             let names = mechanisms.iter().map(|mechanism| StrBytes::from_static_str(mechanism.name())).collect();
-            let answer = SaslHandshakeResponse::default().with_error_code(error.code()).with_mechanisms(names);
-            Response::SaslHandshake(answer)
+            let response = SaslHandshakeResponse::default().with_error_code(error.code()).with_mechanisms(names);
+            Response::SaslHandshake(response)
         };
-        match stage {
+        match state {
             // A login that does not expire is not repeated: the request is handled like any other.
-            Stage::In if self.ends_at.is_none() => return self.serve(by.now),
-            Stage::In if self.again_at.is_some_and(|last| by.now < last.plus_millis(AGAIN_AFTER_MS)) => {
-                return self.serve(by.now);
+            AuthState::Authenticated if self.expires_at.is_none() => return self.serve_unless_expired(context.now),
+            AuthState::Authenticated
+                if self.last_reauth_at.is_some_and(|last| context.now < last.plus_millis(MIN_REAUTH_INTERVAL_MS)) =>
+            {
+                return self.serve_unless_expired(context.now);
             }
-            Stage::In => self.again_at = Some(by.now),
-            Stage::New { .. } => {}
+            AuthState::Authenticated => self.last_reauth_at = Some(context.now),
+            AuthState::New { .. } => {}
             _ => {
                 self.fail(None, LoginError::UnexpectedRequest);
-                return Gate::LastAnswer(answer(ErrorCode::IllegalSaslState, &[]));
+                return AuthDecision::RespondAndClose(response(ErrorCode::IllegalSaslState, &[]));
             }
         }
-        let spoken: Vec<Mechanism> = mechanisms.iter().copied().filter(|one| Exchange::begin(*one).is_some()).collect();
-        let found = spoken.iter().copied().find(|mechanism| mechanism.name() == wanted);
-        let Some((mechanism, exchange)) = found.and_then(|found| Some((found, Exchange::begin(found)?))) else {
-            self.fail(wanted.parse().ok(), LoginError::UnsupportedMechanism);
-            return Gate::LastAnswer(answer(ErrorCode::UnsupportedSaslMechanism, &spoken));
+        let supported: Vec<SaslMechanism> =
+            mechanisms.iter().copied().filter(|one| SaslExchange::new(*one).is_some()).collect();
+        let found = supported.iter().copied().find(|mechanism| mechanism.name() == requested);
+        let Some((mechanism, exchange)) = found.and_then(|found| Some((found, SaslExchange::new(found)?))) else {
+            self.fail(requested.parse().ok(), LoginError::UnsupportedMechanism);
+            return AuthDecision::RespondAndClose(response(ErrorCode::UnsupportedSaslMechanism, &supported));
         };
-        self.stage = match is_again && self.mechanism != Some(mechanism) {
-            true => Stage::OtherMechanism(mechanism),
-            false => Stage::Exchange(mechanism, exchange),
+        self.state = match is_reauth && self.mechanism != Some(mechanism) {
+            true => AuthState::MechanismMismatch(mechanism),
+            false => AuthState::Exchange(mechanism, exchange),
         };
-        Gate::Answer(answer(ErrorCode::None, &spoken))
+        AuthDecision::Respond(response(ErrorCode::None, &supported))
     }
 
     /// Handles SaslAuthenticate, which continues the exchange.
-    fn hear(
+    fn on_authenticate(
         &mut self,
-        by: &mut Doorkeeper,
+        context: &mut AuthContext,
         version: i16,
         said: &[u8],
-        mechanism: Mechanism,
-        exchange: Exchange,
-    ) -> Gate {
-        let answer = |bytes: Vec<u8>| SaslAuthenticateResponse::default().with_auth_bytes(Bytes::from(bytes));
-        let (user, last, until_ms, proof) = match exchange.answer(said, &by.kept, &(by.nonce)(), by.wall_ms) {
-            Ok(Next::Challenge(challenge, exchange)) => {
-                self.stage = Stage::Exchange(mechanism, exchange);
-                return Gate::Answer(answer(challenge).into());
-            }
-            Ok(Next::Known { user, last, until_ms, proof }) => (user, last, until_ms, proof),
-            // The client gets a challenge first (RFC 7628, 3.2.2), and may close the connection at once.
-            Err(failure) if mechanism == Mechanism::OauthBearer => {
-                self.fail(Some(mechanism), failure);
-                self.stage = Stage::Rejected;
-                return Gate::Answer(answer(token::INVALID.into()).into());
-            }
-            Err(failure) => {
-                let message = exchange::error_message(mechanism, failure.error, self.mechanism.is_some());
-                self.fail(Some(mechanism), failure);
-                return refused(message);
-            }
-        };
+        mechanism: SaslMechanism,
+        exchange: SaslExchange,
+    ) -> AuthDecision {
+        let response = |bytes: Vec<u8>| SaslAuthenticateResponse::default().with_auth_bytes(Bytes::from(bytes));
+        let (user, final_message, until_ms, credential_kind) =
+            match exchange.evaluate(said, &context.credentials, &(context.nonce)(), context.wall_ms) {
+                Ok(SaslStep::Challenge(challenge, exchange)) => {
+                    self.state = AuthState::Exchange(mechanism, exchange);
+                    return AuthDecision::Respond(response(challenge).into());
+                }
+                Ok(SaslStep::Authenticated { user, final_message, until_ms, proof: credential_kind }) => {
+                    (user, final_message, until_ms, credential_kind)
+                }
+                // The client gets a challenge first (RFC 7628, 3.2.2), and may close the connection at once.
+                Err(failure) if mechanism == SaslMechanism::OauthBearer => {
+                    self.fail(Some(mechanism), failure);
+                    self.state = AuthState::Rejected;
+                    return AuthDecision::Respond(response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into());
+                }
+                Err(failure) => {
+                    let message = sasl_exchange::error_message(mechanism, failure.error, self.mechanism.is_some());
+                    self.fail(Some(mechanism), failure);
+                    return authentication_failed(message);
+                }
+            };
         let principal = format!("User:{user}");
         if self.mechanism.is_some() && self.client.principal != principal {
             self.fail(Some(mechanism), LoginError::PrincipalChanged.of(&user));
             let name = |principal: &str| principal.replacen(':', ".", 1);
             let (was, is) = (name(&self.client.principal), name(&principal));
-            return refused(format!("Cannot change principals during re-authentication from {was}: {is}"));
+            return authentication_failed(format!(
+                "Cannot change principals during re-authentication from {was}: {is}"
+            ));
         }
-        self.client = Arc::new(Client { principal, host: self.client.host.clone(), proof });
+        self.client = Arc::new(ClientIdentity { principal, host: self.client.host.clone(), credential_kind });
         self.mechanism = Some(mechanism);
-        let of_proof = until_ms.map(|until_ms| u64::try_from(until_ms - by.wall_ms).unwrap_or(0));
-        let of_broker = Some(by.max_reauth_ms).filter(|most_ms| *most_ms > 0);
-        let lifetime_ms = of_proof.into_iter().chain(of_broker).min().map(|ms| ms.min(LIFETIME_MAX_MS));
-        self.ends_at = lifetime_ms.map(|lifetime_ms| by.now.plus_millis(lifetime_ms));
-        self.stage = Stage::In;
-        let mut answer = answer(last);
+        let credential_ms = until_ms.map(|until_ms| u64::try_from(until_ms - context.wall_ms).unwrap_or(0));
+        let max_reauth_ms = Some(context.max_reauth_ms).filter(|most_ms| *most_ms > 0);
+        let lifetime_ms = credential_ms.into_iter().chain(max_reauth_ms).min().map(|ms| ms.min(LIFETIME_MAX_MS));
+        self.expires_at = lifetime_ms.map(|lifetime_ms| context.now.plus_millis(lifetime_ms));
+        self.state = AuthState::Authenticated;
+        let mut response = response(final_message);
         if version >= 1 {
-            answer.session_lifetime_ms = i64::try_from(lifetime_ms.unwrap_or(0)).unwrap_or(i64::MAX);
+            response.session_lifetime_ms = i64::try_from(lifetime_ms.unwrap_or(0)).unwrap_or(i64::MAX);
         }
-        Gate::Answer(answer.into())
+        AuthDecision::Respond(response.into())
     }
 }
 
-fn refused(words: String) -> Gate {
-    let answer = SaslAuthenticateResponse::default().with_error_code(ErrorCode::SaslAuthenticationFailed.code());
-    Gate::LastAnswer(answer.with_error_message(Some(StrBytes::from_string(words))).into())
+fn authentication_failed(reason: String) -> AuthDecision {
+    let response = SaslAuthenticateResponse::default().with_error_code(ErrorCode::SaslAuthenticationFailed.code());
+    AuthDecision::RespondAndClose(response.with_error_message(Some(StrBytes::from_string(reason))).into())
 }

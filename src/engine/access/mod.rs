@@ -5,10 +5,10 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `login.rs`, `exchange.rs`, `token.rs`, `signed.rs` | logins with SASL |
+//! | `login.rs`, `sasl_exchange.rs`, `oauthbearer.rs`, `jwt.rs` | logins with SASL |
 //! | `failure.rs`, `random.rs` | why a login fails; nonces and ids that no client may predict |
-//! | `mapping.rs` | the principal of a certificate |
-//! | `refusals.rs` | which client lacks which right, as events |
+//! | `principal_mapping.rs` | the principal of a certificate |
+//! | `denials.rs` | which client lacks which right, as events |
 //! | `acl.rs` | the decision of ACLs, as a pure function that works for any cluster |
 //! | `rules/` | the operations that each request needs |
 //! | `image.rs`, `scram.rs`, `delegation.rs` | ACLs, SCRAM credentials and delegation tokens in the metadata |
@@ -21,141 +21,154 @@
 
 pub mod acl;
 pub mod delegation;
-mod exchange;
+pub(in crate::engine) mod denials;
 pub mod failure;
 pub(in crate::engine) mod filter;
 pub mod image;
+pub mod jwt;
 pub(in crate::engine) mod login;
-pub mod mapping;
+mod oauthbearer;
+pub mod principal_mapping;
 pub mod random;
-pub(in crate::engine) mod refusals;
 pub(in crate::engine) mod rules;
+mod sasl_exchange;
 pub mod scram;
-pub mod signed;
-mod token;
 
 use crate::engine::access::acl::{Operation, ResourceType};
-use crate::engine::access::exchange::Kept;
-use crate::engine::access::login::{Client, Doorkeeper, Gate, Session};
-use crate::engine::access::refusals::{Refusal, Refusals};
-use crate::engine::access::rules::{Admission, Rights};
-use crate::engine::api::Caller;
+use crate::engine::access::denials::{AccessDenial, DenialReporter};
+use crate::engine::access::login::{AuthContext, AuthDecision, AuthSession, ClientIdentity};
+use crate::engine::access::rules::{Authorization, Authorizer};
+use crate::engine::access::sasl_exchange::CredentialStore;
+use crate::engine::api::RequestContext;
 use crate::engine::config::ClusterConfig;
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::io::{Ctx, Effect, RequestToken};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::ConnectionId;
-pub use crate::protocol::sasl::Mechanism;
+pub use crate::protocol::sasl::SaslMechanism;
 use crate::sorted::LargeMap;
 use core::net::IpAddr;
 use std::cell::RefCell;
 use std::sync::Arc;
 
-/// The origin of a connection.
+/// The listener, address and certificate of a new connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Arrival {
+pub struct ConnectionInfo {
     /// The name of the listener in `listeners`, such as `EXTERNAL`.
     pub listener: String,
     /// The client's address.
     pub host: IpAddr,
     /// The login that the listener requires.
-    pub login: Login,
+    pub auth: ListenerAuth,
     /// The distinguished name of the client's certificate, if TLS has verified one.
     pub certificate: Option<String>,
 }
 
 /// The login of a listener's clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Login {
+pub enum ListenerAuth {
     /// None: a client is its certificate's subject, or `User:ANONYMOUS`.
     None,
     /// With SASL (`SASL_PLAINTEXT`, `SASL_SSL`).
     Sasl {
         /// The mechanisms that the listener allows (`sasl.enabled.mechanisms`).
-        mechanisms: Vec<Mechanism>,
+        mechanisms: Vec<SaslMechanism>,
     },
 }
 
-/// The clients of a broker, and the requests whose responses have to be checked.
+/// The authentication and authorization state of a broker: the sessions of its connections, and the requests whose
+/// responses have to be filtered.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct Access {
+pub(in crate::engine) struct AccessControl {
     /// Connections to secured listeners.
-    sessions: LargeMap<ConnectionId, Session>,
+    sessions: LargeMap<ConnectionId, AuthSession>,
     /// Admitted requests whose responses are checked before they are sent.
-    awaited: LargeMap<RequestToken, Awaited>,
-    refusals: Refusals,
+    pending: LargeMap<RequestToken, PendingResponse>,
+    denials: DenialReporter,
 }
 
 #[derive(Debug, Clone)]
-struct Awaited {
+struct PendingResponse {
     connection: ConnectionId,
-    client: Arc<Client>,
+    client: Arc<ClientIdentity>,
     /// The version of request and response.
     version: i16,
     /// The errors of the request's removed parts.
-    refused: Option<Response>,
+    denied_parts: Option<Response>,
 }
 
-impl Access {
+impl AccessControl {
     /// Adds a connection to a secured listener.
-    pub fn opened(&mut self, connection: ConnectionId, arrival: Arc<Arrival>, config: &ClusterConfig) {
-        self.sessions.insert(connection, Session::new(arrival, &config.ssl_principal_mapping_rules));
+    pub fn on_connection_opened(
+        &mut self,
+        connection: ConnectionId,
+        info: Arc<ConnectionInfo>,
+        config: &ClusterConfig,
+    ) {
+        self.sessions.insert(connection, AuthSession::new(info, &config.ssl_principal_mapping_rules));
     }
 
     /// The principal of a connection's client; `None` on the plain listener.
     pub fn principal(&self, connection: ConnectionId) -> Option<&str> {
-        self.sessions.get(&connection).map(Session::principal)
+        self.sessions.get(&connection).map(AuthSession::principal)
     }
 
     /// Whether a connection to a secured listener has completed its login.
     pub fn is_logged_in(&self, connection: ConnectionId) -> bool {
-        self.sessions.get(&connection).is_some_and(Session::is_logged_in)
+        self.sessions.get(&connection).is_some_and(AuthSession::is_logged_in)
     }
 
     /// Removes a closed connection.
-    pub fn closed(&mut self, connection: ConnectionId) {
+    pub fn on_connection_closed(&mut self, connection: ConnectionId) {
         self.sessions.remove(&connection);
-        self.awaited.retain(|_, awaited| awaited.connection != connection);
+        self.pending.retain(|_, pending| pending.connection != connection);
     }
 
     /// Checks a request before it is handled, and returns it if it is allowed. `None`: it was answered, or its connection will be closed.
-    pub fn admit(
+    pub fn authorize_request(
         &mut self,
         cx: &mut Ctx,
         image: &MetadataImage,
         config: &ClusterConfig,
-        mut caller: Caller,
+        mut caller: RequestContext,
         mut request: Request,
-    ) -> Option<(Caller, Request)> {
+    ) -> Option<(RequestContext, Request)> {
         let (token, connection, version) = (caller.token, caller.connection, caller.header.version);
         let client = match self.sessions.get_mut(&connection) {
             // On the plain listener without restrictions nothing is looked up or allocated.
             None if !config.has_authorizer || config.access.super_users.contains(login::ANONYMOUS) => {
                 return Some((caller, request));
             }
-            None => Arc::new(Client::anonymous(caller.header.client_host)),
+            None => Arc::new(ClientIdentity::anonymous(caller.header.client_host)),
             Some(session) => {
                 let (now, wall_ms) = (cx.now, cx.wall.0);
                 let tokens = config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
-                let kept = Kept { users: &image.access.users, tokens, signed: config.clients.signed_tokens.as_deref() };
+                let credentials = CredentialStore {
+                    users: &image.access.users,
+                    tokens,
+                    jwt_validator: config.clients.jwt_validator.as_deref(),
+                };
                 let max_reauth_ms = config.access.connections_max_reauth_ms;
-                let nonce = &mut || config.clients.random_key.nonce(cx.rng);
-                let gate =
-                    session.admit(&mut Doorkeeper { now, wall_ms, kept, max_reauth_ms, nonce }, version, &request);
+                let random_nonce = &mut || config.clients.random_key.nonce(cx.rng);
+                let gate = session.on_request(
+                    &mut AuthContext { now, wall_ms, credentials, max_reauth_ms, nonce: random_nonce },
+                    version,
+                    &request,
+                );
                 session.take_failure().into_iter().for_each(|event| cx.emit(event));
                 match gate {
-                    Gate::Serve(client) => client,
-                    Gate::Answer(answer) => {
-                        cx.respond(token, answer);
+                    AuthDecision::Serve(client) => client,
+                    AuthDecision::Respond(response) => {
+                        cx.respond(token, response);
                         return None;
                     }
-                    Gate::LastAnswer(answer) => {
-                        cx.respond(token, answer);
+                    AuthDecision::RespondAndClose(response) => {
+                        cx.respond(token, response);
                         cx.push(Effect::CloseConnection(connection));
                         return None;
                     }
-                    Gate::Close => {
+                    AuthDecision::Close => {
                         cx.push(Effect::CloseConnection(connection));
                         return None;
                     }
@@ -166,53 +179,53 @@ impl Access {
         if !config.has_authorizer || config.access.super_users.contains(&client.principal) {
             return Some((caller, request));
         }
-        let lacking = RefCell::new(None);
-        let rights = Rights { image, config, client: &client, lacking: Some(&lacking) };
-        let admission = rules::admit(&mut request, &rights, version);
-        if let Some(refusal) = lacking.take().filter(|_| !matches!(admission, Admission::Whole)) {
-            self.refusals.note(cx.now, &client, refusal).into_iter().for_each(|event| cx.emit(event));
+        let last_denial = RefCell::new(None);
+        let rights = Authorizer { image, config, client: &client, last_denial: Some(&last_denial) };
+        let admission = rules::authorize(&mut request, &rights, version);
+        if let Some(denial) = last_denial.take().filter(|_| !matches!(admission, Authorization::Allowed)) {
+            self.denials.report(cx.now, &client, denial).into_iter().for_each(|event| cx.emit(event));
         }
-        let refused = match admission {
-            Admission::Whole => None,
-            Admission::Partly(refused) => Some(refused),
-            Admission::Refused(answer) => {
-                refuse(cx, &caller, &request, answer);
+        let denied_parts = match admission {
+            Authorization::Allowed => None,
+            Authorization::Partial(denied_parts) => Some(denied_parts),
+            Authorization::Denied(response) => {
+                reject_request(cx, &caller, &request, response);
                 return None;
             }
         };
-        self.awaited.insert(token, Awaited { connection, client: Arc::clone(&client), version, refused });
+        self.pending.insert(token, PendingResponse { connection, client: Arc::clone(&client), version, denied_parts });
         caller.client = Some(client);
         Some((caller, request))
     }
 
     /// Checks the responses of a step before they are sent.
-    pub fn review(&mut self, cx: &mut Ctx, image: &MetadataImage, config: &ClusterConfig) {
+    pub fn filter_responses(&mut self, cx: &mut Ctx, image: &MetadataImage, config: &ClusterConfig) {
         let (mut closing, mut reports) = (Vec::new(), Vec::new());
         for effect in cx.effects().iter_mut() {
             match effect {
                 Effect::Respond { token, response } => {
-                    if let Some(Awaited { client, version, refused, .. }) = self.awaited.remove(token) {
-                        let rights = Rights { image, config, client: &client, lacking: None };
-                        rules::review(response, refused, &rights, version);
-                        reports.extend(unreadable(response, &rights).map(|refusal| (client, refusal)));
+                    if let Some(PendingResponse { client, version, denied_parts, .. }) = self.pending.remove(token) {
+                        let rights = Authorizer { image, config, client: &client, last_denial: None };
+                        rules::filter_response(response, denied_parts, &rights, version);
+                        reports.extend(denied_fetch_topic(response, &rights).map(|denial| (client, denial)));
                     }
                 }
                 Effect::NoResponse { token } => {
-                    let awaited = self.awaited.remove(token);
-                    closing.extend(awaited.filter(|awaited| awaited.refused.is_some()).map(|one| one.connection));
+                    let pending = self.pending.remove(token);
+                    closing.extend(pending.filter(|pending| pending.denied_parts.is_some()).map(|one| one.connection));
                 }
                 _ => {}
             }
         }
         cx.effects().extend(closing.into_iter().map(Effect::CloseConnection));
-        for (client, refusal) in reports {
-            self.refusals.note(cx.now, &client, refusal).into_iter().for_each(|event| cx.emit(event));
+        for (client, denial) in reports {
+            self.denials.report(cx.now, &client, denial).into_iter().for_each(|event| cx.emit(event));
         }
     }
 }
 
 /// A topic that a fetch may not read. Only the response shows it, as requests omit a session's partitions.
-fn unreadable(response: &Response, rights: &Rights) -> Option<Refusal> {
+fn denied_fetch_topic(response: &Response, rights: &Authorizer) -> Option<AccessDenial> {
     let error = ErrorCode::TopicAuthorizationFailed;
     let (name, id) = match response {
         Response::Fetch(reply) => {
@@ -230,16 +243,21 @@ fn unreadable(response: &Response, rights: &Rights) -> Option<Refusal> {
         _ => return None,
     };
     let name = rights.topic_name(name, id)?.to_owned();
-    Some(Refusal { operation: Operation::Read, resource: ResourceType::Topic, name, is_denied: false })
+    Some(AccessDenial { operation: Operation::Read, resource: ResourceType::Topic, name, is_denied: false })
 }
 
 /// Refuses a request. With acks=0, the client only notices that its connection is closed (`KafkaApis.handleProduceRequest`).
-fn refuse(cx: &mut Ctx, &Caller { token, connection, .. }: &Caller, request: &Request, answer: Response) {
+fn reject_request(
+    cx: &mut Ctx,
+    &RequestContext { token, connection, .. }: &RequestContext,
+    request: &Request,
+    response: Response,
+) {
     if matches!(request, Request::Produce(request) if request.acks == 0) {
         cx.push(Effect::NoResponse { token });
         cx.push(Effect::CloseConnection(connection));
     } else {
-        cx.respond(token, answer);
+        cx.respond(token, response);
     }
 }
 

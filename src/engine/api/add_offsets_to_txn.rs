@@ -4,12 +4,12 @@
 //! That partition follows from the number of partitions, so it can be added before the topic exists (as in Kafka's
 //! `KafkaApis.handleAddOffsetsToTxnRequest`): clients can look for the group's coordinator afterwards.
 
-use crate::engine::api::{BrokerApi, Caller};
+use crate::engine::api::{BrokerApi, RequestContext};
 use crate::engine::broker::Broker;
 use crate::engine::group::{self, OFFSETS_TOPIC};
 use crate::engine::io::Ctx;
-use crate::engine::txn::After;
-use crate::engine::txn::answers::offsets_added;
+use crate::engine::txn::AfterCommit;
+use crate::engine::txn::responses::add_offsets_response;
 use crate::protocol::error::ErrorCode;
 use crate::sorted::SortedSet;
 use kafka_protocol::messages::AddOffsetsToTxnRequest;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 /// Adds a group's partition.
 impl BrokerApi for AddOffsetsToTxnRequest {
-    fn answer(broker: &mut Broker, cx: &mut Ctx, Caller { token, header, .. }: Caller, request: Self) {
+    fn handle(broker: &mut Broker, cx: &mut Ctx, RequestContext { token, header, .. }: RequestContext, request: Self) {
         let version = header.version;
         let partition = match group::partition_of(&broker.image, &request.group_id) {
             Some(partition) => partition.partition,
@@ -30,16 +30,16 @@ impl BrokerApi for AddOffsetsToTxnRequest {
         };
         let partitions = SortedSet::from([(Arc::from(OFFSETS_TOPIC), partition)]);
         let producer = (request.producer_id.0, request.producer_epoch);
-        let outcome = broker.with_txns(cx, |txns, cx, turn| {
+        let outcome = broker.with_txns(cx, |txns, cx, context| {
             if request.transactional_id.is_empty() {
                 return Err(ErrorCode::InvalidRequest);
             }
-            txns.with_shard(cx, turn, &request.transactional_id, |shard, cx, turn, id| {
-                match shard.known(id)?.add(producer, &partitions, 0, cx.wall.0)? {
+            txns.with_shard(cx, context, &request.transactional_id, |shard, cx, context, id| {
+                match shard.existing_state(id)?.add_partitions(producer, &partitions, 0, cx.wall.0)? {
                     None => Ok(true),
                     Some(next) => {
-                        let answer = offsets_added(version, ErrorCode::None).into();
-                        shard.write(cx, turn, id, Some(next), After::Answer { token, answer });
+                        let response = add_offsets_response(version, ErrorCode::None).into();
+                        shard.write(cx, context, id, Some(next), AfterCommit::Respond { token, response });
                         Ok(false)
                     }
                 }
@@ -47,8 +47,8 @@ impl BrokerApi for AddOffsetsToTxnRequest {
         });
         match outcome.flatten() {
             Ok(false) => {}
-            Ok(true) => cx.respond(token, offsets_added(version, ErrorCode::None)),
-            Err(error) => cx.respond(token, offsets_added(version, error)),
+            Ok(true) => cx.respond(token, add_offsets_response(version, ErrorCode::None)),
+            Err(error) => cx.respond(token, add_offsets_response(version, error)),
         }
     }
 }

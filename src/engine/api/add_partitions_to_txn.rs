@@ -2,16 +2,16 @@
 //! version 3 a client names the partitions of one transaction. From version 4 on a broker names those of several, or
 //! asks whether they were added (KIP-890).
 
-use crate::engine::api::{Caller, TransactionApi};
+use crate::engine::api::{RequestContext, TransactionApi};
 use crate::engine::broker::Broker;
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::topics::is_internal;
-use crate::engine::coordinator::Turn;
+use crate::engine::coordinator::CoordinatorContext;
 use crate::engine::io::Ctx;
 use crate::engine::mutant::Mutant;
-use crate::engine::txn::answers::told_of_transaction;
-use crate::engine::txn::metadata::{BUMPS_FROM, Partition};
-use crate::engine::txn::{AddAsker, Added, After, Transactions};
+use crate::engine::txn::metadata::{EPOCH_BUMP_VERSION, TopicPartition};
+use crate::engine::txn::responses::txn_error_for_version;
+use crate::engine::txn::{AddPartitionsResult, AddRequester, AfterCommit, TransactionCoordinators};
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
@@ -31,20 +31,20 @@ const BROKERS_FROM: i16 = 4;
 
 /// Adds partitions for a client, or for a broker that uses the public API.
 impl TransactionApi for AddPartitionsToTxnRequest {
-    fn answer(
-        txns: &mut Transactions,
+    fn handle(
+        txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        &Caller { token, ref header, .. }: &Caller,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let wanted: Vec<Wanted> = if header.version < BROKERS_FROM {
+        let requested: Vec<Wanted> = if header.version < BROKERS_FROM {
             vec![Wanted {
                 transactional_id: Arc::from(request.v3_and_below_transactional_id.as_str()),
                 producer_id: request.v3_and_below_producer_id.0,
                 producer_epoch: request.v3_and_below_producer_epoch,
                 verify_only: false,
-                partitions: named(&request.v3_and_below_topics),
+                partitions: flatten_partitions(&request.v3_and_below_topics),
             }]
         } else {
             let one =
@@ -54,17 +54,17 @@ impl TransactionApi for AddPartitionsToTxnRequest {
                         producer_id: transaction.producer_id.0,
                         producer_epoch: transaction.producer_epoch,
                         verify_only: transaction.verify_only,
-                        partitions: named(&transaction.topics),
+                        partitions: flatten_partitions(&transaction.topics),
                     }
                 };
             request.transactions.iter().map(one).collect()
         };
-        let client_version = if header.version < BROKERS_FROM { 0 } else { BUMPS_FROM };
-        add(txns, cx, turn, AddAsker::Client(token, header.version), client_version, &wanted);
+        let client_version = if header.version < BROKERS_FROM { 0 } else { EPOCH_BUMP_VERSION };
+        add_all(txns, cx, context, AddRequester::Client(token, header.version), client_version, &requested);
     }
 }
 
-fn named(topics: &[AddPartitionsToTxnTopic]) -> Vec<Partition> {
+fn flatten_partitions(topics: &[AddPartitionsToTxnTopic]) -> Vec<TopicPartition> {
     let of = |topic: &AddPartitionsToTxnTopic| {
         let name: Arc<str> = Arc::from(topic.name.as_str());
         topic.partitions.iter().map(|number| (Arc::clone(&name), *number)).collect::<Vec<_>>()
@@ -74,44 +74,44 @@ fn named(topics: &[AddPartitionsToTxnTopic]) -> Vec<Partition> {
 
 impl Broker {
     /// Adds partitions for a leader, or verifies them.
-    pub(in crate::engine) fn add_partitions(&mut self, cx: &mut Ctx, asker: AddAsker, wanted: Wanted) {
-        self.with_txns(cx, |txns, cx, turn| add(txns, cx, turn, asker, BUMPS_FROM, &[wanted]));
+    pub(in crate::engine) fn add_partitions(&mut self, cx: &mut Ctx, origin: AddRequester, requested: Wanted) {
+        self.with_txns(cx, |txns, cx, context| add_all(txns, cx, context, origin, EPOCH_BUMP_VERSION, &[requested]));
     }
 }
 
-fn add(
-    txns: &mut Transactions,
+fn add_all(
+    txns: &mut TransactionCoordinators,
     cx: &mut Ctx,
-    turn: &mut Turn,
-    asker: AddAsker,
+    context: &mut CoordinatorContext,
+    origin: AddRequester,
     client_version: i16,
-    wanted: &[Wanted],
+    requested: &[Wanted],
 ) {
-    let shell = |wanted: &Wanted| Added {
-        id: Arc::clone(&wanted.transactional_id),
-        results: wanted.partitions.iter().map(|name| (name.clone(), ErrorCode::None)).collect(),
+    let empty_result = |requested: &Wanted| AddPartitionsResult {
+        id: Arc::clone(&requested.transactional_id),
+        results: requested.partitions.iter().map(|name| (name.clone(), ErrorCode::None)).collect(),
     };
-    let mut results: Vec<Added> = wanted.iter().map(shell).collect();
-    let mut is_refused = vec![false; wanted.len()];
-    for (at, wanted) in wanted.iter().enumerate().filter(|(_, wanted)| !wanted.verify_only) {
-        let is_client = matches!(asker, AddAsker::Client(_, version) if version < BROKERS_FROM);
-        is_refused[at] = note_refused(turn.env.image, wanted, is_client, &mut results[at]);
+    let mut results: Vec<AddPartitionsResult> = requested.iter().map(empty_result).collect();
+    let mut is_refused = vec![false; requested.len()];
+    for (at, requested) in requested.iter().enumerate().filter(|(_, requested)| !requested.verify_only) {
+        let is_client = matches!(origin, AddRequester::Client(_, version) if version < BROKERS_FROM);
+        is_refused[at] = record_errors(context.env.image, requested, is_client, &mut results[at]);
     }
-    let request = txns.common.begin_add(asker, results);
-    for (place, wanted) in wanted.iter().enumerate() {
-        if is_refused[place] {
-            txns.common.added(request, place, |_| ErrorCode::OperationNotAttempted);
-        } else if wanted.verify_only {
-            verify(txns, turn, request, place, wanted);
-        } else if let Err(error) = add_one(txns, cx, turn, (request, place), client_version, wanted) {
-            txns.common.added(request, place, |_| error);
+    let request = txns.shared.begin_add(origin, results);
+    for (index, requested) in requested.iter().enumerate() {
+        if is_refused[index] {
+            txns.shared.set_add_results(request, index, |_| ErrorCode::OperationNotAttempted);
+        } else if requested.verify_only {
+            verify_partitions(txns, context, request, index, requested);
+        } else if let Err(error) = add_to_transaction(txns, cx, context, (request, index), client_version, requested) {
+            txns.shared.set_add_results(request, index, |_| error);
         }
     }
 }
 
 /// Notes missing partitions, and those of internal topics, which clients may not add: then none of the transaction's are added.
-fn note_refused(image: &MetadataImage, wanted: &Wanted, is_client: bool, added: &mut Added) -> bool {
-    let refusal = |(topic, number): &Partition| {
+fn record_errors(image: &MetadataImage, requested: &Wanted, is_client: bool, added: &mut AddPartitionsResult) -> bool {
+    let error_of = |(topic, number): &TopicPartition| {
         let id = image.topic_ids.get(&**topic).copied();
         match id.and_then(|id| image.partition(PartitionId::new(id, *number))) {
             _ if is_client && is_internal(topic) => Some(ErrorCode::TopicAuthorizationFailed),
@@ -120,64 +120,70 @@ fn note_refused(image: &MetadataImage, wanted: &Wanted, is_client: bool, added: 
         }
     };
     for (partition, result) in &mut added.results {
-        *result = refusal(partition).unwrap_or(*result);
+        *result = error_of(partition).unwrap_or(*result);
     }
-    wanted.partitions.iter().any(|partition| refusal(partition).is_some())
+    requested.partitions.iter().any(|partition| error_of(partition).is_some())
 }
 
-fn verify(txns: &mut Transactions, turn: &Turn, request: u64, place: usize, wanted: &Wanted) {
-    let producer = (wanted.producer_id, wanted.producer_epoch);
-    let check = |txns: &mut Transactions, partition: &Partition| {
-        if wanted.transactional_id.is_empty() {
+fn verify_partitions(
+    txns: &mut TransactionCoordinators,
+    context: &CoordinatorContext,
+    request: u64,
+    index: usize,
+    requested: &Wanted,
+) {
+    let producer = (requested.producer_id, requested.producer_epoch);
+    let check = |txns: &mut TransactionCoordinators, partition: &TopicPartition| {
+        if requested.transactional_id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
         }
-        let shard = txns.shard(turn, &wanted.transactional_id)?;
-        shard.verifiable(&wanted.transactional_id)?.verify(producer, partition)
+        let shard = txns.shard(context, &requested.transactional_id)?;
+        shard.state_for_verification(&requested.transactional_id)?.verify(producer, partition)
     };
     let checked = |partition| (partition, check(txns, partition).err().unwrap_or(ErrorCode::None));
-    let results: SortedMap<&Partition, ErrorCode> = wanted.partitions.iter().map(checked).collect();
-    txns.common.added(request, place, |partition| results[partition]);
+    let results: SortedMap<&TopicPartition, ErrorCode> = requested.partitions.iter().map(checked).collect();
+    txns.shared.set_add_results(request, index, |partition| results[partition]);
 }
 
-fn add_one(
-    txns: &mut Transactions,
+fn add_to_transaction(
+    txns: &mut TransactionCoordinators,
     cx: &mut Ctx,
-    turn: &mut Turn,
-    (request, place): (u64, usize),
+    context: &mut CoordinatorContext,
+    (request, index): (u64, usize),
     client_version: i16,
-    wanted: &Wanted,
+    requested: &Wanted,
 ) -> Result<(), ErrorCode> {
-    if wanted.transactional_id.is_empty() {
+    if requested.transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    let producer = (wanted.producer_id, wanted.producer_epoch);
-    let partitions: SortedSet<Partition> = wanted.partitions.iter().cloned().collect();
-    let is_in = txns.with_shard(cx, turn, &wanted.transactional_id, |shard, cx, turn, id| {
-        let state = shard.known(id)?;
-        let is_trusted = cx.has(Mutant::FencedEpochAccepted) && producer.0 == state.producer_id;
+    let producer = (requested.producer_id, requested.producer_epoch);
+    let partitions: SortedSet<TopicPartition> = requested.partitions.iter().cloned().collect();
+    let is_added = txns.with_shard(cx, context, &requested.transactional_id, |shard, cx, context, id| {
+        let state = shard.existing_state(id)?;
+        let is_trusted = cx.has_mutant(Mutant::FencedEpochAccepted) && producer.0 == state.producer_id;
         let producer = if is_trusted { (producer.0, state.producer_epoch) } else { producer };
-        match state.add(producer, &partitions, client_version, cx.wall.0)? {
+        match state.add_partitions(producer, &partitions, client_version, cx.wall.0)? {
             None => Ok(true),
             Some(next) => {
-                shard.write(cx, turn, id, Some(next), After::Added { request, place });
+                shard.write(cx, context, id, Some(next), AfterCommit::CompleteAdd { request, index });
                 Ok(false)
             }
         }
     })?;
-    if is_in? {
-        txns.common.added(request, place, |_| ErrorCode::None);
+    if is_added? {
+        txns.shared.set_add_results(request, index, |_| ErrorCode::None);
     }
     Ok(())
 }
 
 /// The response in the form of the protocol.
-pub(in crate::engine) fn on_wire(version: i16, results: Vec<Added>) -> Response {
-    let topics = |added: &Added| -> Vec<wire::AddPartitionsToTxnTopicResult> {
+pub(in crate::engine) fn build_response(version: i16, results: Vec<AddPartitionsResult>) -> Response {
+    let topics = |added: &AddPartitionsResult| -> Vec<wire::AddPartitionsToTxnTopicResult> {
         let mut topics: IndexMap<&str, Vec<wire::AddPartitionsToTxnPartitionResult>> = IndexMap::new();
         for ((topic, number), error) in &added.results {
             let result = wire::AddPartitionsToTxnPartitionResult::default()
                 .with_partition_index(*number)
-                .with_partition_error_code(told_of_transaction(*error, version).code());
+                .with_partition_error_code(txn_error_for_version(*error, version).code());
             topics.entry(topic).or_default().push(result);
         }
         let one = |(topic, results): (&str, Vec<_>)| {
@@ -191,7 +197,7 @@ pub(in crate::engine) fn on_wire(version: i16, results: Vec<Added>) -> Response 
         let topics = results.first().map(topics).unwrap_or_default();
         AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics)
     } else {
-        let one = |added: &Added| {
+        let one = |added: &AddPartitionsResult| {
             wire::AddPartitionsToTxnResult::default()
                 .with_transactional_id(TransactionalId(StrBytes::from_string(added.id.to_string())))
                 .with_topic_results(topics(added))

@@ -4,10 +4,10 @@
 //! The response does not wait for the move; DescribeLogDirs shows its progress. A directory for a replica that the broker
 //! does not have yet is remembered, with the error `REPLICA_NOT_AVAILABLE`.
 
-use crate::engine::api::describe_log_dirs::log_dir_of;
-use crate::engine::api::{Caller, ReplicaApi};
+use crate::engine::api::describe_log_dirs::find_log_dir;
+use crate::engine::api::{ReplicaApi, RequestContext};
 use crate::engine::io::Ctx;
-use crate::engine::replica::{Access, ReplicaEnv, Replicas, resolve_topic};
+use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
 use kafka_protocol::messages::alter_replica_log_dirs_response::{
@@ -16,25 +16,31 @@ use kafka_protocol::messages::alter_replica_log_dirs_response::{
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName};
 
 impl ReplicaApi for AlterReplicaLogDirsRequest {
-    fn answer(replicas: &mut Replicas, cx: &mut Ctx, env: &ReplicaEnv, &Caller { token, .. }: &Caller, request: &Self) {
-        let response = each(request, |path, topic, partition| {
-            alter(replicas, cx, env, path, topic, partition).err().unwrap_or(ErrorCode::None)
+    fn handle(
+        replicas: &mut ReplicaManager,
+        cx: &mut Ctx,
+        env: &ReplicaEnv,
+        &RequestContext { token, .. }: &RequestContext,
+        request: &Self,
+    ) {
+        let response = build_response(request, |path, topic, partition| {
+            alter_log_dir(replicas, cx, env, path, topic, partition).err().unwrap_or(ErrorCode::None)
         });
         cx.respond(token, response);
     }
 }
 
-fn alter(
-    replicas: &mut Replicas,
+fn alter_log_dir(
+    replicas: &mut ReplicaManager,
     cx: &mut Ctx,
     env: &ReplicaEnv,
     path: &str,
     topic: &TopicName,
     partition: i32,
 ) -> Result<(), ErrorCode> {
-    let dir = log_dir_of(env, path).ok_or(ErrorCode::LogDirNotFound)?;
+    let dir = find_log_dir(env, path).ok_or(ErrorCode::LogDirNotFound)?;
     let id = PartitionId::new(resolve_topic(env.image, topic, uuid::Uuid::nil())?, partition);
-    match replicas.find(env, id, -1, Access::AnyReplica) {
+    match replicas.find_replica(env, id, -1, ReplicaAccess::AnyReplica) {
         Ok(_) => replicas.move_to_dir(cx, id, dir),
         // Kafka uses this code only here.
         Err(ErrorCode::NotLeaderOrFollower) => {
@@ -47,15 +53,15 @@ fn alter(
 }
 
 /// The response with a result for each partition of the request.
-pub(in crate::engine) fn each(
+pub(in crate::engine) fn build_response(
     request: &AlterReplicaLogDirsRequest,
-    mut of: impl FnMut(&str, &TopicName, i32) -> ErrorCode,
+    mut result_for: impl FnMut(&str, &TopicName, i32) -> ErrorCode,
 ) -> AlterReplicaLogDirsResponse {
     let mut results = Vec::new();
     for dir in &request.dirs {
         for topic in &dir.topics {
             let partition = |number: &i32| {
-                let error = of(&dir.path, &topic.name, *number);
+                let error = result_for(&dir.path, &topic.name, *number);
                 AlterReplicaLogDirPartitionResult::default().with_partition_index(*number).with_error_code(error.code())
             };
             let partitions = topic.partitions.iter().map(partition).collect();

@@ -1,7 +1,7 @@
 //! ApiVersions (key 18), v0 to v4: the supported APIs, and the finalized features. A version that is too high is
 //! answered with a v0 body and error 35 (KIP-511).
 
-use crate::engine::api::{BrokerApi, Caller, Known};
+use crate::engine::api::{BrokerApi, MetadataView, RequestContext};
 use crate::engine::broker::Broker;
 use crate::engine::controller::features::FEATURES;
 use crate::engine::io::Ctx;
@@ -11,15 +11,15 @@ use crate::protocol::versions::{FinalizedFeatures, SupportedFeature, api_version
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 
 impl BrokerApi for ApiVersionsRequest {
-    fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self) {
-        broker.telemetry.introduced(caller.connection, &request);
-        cx.respond(caller.token, answer(&broker.known(), &caller.header, &request));
+    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
+        broker.telemetry.on_api_versions(caller.connection, &request);
+        cx.respond(caller.token, build_response(&broker.metadata_view(), &caller.header, &request));
     }
 }
 
-/// Whether a client may call itself or its version so: letters and digits, with dots and dashes between them
+/// Whether a client's software name or version is valid: letters and digits, with dots and dashes between them
 /// (`ApiVersionsRequest.SOFTWARE_NAME_VERSION_PATTERN`).
-fn is_named(name: &str) -> bool {
+fn is_valid_software_name(name: &str) -> bool {
     let is_plain = |byte: &u8| byte.is_ascii_alphanumeric();
     let ends = [name.as_bytes().first(), name.as_bytes().last()];
     ends.iter().all(|end| end.is_some_and(is_plain))
@@ -27,10 +27,17 @@ fn is_named(name: &str) -> bool {
 }
 
 /// The response with the table and the finalized features.
-fn answer(&Known { image, .. }: &Known, header: &RequestHeader, request: &ApiVersionsRequest) -> Response {
-    if header.version >= 3 && !(is_named(&request.client_software_name) && is_named(&request.client_software_version)) {
-        let refusal = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
-        return Response::ApiVersions(refusal);
+fn build_response(
+    &MetadataView { image, .. }: &MetadataView,
+    header: &RequestHeader,
+    request: &ApiVersionsRequest,
+) -> Response {
+    if header.version >= 3
+        && !(is_valid_software_name(&request.client_software_name)
+            && is_valid_software_name(&request.client_software_version))
+    {
+        let response = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
+        return Response::ApiVersions(response);
     }
     let supported: Vec<SupportedFeature> = FEATURES
         .iter()
@@ -46,12 +53,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_is_called_as_kafka_allows() {
+    fn software_names_follow_kafkas_pattern() {
         for name in ["librdkafka", "x.y-z", "1.0-b.2", "7", "4.3.1-rdkafka-2.12.1"] {
-            assert!(is_named(name), "{name}");
+            assert!(is_valid_software_name(name), "{name}");
         }
         for name in ["", "-x", "1.", "x_y", "a b", "é"] {
-            assert!(!is_named(name), "{name}");
+            assert!(!is_valid_software_name(name), "{name}");
         }
     }
 }

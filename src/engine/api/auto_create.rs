@@ -3,12 +3,12 @@
 //! the present metadata, and the client repeats the request. `__consumer_offsets`, `__transaction_state` and
 //! `__share_group_state` are created in the same way when a client looks for a coordinator, whatever the setting is.
 
-use crate::engine::active::Asker;
+use crate::engine::active_controller::RequestOrigin;
 use crate::engine::broker::Broker;
 use crate::engine::config::ClusterConfig;
 use crate::engine::group::OFFSETS_TOPIC;
 use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::rpc::Purpose;
+use crate::engine::rpc::RpcPurpose;
 use crate::engine::share::SHARE_TOPIC;
 use crate::engine::txn::TRANSACTIONS_TOPIC;
 use crate::protocol::api::ApiKey;
@@ -23,11 +23,11 @@ use kafka_protocol::protocol::StrBytes;
 const RETRY_AFTER_MS: u64 = 1_000;
 
 /// The token of requests whose response is not needed.
-const NOBODY: RequestToken = RequestToken(u64::MAX);
+const UNUSED_TOKEN: RequestToken = RequestToken(u64::MAX);
 
 impl Broker {
     /// Requests the creation of missing topics in a Metadata request.
-    pub(in crate::engine) fn create_what_is_missing(
+    pub(in crate::engine) fn auto_create_topics(
         &mut self,
         cx: &mut Ctx,
         header: &RequestHeader,
@@ -44,7 +44,7 @@ impl Broker {
             // With an id, the response and the check of rights ignore the name.
             .filter_map(|topic| topic.name.as_ref().filter(|_| topic.topic_id.is_nil()))
             .map(|name| name.0.to_string())
-            .filter(|name| self.lacks_topic(cx, name))
+            .filter(|name| self.should_create_topic(cx, name))
             .filter(|name| crate::engine::controller::topics::is_valid_name(name))
             .collect();
         self.create_topics(cx, header, missing.into_iter().collect());
@@ -52,55 +52,55 @@ impl Broker {
 
     /// Creates a topic for coordinators, unless it exists or its creation was just requested.
     pub(in crate::engine) fn create_internal_topic(&mut self, cx: &mut Ctx, header: &RequestHeader, name: &str) {
-        if self.lacks_topic(cx, name) {
+        if self.should_create_topic(cx, name) {
             self.create_topics(cx, header, vec![name.to_owned()]);
         }
     }
 
     /// Creates the internal topics of a Kafka Streams application.
-    pub(in crate::engine) fn create_topics_of_application(
+    pub(in crate::engine) fn create_streams_topics(
         &mut self,
         cx: &mut Ctx,
         header: &RequestHeader,
         topics: Vec<CreatableTopic>,
     ) {
         let missing: Vec<CreatableTopic> =
-            topics.into_iter().filter(|topic| self.lacks_topic(cx, topic.name.as_str())).collect();
-        self.create(cx, header, missing);
+            topics.into_iter().filter(|topic| self.should_create_topic(cx, topic.name.as_str())).collect();
+        self.send_create_topics(cx, header, missing);
     }
 
     /// Whether a topic does not exist, and its creation was not just requested. After the pause an attempt counts as failed.
-    fn lacks_topic(&self, cx: &Ctx, name: &str) -> bool {
-        let is_on_its_way = self.auto_creating.get(name).is_some_and(|until| *until > cx.now);
-        !is_on_its_way && !self.image.topic_ids.contains_key(name)
+    fn should_create_topic(&self, cx: &Ctx, name: &str) -> bool {
+        let is_in_flight = self.auto_creating.get(name).is_some_and(|until| *until > cx.now);
+        !is_in_flight && !self.image.topic_ids.contains_key(name)
     }
 
     fn create_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, names: Vec<String>) {
-        let topics = names.iter().map(|name| creatable(&self.config.cluster, name)).collect();
-        self.create(cx, header, topics);
+        let topics = names.iter().map(|name| creatable_topic(&self.config.cluster, name)).collect();
+        self.send_create_topics(cx, header, topics);
     }
 
-    fn create(&mut self, cx: &mut Ctx, header: &RequestHeader, topics: Vec<CreatableTopic>) {
+    fn send_create_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, topics: Vec<CreatableTopic>) {
         let Some(controller) = self.controller_id().filter(|_| !topics.is_empty()) else { return };
         let until = cx.now.plus_millis(RETRY_AFTER_MS);
         self.auto_creating.extend(topics.iter().map(|topic| (topic.name.to_string(), until)));
         let create = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(30_000);
         let create = AdminRequest::CreateTopics(create);
         let header = RequestHeader { api: ApiKey::CreateTopics, version: 7, ..header.clone() };
-        let what = ForwardRequest { header, request: create, principal: None };
+        let forward = ForwardRequest { header, request: create, principal: None };
         if controller == self.config.broker {
-            self.admin_here(cx, Asker::AutoCreate, &what);
+            self.handle_admin_locally(cx, RequestOrigin::AutoCreate, &forward);
         } else {
-            let ask = PeerRequest::Forward(Box::new(what));
+            let request = PeerRequest::Forward(Box::new(forward));
             let timeout_ms = self.config.cluster.peer_request_timeout_ms;
-            self.rpc.send(cx, controller, Purpose::Forward(NOBODY), ask, timeout_ms);
+            self.rpc.send(cx, controller, RpcPurpose::Forward(UNUSED_TOKEN), request, timeout_ms);
         }
     }
 }
 
 /// A topic for automatic creation: with the brokers' defaults, or with `offsets.topic.*`, `transaction.state.log.*` or
 /// `share.coordinator.state.topic.*`.
-fn creatable(config: &ClusterConfig, name: &str) -> CreatableTopic {
+fn creatable_topic(config: &ClusterConfig, name: &str) -> CreatableTopic {
     let topic = CreatableTopic::default().with_name(TopicName(StrBytes::from_string(name.to_owned())));
     let config_of = |name: &'static str, value: String| {
         CreatableTopicConfig::default()

@@ -1,14 +1,14 @@
 //! ConsumerGroupDescribe (key 69, versions 0 and 1, KIP-848): the committed state, epochs and members of a consumer
 //! group. Classic groups are not found.
 
-use crate::engine::api::{Caller, GroupApi, visible};
+use crate::engine::api::{GroupApi, RequestContext, visible};
 use crate::engine::controller::image::MetadataImage;
-use crate::engine::coordinator::Turn;
-use crate::engine::group::Groups;
-use crate::engine::group::answers::text;
-use crate::engine::group::consumer::draft::assignor;
-use crate::engine::group::consumer::image::ConsumerImage;
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::GroupCoordinators;
+use crate::engine::group::consumer::image::ConsumerGroupImage;
 use crate::engine::group::consumer::record::{ConsumerMember, Partitions};
+use crate::engine::group::consumer::update::select_assignor;
+use crate::engine::group::responses::text;
 use crate::engine::io::Ctx;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
@@ -22,32 +22,32 @@ use std::sync::Arc;
 const MEMBER_TYPE_FROM: i16 = 1;
 
 impl GroupApi for ConsumerGroupDescribeRequest {
-    fn answer(
-        groups: &mut Groups,
+    fn handle(
+        groups: &mut GroupCoordinators,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        &Caller { token, ref header, .. }: &Caller,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
         // Returns each group once, because a response may be thousands of times as large as the request.
-        let mut told = LargeSet::new();
-        let described = request.group_ids.iter().filter(|id| told.insert(id.as_str())).map(|id| {
-            let mut described = match groups.shown(turn, id) {
-                _ if id.is_empty() => refused(ErrorCode::InvalidGroupId, None),
-                Err(error) => refused(error, None),
+        let mut unique = LargeSet::new();
+        let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
+            let mut described = match groups.shard_for_read(context, id) {
+                _ if id.is_empty() => error_group(ErrorCode::InvalidGroupId, None),
+                Err(error) => error_group(error, None),
                 Ok(shard) => match shard.committed().group(id) {
-                    Some(group) if group.consumer.exists() => describe(turn, &group.consumer, header.version),
+                    Some(group) if group.consumer.exists() => describe_group(context, &group.consumer, header.version),
                     found => {
                         let is_classic = found.is_some() || shard.group(id).is_some();
-                        let why = if is_classic { "is not a consumer group" } else { "not found" };
-                        refused(ErrorCode::GroupIdNotFound, Some(format!("Group {} {why}.", id.as_str())))
+                        let reason = if is_classic { "is not a consumer group" } else { "not found" };
+                        error_group(ErrorCode::GroupIdNotFound, Some(format!("Group {} {reason}.", id.as_str())))
                     }
                 },
             };
             described.authorized_operations = if request.include_authorized_operations && described.error_code == 0 {
                 visible::GROUP_OPERATIONS
             } else {
-                visible::OPERATIONS_NOT_ASKED
+                visible::OPERATIONS_OMITTED
             };
             described.with_group_id(id.clone())
         });
@@ -56,28 +56,28 @@ impl GroupApi for ConsumerGroupDescribeRequest {
     }
 }
 
-fn refused(error: ErrorCode, message: Option<String>) -> DescribedGroup {
+fn error_group(error: ErrorCode, message: Option<String>) -> DescribedGroup {
     DescribedGroup::default().with_error_code(error.code()).with_error_message(message.map(StrBytes::from_string))
 }
 
-fn describe(turn: &Turn, group: &ConsumerImage, version: i16) -> DescribedGroup {
-    let members = group.members().map(|(id, member)| describe_member(turn.env.image, group, id, member, version));
+fn describe_group(context: &CoordinatorContext, group: &ConsumerGroupImage, version: i16) -> DescribedGroup {
+    let members = group.members().map(|(id, member)| describe_member(context.env.image, group, id, member, version));
     DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state().name()))
         .with_group_epoch(group.epoch())
         .with_assignment_epoch(group.target_epoch())
-        .with_assignor_name(StrBytes::from_static_str(assignor(group, turn.env.config).name()))
+        .with_assignor_name(StrBytes::from_static_str(select_assignor(group, context.env.config).name()))
         .with_members(members.collect())
 }
 
 fn describe_member(
     metadata: &MetadataImage,
-    group: &ConsumerImage,
+    group: &ConsumerGroupImage,
     id: &Arc<str>,
     member: &ConsumerMember,
     version: i16,
 ) -> Member {
-    let nullable = |told: &Option<Arc<str>>| told.as_deref().map(text);
+    let nullable = |value: &Option<Arc<str>>| value.as_deref().map(text);
     let described = Member::default()
         .with_member_id(text(id))
         .with_instance_id(nullable(&member.instance))
@@ -88,8 +88,8 @@ fn describe_member(
         .with_subscribed_topic_names(member.topics.iter().map(|name| TopicName(text(name))).collect())
         // Empty and not null if there is none, as in Kafka.
         .with_subscribed_topic_regex(Some(nullable(&member.regex).unwrap_or_default()))
-        .with_assignment(assignment(metadata, &group.current(id).assigned))
-        .with_target_assignment(assignment(metadata, &group.target(id)));
+        .with_assignment(describe_assignment(metadata, &group.current(id).assigned))
+        .with_target_assignment(describe_assignment(metadata, &group.target(id)));
     if version < MEMBER_TYPE_FROM {
         return described;
     }
@@ -97,7 +97,7 @@ fn describe_member(
 }
 
 /// Partitions of topics that still exist.
-fn assignment(metadata: &MetadataImage, partitions: &Partitions) -> Assignment {
+fn describe_assignment(metadata: &MetadataImage, partitions: &Partitions) -> Assignment {
     let topics = partitions.iter().filter_map(|(id, numbers)| {
         let topic = metadata.topics.get(id)?;
         Some(

@@ -2,17 +2,17 @@
 //! gets its assignment, and leaves. From version 1 on clients choose their member ids, and can subscribe with a regular
 //! expression.
 
-use crate::engine::api::{Caller, GroupApi};
+use crate::engine::api::{GroupApi, RequestContext};
 use crate::engine::controller::features::GROUP_VERSION;
-use crate::engine::coordinator::Turn;
-use crate::engine::group::Groups;
-use crate::engine::group::answers::host_of;
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::GroupCoordinators;
 use crate::engine::group::consumer::assignor::Assignor;
-use crate::engine::group::consumer::draft::Refusal;
-use crate::engine::group::consumer::heartbeat::{Heartbeat, LEAVES};
-use crate::engine::group::consumer::image::WILL_COME_BACK;
+use crate::engine::group::consumer::handlers::heartbeat_error_response;
+use crate::engine::group::consumer::heartbeat::{ConsumerHeartbeat, LEAVE_EPOCH};
+use crate::engine::group::consumer::image::STATIC_LEAVE_EPOCH;
 use crate::engine::group::consumer::record::Partitions;
-use crate::engine::group::consumer::turn::refused;
+use crate::engine::group::consumer::update::GroupError;
+use crate::engine::group::responses::client_host;
 use crate::engine::io::Ctx;
 use crate::engine::pattern;
 use crate::protocol::codec::RequestHeader;
@@ -21,39 +21,43 @@ use crate::protocol::ids::TopicId;
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use std::sync::Arc;
 
-/// From here on a client makes up its member's id.
-const OWN_ID_FROM: i16 = 1;
+/// The first version in which the client generates its member id.
+const CLIENT_MEMBER_ID_FROM: i16 = 1;
 
 /// Passes a member's heartbeat to its group.
 impl GroupApi for ConsumerGroupHeartbeatRequest {
-    fn answer(
-        groups: &mut Groups,
+    fn handle(
+        groups: &mut GroupCoordinators,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        &Caller { token, ref header, ref client, .. }: &Caller,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, ref header, ref client, .. }: &RequestContext,
         request: &Self,
     ) {
-        let refusal = if turn.env.image.feature(GROUP_VERSION) < 1 {
-            Some(Refusal::new(ErrorCode::UnsupportedVersion, ""))
+        let api_error = if context.env.image.feature(GROUP_VERSION) < 1 {
+            Some(GroupError::new(ErrorCode::UnsupportedVersion, ""))
         } else {
-            check(turn, header.version, request).err()
+            validate_request(context, header.version, request).err()
         };
-        if let Some(refusal) = refusal {
-            return cx.respond(token, refused(&refusal));
+        if let Some(api_error) = api_error {
+            return cx.respond(token, heartbeat_error_response(&api_error));
         }
-        let beat = Heartbeat { client: client.clone(), ..read(cx, header, request) };
-        let found = groups.with_shard(cx, turn, &request.group_id, |shard, cx, turn, group| {
-            shard.consumer_heartbeat(cx, turn, group, &beat, token);
+        let heartbeat = ConsumerHeartbeat { client: client.clone(), ..parse_heartbeat(cx, header, request) };
+        let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+            shard.consumer_heartbeat(cx, context, group, &heartbeat, token);
         });
         if let Err(error) = found {
-            cx.respond(token, refused(&Refusal::new(error, "")));
+            cx.respond(token, heartbeat_error_response(&GroupError::new(error, "")));
         }
     }
 }
 
 /// Checks that do not depend on the group.
-fn check(turn: &Turn, version: i16, request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
-    let invalid = |message: &str| Err(Refusal::new(ErrorCode::InvalidRequest, message));
+fn validate_request(
+    context: &CoordinatorContext,
+    version: i16,
+    request: &ConsumerGroupHeartbeatRequest,
+) -> Result<(), GroupError> {
+    let invalid = |message: &str| Err(GroupError::new(ErrorCode::InvalidRequest, message));
     let is_blank =
         |text: &Option<kafka_protocol::protocol::StrBytes>| text.as_ref().is_some_and(|text| text.trim().is_empty());
     if request.group_id.trim().is_empty() {
@@ -65,7 +69,7 @@ fn check(turn: &Turn, version: i16, request: &ConsumerGroupHeartbeatRequest) -> 
     if is_blank(&request.rack_id) {
         return invalid("RackId can't be empty.");
     }
-    if (version >= OWN_ID_FROM || request.member_epoch != 0) && request.member_id.trim().is_empty() {
+    if (version >= CLIENT_MEMBER_ID_FROM || request.member_epoch != 0) && request.member_id.trim().is_empty() {
         return invalid("MemberId can't be empty.");
     }
     match request.member_epoch {
@@ -78,34 +82,38 @@ fn check(turn: &Turn, version: i16, request: &ConsumerGroupHeartbeatRequest) -> 
         0 if request.subscribed_topic_names.is_none() && request.subscribed_topic_regex.is_none() => {
             return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.");
         }
-        WILL_COME_BACK if request.instance_id.is_none() => return invalid("InstanceId can't be null."),
-        epoch if epoch < 0 && ![LEAVES, WILL_COME_BACK].contains(&epoch) => {
+        STATIC_LEAVE_EPOCH if request.instance_id.is_none() => return invalid("InstanceId can't be null."),
+        epoch if epoch < 0 && ![LEAVE_EPOCH, STATIC_LEAVE_EPOCH].contains(&epoch) => {
             return invalid("MemberEpoch is invalid.");
         }
         _ => {}
     }
-    check_words(turn, request)
+    validate_assignor_and_regex(context, request)
 }
 
-fn check_words(turn: &Turn, request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
-    let served = &turn.env.config.group_consumer_assignors;
-    if let Some(wanted) = &request.server_assignor
-        && Assignor::by_name(wanted).is_none_or(|wanted| !served.contains(&wanted))
+fn validate_assignor_and_regex(
+    context: &CoordinatorContext,
+    request: &ConsumerGroupHeartbeatRequest,
+) -> Result<(), GroupError> {
+    let supported = &context.env.config.group_consumer_assignors;
+    if let Some(requested) = &request.server_assignor
+        && Assignor::from_name(requested).is_none_or(|requested| !supported.contains(&requested))
     {
-        let names: Vec<&str> = served.iter().map(|assignor| assignor.name()).collect();
-        let message = format!("ServerAssignor {wanted} is not supported. Supported assignors: {}.", names.join(", "));
-        return Err(Refusal::new(ErrorCode::UnsupportedAssignor, message));
+        let names: Vec<&str> = supported.iter().map(|assignor| assignor.name()).collect();
+        let message =
+            format!("ServerAssignor {requested} is not supported. Supported assignors: {}.", names.join(", "));
+        return Err(GroupError::new(ErrorCode::UnsupportedAssignor, message));
     }
     if let Some(expression) = &request.subscribed_topic_regex {
-        pattern::compile(expression).map_err(|why| {
-            let message = format!("SubscribedTopicRegex `{expression}` is not a valid regular expression: {why}");
-            Refusal::new(ErrorCode::InvalidRegularExpression, message)
+        pattern::compile(expression).map_err(|reason| {
+            let message = format!("SubscribedTopicRegex `{expression}` is not a valid regular expression: {reason}");
+            GroupError::new(ErrorCode::InvalidRegularExpression, message)
         })?;
     }
     Ok(())
 }
 
-fn read(cx: &mut Ctx, header: &RequestHeader, request: &ConsumerGroupHeartbeatRequest) -> Heartbeat {
+fn parse_heartbeat(cx: &mut Ctx, header: &RequestHeader, request: &ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
     let arc = |text: &Option<kafka_protocol::protocol::StrBytes>| text.as_deref().map(Arc::from);
     let owned = request.topic_partitions.as_ref().map(|owned| {
         let filled = owned.iter().filter(|topic| !topic.partitions.is_empty());
@@ -114,7 +122,7 @@ fn read(cx: &mut Ctx, header: &RequestHeader, request: &ConsumerGroupHeartbeatRe
         };
         filled.map(topic).collect::<Partitions>()
     });
-    Heartbeat {
+    ConsumerHeartbeat {
         member: match request.member_id.as_str() {
             "" => Arc::from(cx.rng.uuid().to_string()),
             id => Arc::from(id),
@@ -131,7 +139,7 @@ fn read(cx: &mut Ctx, header: &RequestHeader, request: &ConsumerGroupHeartbeatRe
         assignor: arc(&request.server_assignor),
         owned,
         client_id: Arc::from(header.client_id.as_deref().unwrap_or_default()),
-        client_host: host_of(header),
+        client_host: client_host(header),
         client: None,
     }
 }

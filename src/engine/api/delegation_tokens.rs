@@ -9,12 +9,12 @@
 //! Kafka returns that the request is not allowed there.
 
 use crate::engine::access::acl::{Operation, ResourceType};
-use crate::engine::access::delegation::{DelegationToken, TokenKey, USER, parts};
-use crate::engine::access::login::{ANONYMOUS, Client, Proof};
-use crate::engine::access::rules::Rights;
-use crate::engine::api::{BrokerApi, Caller, Known};
+use crate::engine::access::delegation::{DelegationToken, TokenSecretKey, USER_TYPE, split_principal};
+use crate::engine::access::login::{ANONYMOUS, ClientIdentity, CredentialKind};
+use crate::engine::access::rules::Authorizer;
+use crate::engine::api::{BrokerApi, MetadataView, RequestContext};
 use crate::engine::broker::Broker;
-use crate::engine::controller::access::tokens::{not_created, owner_of};
+use crate::engine::controller::access::tokens::{create_token_response, token_owner};
 use crate::engine::io::Ctx;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
@@ -34,86 +34,88 @@ const REQUESTER_FROM: i16 = 3;
 ///
 /// # Errors
 /// The reason for the refusal.
-pub(in crate::engine) fn asker<'a>(
-    known: &Known<'a>,
-    caller: &'a Caller,
-) -> Result<(&'a TokenKey, &'a Client), ErrorCode> {
-    let key = known.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
-    let client = caller.login.as_deref().filter(|client| client.proof == Proof::Own);
+pub(in crate::engine) fn token_requester<'a>(
+    view: &MetadataView<'a>,
+    caller: &'a RequestContext,
+) -> Result<(&'a TokenSecretKey, &'a ClientIdentity), ErrorCode> {
+    let key = view.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
+    let client = caller.login.as_deref().filter(|client| client.credential_kind == CredentialKind::Own);
     Ok((key, client.ok_or(ErrorCode::DelegationTokenRequestNotAllowed)?))
 }
 
 /// Checks a request for a new token on the broker.
-pub(in crate::engine) fn refuse_creation(
-    known: &Known,
-    caller: &Caller,
+pub(in crate::engine) fn validate_create_token(
+    view: &MetadataView,
+    caller: &RequestContext,
     request: &CreateDelegationTokenRequest,
 ) -> Option<Response> {
     let version = caller.header.version;
-    let client = match asker(known, caller) {
+    let client = match token_requester(view, caller) {
         Ok((_, client)) => client,
         Err(error) => {
             let requester = caller.login.as_deref().map_or(ANONYMOUS, |client| client.principal.as_str());
-            return Some(not_created(version, error, &owner_of(request, requester), requester).into());
+            return Some(create_token_response(version, error, &token_owner(request, requester), requester).into());
         }
     };
-    let owner = owner_of(request, &client.principal);
+    let owner = token_owner(request, &client.principal);
     let is_for_another = owner != client.principal;
-    let may = |rights: Rights| rights.may(Operation::CreateTokens, ResourceType::User, &owner);
-    let refused = if is_for_another && !rights(known, caller).is_none_or(may) {
+    let may = |authorizer: Authorizer| authorizer.allows(Operation::CreateTokens, ResourceType::User, &owner);
+    let refused = if is_for_another && !authorizer_for(view, caller).is_none_or(may) {
         ErrorCode::DelegationTokenAuthorizationFailed
-    } else if request.renewers.iter().any(|renewer| renewer.principal_type.as_str() != USER) {
+    } else if request.renewers.iter().any(|renewer| renewer.principal_type.as_str() != USER_TYPE) {
         ErrorCode::InvalidPrincipalType
     } else {
         return None;
     };
-    Some(not_created(version, refused, &owner, &client.principal).into())
+    Some(create_token_response(version, refused, &owner, &client.principal).into())
 }
 
 /// The rights of a client, if they are limited.
-fn rights<'a>(known: &Known<'a>, caller: &'a Caller) -> Option<Rights<'a>> {
-    Rights::of(known.image, known.config, caller.client.as_deref())
+fn authorizer_for<'a>(view: &MetadataView<'a>, caller: &'a RequestContext) -> Option<Authorizer<'a>> {
+    Authorizer::for_client(view.image, view.config, caller.client.as_deref())
 }
 
 impl BrokerApi for DescribeDelegationTokenRequest {
-    fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self) {
-        let response = describe(&broker.known(), &caller, &request);
+    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
+        let response = describe_tokens(&broker.metadata_view(), &caller, &request);
         let response =
             response.unwrap_or_else(|error| DescribeDelegationTokenResponse::default().with_error_code(error.code()));
         cx.respond(caller.token, response);
     }
 }
 
-fn describe(
-    known: &Known,
-    caller: &Caller,
+fn describe_tokens(
+    view: &MetadataView,
+    caller: &RequestContext,
     request: &DescribeDelegationTokenRequest,
 ) -> Result<DescribeDelegationTokenResponse, ErrorCode> {
-    let (key, client) = asker(known, caller)?;
+    let (key, client) = token_requester(view, caller)?;
     let owners = request.owners.as_ref().map(|owners| {
         owners.iter().map(|one| format!("{}:{}", one.principal_type, one.principal_name)).collect::<Vec<_>>()
     });
-    let is_asked =
-        |token: &DelegationToken| owners.as_ref().is_none_or(|owners| owners.iter().any(|owner| token.is_of(owner)));
+    let is_requested = |token: &DelegationToken| {
+        owners.as_ref().is_none_or(|owners| owners.iter().any(|owner| token.is_owner_or_renewer(owner)))
+    };
     let may_see = |token: &DelegationToken| {
-        token.is_of(&client.principal)
-            || rights(known, caller).is_none_or(|rights| {
-                rights.may(Operation::Describe, ResourceType::DelegationToken, &token.id)
-                    || rights.may(Operation::DescribeTokens, ResourceType::User, &token.owner)
+        token.is_owner_or_renewer(&client.principal)
+            || authorizer_for(view, caller).is_none_or(|authorizer| {
+                authorizer.allows(Operation::Describe, ResourceType::DelegationToken, &token.id)
+                    || authorizer.allows(Operation::DescribeTokens, ResourceType::User, &token.owner)
             })
     };
-    let tokens = known.image.access.tokens.values().filter(|token| is_asked(token) && may_see(token));
-    let tokens = tokens.map(|token| described(token, key, caller.header.version)).collect();
+    let tokens = view.image.access.tokens.values().filter(|token| is_requested(token) && may_see(token));
+    let tokens = tokens.map(|token| describe_token(token, key, caller.header.version)).collect();
     Ok(DescribeDelegationTokenResponse::default().with_tokens(tokens))
 }
 
-fn described(token: &DelegationToken, key: &TokenKey, version: i16) -> DescribedDelegationToken {
+fn describe_token(token: &DelegationToken, key: &TokenSecretKey, version: i16) -> DescribedDelegationToken {
     let text = |text: &str| StrBytes::from_string(text.to_owned());
     let renewer = |principal: &String| {
-        let (kind, name) = parts(principal);
+        let (kind, name) = split_principal(principal);
         DescribedDelegationTokenRenewer::default().with_principal_type(text(kind)).with_principal_name(text(name))
     };
-    let ((kind, name), (asked_kind, asked_name)) = (parts(&token.owner), parts(&token.requester));
+    let ((kind, name), (requester_kind, requester_name)) =
+        (split_principal(&token.owner), split_principal(&token.requester));
     let described = DescribedDelegationToken::default()
         .with_principal_type(text(kind))
         .with_principal_name(text(name))
@@ -127,6 +129,6 @@ fn described(token: &DelegationToken, key: &TokenKey, version: i16) -> Described
         return described;
     }
     described
-        .with_token_requester_principal_type(text(asked_kind))
-        .with_token_requester_principal_name(text(asked_name))
+        .with_token_requester_principal_type(text(requester_kind))
+        .with_token_requester_principal_name(text(requester_name))
 }

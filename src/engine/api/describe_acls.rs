@@ -2,7 +2,7 @@
 
 use crate::engine::access::acl::Acl;
 use crate::engine::access::filter::AclFilter;
-use crate::engine::api::{ImageApi, Known};
+use crate::engine::api::{ImageApi, MetadataView};
 use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
@@ -10,32 +10,32 @@ use kafka_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 /// An error response without ACLs.
-pub(in crate::engine) fn refused(error: ErrorCode, message: &'static str) -> DescribeAclsResponse {
+pub(in crate::engine) fn error_response(error: ErrorCode, message: &'static str) -> DescribeAclsResponse {
     let message = Some(StrBytes::from_static_str(message));
     DescribeAclsResponse::default().with_error_code(error.code()).with_error_message(message)
 }
 
 /// Responds with the ACLs that match the filter, by resource.
 impl ImageApi for DescribeAclsRequest {
-    fn answer(&Known { image, config, .. }: &Known, _header: &RequestHeader, request: &Self) -> Response {
+    fn handle(&MetadataView { image, config, .. }: &MetadataView, _header: &RequestHeader, request: &Self) -> Response {
         if !config.has_authorizer {
-            return refused(ErrorCode::SecurityDisabled, "No Authorizer is configured on the broker").into();
+            return error_response(ErrorCode::SecurityDisabled, "No Authorizer is configured on the broker").into();
         }
-        let Some(filter) = AclFilter::of_description(request) else {
-            return refused(ErrorCode::InvalidRequest, "The filter contains UNKNOWN elements").into();
+        let Some(filter) = AclFilter::from_describe_request(request) else {
+            return error_response(ErrorCode::InvalidRequest, "The filter contains UNKNOWN elements").into();
         };
         let mut resources: Vec<DescribeAclsResource> = Vec::new();
         let text = |text: &str| StrBytes::from_string(text.to_owned());
         for acl in image.access.acls.iter().filter(|acl| filter.matches(acl)) {
             let Acl { resource, name, pattern, .. } = acl;
-            let is_of = |told: &DescribeAclsResource| {
-                (told.resource_type, told.resource_name.as_str(), told.pattern_type)
+            let is_same_resource = |entry: &DescribeAclsResource| {
+                (entry.resource_type, entry.resource_name.as_str(), entry.pattern_type)
                     == (resource.code(), name, pattern.code())
             };
             // The ACLs are sorted by resource.
-            if !resources.last().is_some_and(is_of) {
-                let told = DescribeAclsResource::default().with_resource_type(resource.code());
-                resources.push(told.with_resource_name(text(name)).with_pattern_type(pattern.code()));
+            if !resources.last().is_some_and(is_same_resource) {
+                let entry = DescribeAclsResource::default().with_resource_type(resource.code());
+                resources.push(entry.with_resource_name(text(name)).with_pattern_type(pattern.code()));
             }
             let description = AclDescription::default()
                 .with_principal(text(&acl.principal))

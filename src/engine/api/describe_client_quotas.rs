@@ -1,7 +1,7 @@
 //! DescribeClientQuotas (key 48, versions 0 and 1, KIP-546): the quotas of the entities that a filter matches (`ClientQuotasImage.describe`).
 
-use crate::engine::api::{ImageApi, Known};
-use crate::engine::quota::image::{Limit, QuotaEntity, QuotaKey};
+use crate::engine::api::{ImageApi, MetadataView};
+use crate::engine::quota::image::{QuotaEntity, QuotaKey, QuotaLimit};
 use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
 use crate::sorted::SortedMap;
@@ -17,9 +17,9 @@ const SPECIFIED: i8 = 2;
 
 /// Responds with the quotas that match the filter.
 impl ImageApi for DescribeClientQuotasRequest {
-    fn answer(&Known { image, .. }: &Known, _header: &RequestHeader, request: &Self) -> Response {
+    fn handle(&MetadataView { image, .. }: &MetadataView, _header: &RequestHeader, request: &Self) -> Response {
         let response = DescribeClientQuotasResponse::default();
-        let filter = match Filter::new(&request.components, request.strict) {
+        let filter = match QuotaFilter::new(&request.components, request.strict) {
             Ok(filter) => filter,
             Err((error, message)) => {
                 let message = Some(StrBytes::from_string(message));
@@ -27,18 +27,18 @@ impl ImageApi for DescribeClientQuotasRequest {
             }
         };
         let found = image.quotas.iter().filter(|(entity, _)| filter.matches(entity));
-        response.with_entries(Some(found.map(|(entity, quotas)| told(entity, quotas)).collect())).into()
+        response.with_entries(Some(found.map(|(entity, quotas)| quota_entry(entity, quotas)).collect())).into()
     }
 }
 
 /// Types and names that an entity needs; `None`: any name.
-struct Filter<'a> {
+struct QuotaFilter<'a> {
     parts: SortedMap<&'a str, Option<&'a str>>,
     is_strict: bool,
 }
 
-impl<'a> Filter<'a> {
-    fn new(components: &'a [ComponentData], is_strict: bool) -> Result<Filter<'a>, (ErrorCode, String)> {
+impl<'a> QuotaFilter<'a> {
+    fn new(components: &'a [ComponentData], is_strict: bool) -> Result<QuotaFilter<'a>, (ErrorCode, String)> {
         let invalid = |message: String| Err((ErrorCode::InvalidRequest, message));
         let mut parts = SortedMap::new();
         for component in components {
@@ -52,7 +52,7 @@ impl<'a> Filter<'a> {
             if !matches!(kind, "user" | "client-id" | "ip") {
                 return Err((ErrorCode::UnsupportedVersion, format!("Unsupported entity type {kind}")));
             }
-            let wanted = match (component.match_type, name) {
+            let pattern = match (component.match_type, name) {
                 (EXACT, Some(name)) => Some(name),
                 (DEFAULT, None) => Some(""),
                 (SPECIFIED, None) => None,
@@ -60,31 +60,33 @@ impl<'a> Filter<'a> {
                 (DEFAULT | SPECIFIED, Some(_)) => return invalid("This match type has no match string.".to_owned()),
                 (other, _) => return invalid(format!("Unknown match type {other}")),
             };
-            parts.insert(kind, wanted);
+            parts.insert(kind, pattern);
         }
         if parts.contains_key("ip") && parts.len() > 1 {
             return invalid("Invalid entity filter component combination.".to_owned());
         }
-        Ok(Filter { parts, is_strict })
+        Ok(QuotaFilter { parts, is_strict })
     }
 
     fn matches(&self, entity: &QuotaEntity) -> bool {
-        let has = |(kind, wanted): (&&str, &Option<&str>)| {
-            entity.parts().any(|(own, name)| own == *kind && wanted.is_none_or(|wanted| wanted == name))
+        let has = |(kind, pattern): (&&str, &Option<&str>)| {
+            entity.components().any(|(own, name)| own == *kind && pattern.is_none_or(|pattern| pattern == name))
         };
-        (!self.is_strict || entity.parts().count() == self.parts.len()) && self.parts.iter().all(has)
+        (!self.is_strict || entity.components().count() == self.parts.len()) && self.parts.iter().all(has)
     }
 }
 
-fn told(entity: &QuotaEntity, quotas: &SortedMap<QuotaKey, Limit>) -> EntryData {
+fn quota_entry(entity: &QuotaEntity, quotas: &SortedMap<QuotaKey, QuotaLimit>) -> EntryData {
     let part = |(kind, name): (&'static str, &str)| {
         let name = (!name.is_empty()).then(|| StrBytes::from_string(name.to_owned()));
         EntityData::default().with_entity_type(StrBytes::from_static_str(kind)).with_entity_name(name)
     };
-    let value = |(key, limit): (&QuotaKey, &Limit)| {
+    let value = |(key, limit): (&QuotaKey, &QuotaLimit)| {
         ValueData::default().with_key(StrBytes::from_static_str(key.name())).with_value(limit.to_wire())
     };
-    EntryData::default().with_entity(entity.parts().map(part).collect()).with_values(quotas.iter().map(value).collect())
+    EntryData::default()
+        .with_entity(entity.components().map(part).collect())
+        .with_values(quotas.iter().map(value).collect())
 }
 
 #[cfg(test)]
@@ -94,9 +96,9 @@ mod tests {
     use crate::engine::quota::image::QuotaImage;
 
     fn component(part: &'static str) -> ComponentData {
-        let (kind, wanted) = part.split_once('=').expect("a kind and a name");
+        let (kind, pattern) = part.split_once('=').expect("a kind and a name");
         let component = ComponentData::default().with_entity_type(StrBytes::from_static_str(kind));
-        match wanted {
+        match pattern {
             "*" => component.with_match_type(DEFAULT).with_match(None),
             "" => component.with_match_type(SPECIFIED).with_match(None),
             name => component.with_match_type(EXACT).with_match(Some(StrBytes::from_static_str(name))),
@@ -105,7 +107,7 @@ mod tests {
 
     /// `ClientQuotasImage.matches`.
     #[test]
-    fn a_filter_matches_what_has_all_of_its_parts() {
+    fn a_filter_matches_entities_with_all_of_its_components() {
         let mut quotas = QuotaImage::default();
         let named = |name: &str| Some(name.to_owned());
         let entities = [
@@ -115,12 +117,12 @@ mod tests {
             QuotaEntity { client_id: named("loud"), ..QuotaEntity::default() },
         ];
         for entity in entities {
-            let (key, value) = (QuotaKey::ProducerByteRate, Some(Limit::whole(1)));
+            let (key, value) = (QuotaKey::ProducerByteRate, Some(QuotaLimit::from_integer(1)));
             quotas.apply(&MetadataRecord::ClientQuota { entity, key, value });
         }
         let found = |filter: &[&'static str], is_strict: bool| {
             let components: Vec<ComponentData> = filter.iter().map(|part| component(part)).collect();
-            let filter = Filter::new(&components, is_strict).expect("a filter");
+            let filter = QuotaFilter::new(&components, is_strict).expect("a filter");
             let found = quotas.iter().filter(|(entity, _)| filter.matches(entity));
             found.map(|(entity, _)| entity.to_string()).collect::<Vec<_>>()
         };
@@ -133,7 +135,7 @@ mod tests {
         assert_eq!(found(&["user=", "client-id="], true), ["user app, client-id loud"]);
         for wrong in [&["user=a", "user=b"][..], &["ip=*", "user=*"], &["team=a"], &["=a"]] {
             let components: Vec<ComponentData> = wrong.iter().map(|part| component(part)).collect();
-            assert!(Filter::new(&components, false).is_err(), "{wrong:?}");
+            assert!(QuotaFilter::new(&components, false).is_err(), "{wrong:?}");
         }
     }
 }

@@ -3,7 +3,7 @@
 //! Controllers have no listener of their own, so a request for the endpoints of controllers gets the error that this is
 //! a broker (KIP-919).
 
-use crate::engine::api::{ImageApi, Known, visible};
+use crate::engine::api::{ImageApi, MetadataView, visible};
 use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
@@ -14,28 +14,32 @@ const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
 impl ImageApi for DescribeClusterRequest {
-    fn answer(&Known { image, config, controller, .. }: &Known, header: &RequestHeader, request: &Self) -> Response {
-        let refused = |error: ErrorCode, message: &'static str| {
+    fn handle(
+        &MetadataView { image, config, controller, .. }: &MetadataView,
+        header: &RequestHeader,
+        request: &Self,
+    ) -> Response {
+        let error_response = |error: ErrorCode, message: &'static str| {
             let response = DescribeClusterResponse::default()
                 .with_error_code(error.code())
                 .with_error_message(Some(StrBytes::from_static_str(message)))
                 .with_controller_id(WireBrokerId(-1))
-                .with_cluster_authorized_operations(visible::OPERATIONS_NOT_ASKED);
+                .with_cluster_authorized_operations(visible::OPERATIONS_OMITTED);
             Response::DescribeCluster(response)
         };
         match request.endpoint_type {
             BROKERS => {}
             CONTROLLERS => {
-                return refused(
+                return error_response(
                     ErrorCode::MismatchedEndpointType,
                     "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER",
                 );
             }
-            _ => return refused(ErrorCode::UnsupportedEndpointType, "Unsupported endpoint type"),
+            _ => return error_response(ErrorCode::UnsupportedEndpointType, "Unsupported endpoint type"),
         }
         let with_fenced = header.version >= 2 && request.include_fenced_brokers;
-        let told = image.brokers.iter().filter(|(_, broker)| with_fenced || !broker.fenced);
-        let brokers = told.map(|(id, broker)| {
+        let listed = image.brokers.iter().filter(|(_, broker)| with_fenced || !broker.fenced);
+        let brokers = listed.map(|(id, broker)| {
             DescribeClusterBroker::default()
                 .with_broker_id((*id).into())
                 .with_host(StrBytes::from_string(broker.host.clone()))
@@ -46,7 +50,7 @@ impl ImageApi for DescribeClusterRequest {
         let operations = if request.include_cluster_authorized_operations {
             visible::CLUSTER_OPERATIONS
         } else {
-            visible::OPERATIONS_NOT_ASKED
+            visible::OPERATIONS_OMITTED
         };
         let response = DescribeClusterResponse::default()
             .with_endpoint_type(BROKERS)

@@ -4,9 +4,9 @@
 //! As in Kafka, a broker describes only itself, and clients send the request to that broker. There are no loggers, so
 //! their list is empty.
 
-use crate::engine::api::{ImageApi, Known};
+use crate::engine::api::{ImageApi, MetadataView};
 use crate::engine::config::ClusterConfig;
-use crate::engine::controller::describe::{self, ConfigEntry};
+use crate::engine::controller::config_entries::{self, ConfigEntry};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::ConfigResource;
 use crate::engine::controller::topics;
@@ -25,24 +25,32 @@ use kafka_protocol::protocol::StrBytes;
 const BROKER_LOGGER: i8 = 8;
 
 impl ImageApi for DescribeConfigsRequest {
-    fn answer(&Known { image, config, broker, .. }: &Known, header: &RequestHeader, request: &Self) -> Response {
+    fn handle(
+        &MetadataView { image, config, broker, .. }: &MetadataView,
+        header: &RequestHeader,
+        request: &Self,
+    ) -> Response {
         let with_docs = header.version >= 3 && request.include_documentation;
         // Each resource once: a response may be thousands of times as large as the request.
-        let mut told = LargeSet::new();
-        let new =
-            request.resources.iter().filter(|asked| told.insert((asked.resource_type, asked.resource_name.as_str())));
-        let results = new.map(|asked| {
+        let mut unique = LargeSet::new();
+        let new = request
+            .resources
+            .iter()
+            .filter(|resource| unique.insert((resource.resource_type, resource.resource_name.as_str())));
+        let results = new.map(|resource| {
             let result = DescribeConfigsResult::default()
-                .with_resource_type(asked.resource_type)
-                .with_resource_name(asked.resource_name.clone());
-            match entries(image, config, broker, asked) {
+                .with_resource_type(resource.resource_type)
+                .with_resource_name(resource.resource_name.clone());
+            match config_entries(image, config, broker, resource) {
                 Ok(entries) => {
                     // An empty list requests all keys, like a missing one.
-                    let keys = asked.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
-                    let is_wanted =
+                    let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
+                    let is_requested =
                         |entry: &ConfigEntry| keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == entry.name));
-                    let told = entries.into_iter().filter(is_wanted);
-                    result.with_configs(told.map(|entry| tell(entry, request.include_synonyms, with_docs)).collect())
+                    let unique = entries.into_iter().filter(is_requested);
+                    result.with_configs(
+                        unique.map(|entry| entry_to_wire(entry, request.include_synonyms, with_docs)).collect(),
+                    )
                 }
                 Err((error, message)) => {
                     result.with_error_code(error.code()).with_error_message(Some(StrBytes::from_string(message)))
@@ -53,26 +61,26 @@ impl ImageApi for DescribeConfigsRequest {
     }
 }
 
-fn entries(
+fn config_entries(
     image: &MetadataImage,
     config: &ClusterConfig,
     broker: BrokerId,
-    asked: &DescribeConfigsResource,
+    resource: &DescribeConfigsResource,
 ) -> Result<Vec<ConfigEntry>, (ErrorCode, String)> {
-    let name = asked.resource_name.as_str();
-    match asked.resource_type {
+    let name = resource.resource_name.as_str();
+    match resource.resource_type {
         2 if name.is_empty() => Err((ErrorCode::InvalidRequest, "Topic name must not be empty".to_owned())),
         2 => {
-            topics::check_name(name).map_err(|why| (ErrorCode::InvalidTopicException, why))?;
+            topics::validate_name(name).map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
             if !image.topic_ids.contains_key(name) {
                 let message = "This server does not host this topic-partition.";
                 return Err((ErrorCode::UnknownTopicOrPartition, message.to_owned()));
             }
             let own = image.configs.get(&ConfigResource::Topic(name.to_owned())).cloned().unwrap_or_default();
-            Ok(describe::topic_entries(image, config, Some(broker), &own))
+            Ok(config_entries::topic_entries(image, config, Some(broker), &own))
         }
-        4 if name.is_empty() => Ok(describe::cluster_entries(image)),
-        4 if name == broker.to_string() => Ok(describe::broker_entries(image, config, broker)),
+        4 if name.is_empty() => Ok(config_entries::cluster_entries(image)),
+        4 if name == broker.to_string() => Ok(config_entries::broker_entries(image, config, broker)),
         4 => {
             let message = format!("Unexpected broker id, expected {broker} or empty string, but received {name}");
             Err((ErrorCode::InvalidRequest, message))
@@ -84,16 +92,16 @@ fn entries(
             Err((ErrorCode::InvalidRequest, message))
         }
         32 if name.is_empty() => Err((ErrorCode::InvalidRequest, "Group name must not be empty".to_owned())),
-        32 => Ok(describe::group_entries(image, config, name)),
+        32 => Ok(config_entries::group_entries(image, config, name)),
         16 if name.is_empty() => {
             Err((ErrorCode::InvalidRequest, "Client metrics subscription name must not be empty".to_owned()))
         }
-        16 => Ok(describe::client_metrics_entries(image, name)),
+        16 => Ok(config_entries::client_metrics_entries(image, name)),
         other => Err((ErrorCode::InvalidRequest, format!("Unsupported resource type: {other}"))),
     }
 }
 
-fn tell(entry: ConfigEntry, with_synonyms: bool, with_docs: bool) -> DescribeConfigsResourceResult {
+fn entry_to_wire(entry: ConfigEntry, with_synonyms: bool, with_docs: bool) -> DescribeConfigsResourceResult {
     let synonyms = if with_synonyms { entry.synonyms } else { Vec::new() };
     let synonyms = synonyms.into_iter().map(|(name, value, source)| {
         DescribeConfigsSynonym::default()

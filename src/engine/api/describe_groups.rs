@@ -1,11 +1,11 @@
 //! DescribeGroups (key 15, versions 0 to 6): the state and members of a group. Subscriptions and assignments are
 //! returned only for a stable group.
 
-use crate::engine::api::{Caller, GroupApi, visible};
-use crate::engine::coordinator::Turn;
+use crate::engine::api::{GroupApi, RequestContext, visible};
+use crate::engine::coordinator::CoordinatorContext;
 use crate::engine::group::classic::{ClassicGroup, GroupState};
-use crate::engine::group::member::Member;
-use crate::engine::group::{Groups, answers};
+use crate::engine::group::member::ClassicGroupMember;
+use crate::engine::group::{GroupCoordinators, responses};
 use crate::engine::io::Ctx;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
@@ -20,28 +20,28 @@ const DEAD: &str = "Dead";
 const NOT_FOUND_FROM: i16 = 6;
 
 impl GroupApi for DescribeGroupsRequest {
-    fn answer(
-        groups: &mut Groups,
+    fn handle(
+        groups: &mut GroupCoordinators,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        &Caller { token, ref header, .. }: &Caller,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
         // Each group once: a response may be thousands of times as large as the request.
-        let mut told = LargeSet::new();
-        let described = request.groups.iter().filter(|id| told.insert(id.as_str())).map(|id| {
-            let mut described = match groups.shard(turn, id) {
-                Err(error) => refused(error),
+        let mut unique = LargeSet::new();
+        let described = request.groups.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
+            let mut described = match groups.shard(context, id) {
+                Err(error) => error_group(error),
                 Ok(shard) => match shard.group(id) {
-                    Some(group) => describe(group, header.version),
-                    None if shard.has_other_kind(id) => absent(id, "is not a classic group", header.version),
-                    None => absent(id, "not found", header.version),
+                    Some(group) => describe_group(group, header.version),
+                    None if shard.has_other_kind(id) => dead_group(id, "is not a classic group", header.version),
+                    None => dead_group(id, "not found", header.version),
                 },
             };
             described.authorized_operations = if request.include_authorized_operations && described.error_code == 0 {
                 visible::GROUP_OPERATIONS
             } else {
-                visible::OPERATIONS_NOT_ASKED
+                visible::OPERATIONS_OMITTED
             };
             described.with_group_id(id.clone())
         });
@@ -50,29 +50,29 @@ impl GroupApi for DescribeGroupsRequest {
     }
 }
 
-fn refused(error: ErrorCode) -> DescribedGroup {
+fn error_group(error: ErrorCode) -> DescribedGroup {
     DescribedGroup::default().with_error_code(error.code())
 }
 
-fn absent(id: &GroupId, why: &str, version: i16) -> DescribedGroup {
+fn dead_group(id: &GroupId, reason: &str, version: i16) -> DescribedGroup {
     let dead = DescribedGroup::default().with_group_state(StrBytes::from_static_str(DEAD));
     if version < NOT_FOUND_FROM {
         return dead;
     }
-    let message = format!("Group {} {why}.", id.as_str());
+    let message = format!("Group {} {reason}.", id.as_str());
     dead.with_error_code(ErrorCode::GroupIdNotFound.code()).with_error_message(Some(StrBytes::from_string(message)))
 }
 
-fn describe(group: &ClassicGroup, version: i16) -> DescribedGroup {
-    let told = |text: Option<&std::sync::Arc<str>>| text.map(|text| answers::text(text)).unwrap_or_default();
+fn describe_group(group: &ClassicGroup, version: i16) -> DescribedGroup {
+    let text_or_empty = |text: Option<&std::sync::Arc<str>>| text.map(|text| responses::text(text)).unwrap_or_default();
     let protocol = group.protocol().filter(|_| group.state() == GroupState::Stable);
-    let member = |member: &Member| {
+    let member = |member: &ClassicGroupMember| {
         let mut described = DescribedGroupMember::default()
-            .with_member_id(answers::text(&member.id))
-            .with_client_id(answers::text(&member.client_id))
-            .with_client_host(answers::text(&member.client_host));
+            .with_member_id(responses::text(&member.id))
+            .with_client_id(responses::text(&member.client_id))
+            .with_client_host(responses::text(&member.client_host));
         if version >= 4 {
-            described.group_instance_id = member.instance.as_deref().map(answers::text);
+            described.group_instance_id = member.instance.as_deref().map(responses::text);
         }
         if let Some(protocol) = protocol {
             described.member_metadata = member.subscription(protocol);
@@ -82,7 +82,7 @@ fn describe(group: &ClassicGroup, version: i16) -> DescribedGroup {
     };
     DescribedGroup::default()
         .with_group_state(StrBytes::from_static_str(group.state().name()))
-        .with_protocol_type(told(group.protocol_type()))
-        .with_protocol_data(told(protocol))
+        .with_protocol_type(text_or_empty(group.protocol_type()))
+        .with_protocol_data(text_or_empty(protocol))
         .with_members(group.members().map(member).collect())
 }

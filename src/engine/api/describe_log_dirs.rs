@@ -2,10 +2,10 @@
 //! (KIP-113, KIP-827). The names of the directories and the sizes of their disks are constants, because the engine uses no
 //! files.
 
-use crate::engine::api::{Caller, ReplicaApi};
+use crate::engine::api::{ReplicaApi, RequestContext};
 use crate::engine::io::Ctx;
 use crate::engine::replica::partition::Replica;
-use crate::engine::replica::{ReplicaEnv, Replicas};
+use crate::engine::replica::{ReplicaEnv, ReplicaManager};
 use crate::protocol::codec::Response;
 use crate::protocol::ids::{BrokerId, LogDir, PartitionId};
 use crate::sorted::{LargeMap, LargeSet};
@@ -17,10 +17,10 @@ use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, 
 use kafka_protocol::protocol::StrBytes;
 
 /// An unknown size.
-const UNKNOWN: i64 = -1;
+const UNKNOWN_SIZE: i64 = -1;
 
 /// The name of one of a broker's log directories.
-pub fn log_dir(broker: BrokerId, dir: LogDir) -> String {
+pub fn log_dir_path(broker: BrokerId, dir: LogDir) -> String {
     match dir {
         LogDir::FIRST => format!("/kafkarium/broker-{broker}"),
         LogDir(number) => format!("/kafkarium/broker-{broker}/log-dir-{number}"),
@@ -28,20 +28,20 @@ pub fn log_dir(broker: BrokerId, dir: LogDir) -> String {
 }
 
 /// This broker's log directory with a name.
-pub(in crate::engine) fn log_dir_of(env: &ReplicaEnv, path: &str) -> Option<LogDir> {
-    LogDir::all(env.config.log_dirs).find(|dir| log_dir(env.broker, *dir) == path)
+pub(in crate::engine) fn find_log_dir(env: &ReplicaEnv, path: &str) -> Option<LogDir> {
+    LogDir::all(env.config.log_dirs).find(|dir| log_dir_path(env.broker, *dir) == path)
 }
 
 /// The logs of a directory, by topic.
-type ByTopic = LargeMap<String, Vec<DescribeLogDirsPartition>>;
+type LogsByTopic = LargeMap<String, Vec<DescribeLogDirsPartition>>;
 
 fn partitions_of(topic: &DescribableLogDirTopic) -> impl Iterator<Item = (&str, i32)> {
     topic.partitions.iter().map(|number| (topic.topic.as_str(), *number))
 }
 
 /// A replica's current log and its future one, each with its directory (`ReplicaManager.describeLogDirs`).
-fn logs_of(
-    replicas: &Replicas,
+fn describe_logs(
+    replicas: &ReplicaManager,
     id: PartitionId,
     replica: &Replica,
 ) -> impl Iterator<Item = (LogDir, DescribeLogDirsPartition)> {
@@ -62,15 +62,22 @@ fn logs_of(
 
 /// Responds with the requested logs, or all.
 impl ReplicaApi for DescribeLogDirsRequest {
-    fn answer(replicas: &mut Replicas, cx: &mut Ctx, env: &ReplicaEnv, &Caller { token, .. }: &Caller, request: &Self) {
-        let wanted: Option<LargeSet<(&str, i32)>> =
+    fn handle(
+        replicas: &mut ReplicaManager,
+        cx: &mut Ctx,
+        env: &ReplicaEnv,
+        &RequestContext { token, .. }: &RequestContext,
+        request: &Self,
+    ) {
+        let requested: Option<LargeSet<(&str, i32)>> =
             request.topics.as_ref().map(|topics| topics.iter().flat_map(partitions_of).collect());
-        let is_wanted =
-            |topic: &str, id: PartitionId| wanted.as_ref().is_none_or(|wanted| wanted.contains(&(topic, id.partition)));
-        let mut dirs: LargeMap<LogDir, ByTopic> =
-            LogDir::all(env.config.log_dirs).map(|dir| (dir, ByTopic::new())).collect();
-        for (id, replica) in replicas.iter().filter(|(id, replica)| is_wanted(&replica.topic, *id)) {
-            for (dir, log) in logs_of(replicas, id, replica) {
+        let is_requested = |topic: &str, id: PartitionId| {
+            requested.as_ref().is_none_or(|requested| requested.contains(&(topic, id.partition)))
+        };
+        let mut dirs: LargeMap<LogDir, LogsByTopic> =
+            LogDir::all(env.config.log_dirs).map(|dir| (dir, LogsByTopic::new())).collect();
+        for (id, replica) in replicas.iter().filter(|(id, replica)| is_requested(&replica.topic, *id)) {
+            for (dir, log) in describe_logs(replicas, id, replica) {
                 dirs.entry(dir).or_default().entry(replica.topic.to_string()).or_default().push(log);
             }
         }
@@ -81,10 +88,10 @@ impl ReplicaApi for DescribeLogDirsRequest {
                     .with_partitions(partitions)
             });
             DescribeLogDirsResult::default()
-                .with_log_dir(StrBytes::from_string(log_dir(env.broker, dir)))
+                .with_log_dir(StrBytes::from_string(log_dir_path(env.broker, dir)))
                 .with_topics(topics.collect())
-                .with_total_bytes(UNKNOWN)
-                .with_usable_bytes(UNKNOWN)
+                .with_total_bytes(UNKNOWN_SIZE)
+                .with_usable_bytes(UNKNOWN_SIZE)
         });
         let response = DescribeLogDirsResponse::default().with_results(results.collect());
         cx.respond(token, Response::DescribeLogDirs(response));

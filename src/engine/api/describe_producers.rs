@@ -3,10 +3,10 @@
 //! Any replica answers, not only the leader (`Partition.activeProducerState`), because
 //! `kafka-transactions find-hanging --broker-id` asks a broker for all its partitions.
 
-use crate::engine::api::{Caller, ReplicaApi};
+use crate::engine::api::{ReplicaApi, RequestContext};
 use crate::engine::controller::topics;
 use crate::engine::io::Ctx;
-use crate::engine::replica::{Access, ReplicaEnv, Replicas, resolve_topic};
+use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
@@ -17,17 +17,23 @@ use kafka_protocol::protocol::StrBytes;
 
 /// Responds with the producers in this broker's replicas.
 impl ReplicaApi for DescribeProducersRequest {
-    fn answer(replicas: &mut Replicas, cx: &mut Ctx, env: &ReplicaEnv, &Caller { token, .. }: &Caller, request: &Self) {
-        let mut answers = Vec::with_capacity(request.topics.len());
+    fn handle(
+        replicas: &mut ReplicaManager,
+        cx: &mut Ctx,
+        env: &ReplicaEnv,
+        &RequestContext { token, .. }: &RequestContext,
+        request: &Self,
+    ) {
+        let mut results = Vec::with_capacity(request.topics.len());
         // Each partition once: a response may be thousands of times as large as the request.
-        let mut told = LargeSet::new();
+        let mut unique = LargeSet::new();
         for topic in &request.topics {
             let found = if topics::is_valid_name(&topic.name) {
                 resolve_topic(env.image, &topic.name, uuid::Uuid::nil())
             } else {
                 Err(ErrorCode::InvalidTopicException)
             };
-            let answer = |index: &i32| {
+            let describe_partition = |index: &i32| {
                 let producers =
                     found.and_then(|topic| active_producers(replicas, env, PartitionId::new(topic, *index)));
                 let (error, producers) = match producers {
@@ -40,16 +46,20 @@ impl ReplicaApi for DescribeProducersRequest {
                     .with_error_message((!error.is_none()).then(|| StrBytes::from_static_str(error.name())))
                     .with_active_producers(producers)
             };
-            let new = topic.partition_indexes.iter().filter(|index| told.insert((topic.name.as_str(), **index)));
-            let partitions = new.map(answer).collect();
-            answers.push(TopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions));
+            let new = topic.partition_indexes.iter().filter(|index| unique.insert((topic.name.as_str(), **index)));
+            let partitions = new.map(describe_partition).collect();
+            results.push(TopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions));
         }
-        cx.respond(token, Response::DescribeProducers(DescribeProducersResponse::default().with_topics(answers)));
+        cx.respond(token, Response::DescribeProducers(DescribeProducersResponse::default().with_topics(results)));
     }
 }
 
-fn active_producers(replicas: &Replicas, env: &ReplicaEnv, id: PartitionId) -> Result<Vec<ProducerState>, ErrorCode> {
-    let replica = replicas.find(env, id, -1, Access::AnyReplica)?;
+fn active_producers(
+    replicas: &ReplicaManager,
+    env: &ReplicaEnv,
+    id: PartitionId,
+) -> Result<Vec<ProducerState>, ErrorCode> {
+    let replica = replicas.find_replica(env, id, -1, ReplicaAccess::AnyReplica)?;
     let describe = |producer: crate::engine::log::ProducerSummary| {
         ProducerState::default()
             .with_producer_id(ProducerId(producer.producer_id))

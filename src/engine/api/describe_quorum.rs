@@ -21,14 +21,14 @@ const DIRECTORIES_FROM: i16 = 2;
 
 /// Responds with the leader's state of the quorum.
 impl QuorumApi for DescribeQuorumRequest {
-    fn answer(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response {
+    fn handle(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response {
         let is_log = |topic: &AskedTopic, number: i32| topic.topic_name.0.as_str() == TOPIC && number == 0;
         let is_described = |topic: &AskedTopic| topic.partitions.iter().any(|one| is_log(topic, one.partition_index));
-        let tells_nodes = version >= DIRECTORIES_FROM && request.topics.iter().any(is_described);
+        let includes_nodes = version >= DIRECTORIES_FROM && request.topics.iter().any(is_described);
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| {
                 if is_log(topic, partition.partition_index) {
-                    describe(quorum, image, cx.now, cx.wall, version)
+                    describe_metadata_partition(quorum, image, cx.now, cx.wall, version)
                 } else {
                     PartitionData::default()
                         .with_partition_index(partition.partition_index)
@@ -42,8 +42,8 @@ impl QuorumApi for DescribeQuorumRequest {
                 .with_topic_name(TopicName(topic.topic_name.0.clone()))
                 .with_partitions(partitions.collect())
         });
-        let told = image.voters.keys().filter(|_| tells_nodes);
-        let nodes = told.filter_map(|voter| {
+        let voters = image.voters.keys().filter(|_| includes_nodes);
+        let nodes = voters.filter_map(|voter| {
             let broker = image.brokers.get(voter)?;
             let listener = Listener::default()
                 .with_name(StrBytes::from_static_str("CONTROLLER"))
@@ -56,7 +56,13 @@ impl QuorumApi for DescribeQuorumRequest {
     }
 }
 
-fn describe(quorum: &Quorum, image: &MetadataImage, now: Instant, wall: WallTime, version: i16) -> PartitionData {
+fn describe_metadata_partition(
+    quorum: &Quorum,
+    image: &MetadataImage,
+    now: Instant,
+    wall: WallTime,
+    version: i16,
+) -> PartitionData {
     let snapshot = quorum.snapshot();
     let state = |id: BrokerId| {
         let follower = snapshot.followers.iter().find(|(follower, _, _)| *follower == id);

@@ -3,7 +3,7 @@
 //! Invariant: pages have no gaps and no repetitions as long as topics do not change. Topics are ordered by name,
 //! partitions by number, and the cursor is the first partition of the next page.
 
-use crate::engine::api::{ImageApi, Known, visible};
+use crate::engine::api::{ImageApi, MetadataView, visible};
 use crate::engine::controller::image::{MetadataImage, TopicImage};
 use crate::engine::controller::record::PartitionState;
 use crate::engine::controller::{configs, topics};
@@ -19,28 +19,32 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 impl ImageApi for DescribeTopicPartitionsRequest {
-    fn answer(&Known { image, config, broker, .. }: &Known, _header: &RequestHeader, request: &Self) -> Response {
+    fn handle(
+        &MetadataView { image, config, broker, .. }: &MetadataView,
+        _header: &RequestHeader,
+        request: &Self,
+    ) -> Response {
         let limit = configs::broker_value(image, config, broker, "max.request.partition.size.limit");
         let limit = limit.and_then(|limit| limit.parse::<i32>().ok()).unwrap_or(2_000);
         let limit = usize::try_from(request.response_partition_limit.min(limit)).unwrap_or(0).max(1);
-        let asked: SortedSet<&str> = if request.topics.is_empty() {
+        let requested: SortedSet<&str> = if request.topics.is_empty() {
             image.topic_ids.keys().map(String::as_str).collect()
         } else {
             request.topics.iter().map(|topic| topic.name.0.as_str()).collect()
         };
         let start = request.cursor.as_ref().map(|cursor| (cursor.topic_name.0.as_str(), cursor.partition_index));
         if start.is_some_and(|(_, number)| number < 0) {
-            return refused(&asked);
+            return invalid_cursor_response(&requested);
         }
-        let mut page = Page { image, left: limit, topics: Vec::new() };
+        let mut page = ResponsePage { image, remaining: limit, topics: Vec::new() };
         let mut next = None;
-        for name in asked.into_iter().filter(|name| start.is_none_or(|(first, _)| *name >= first)) {
+        for name in requested.into_iter().filter(|name| start.is_none_or(|(first, _)| *name >= first)) {
             let first = start.filter(|(topic, _)| *topic == name).map_or(0, |(_, number)| number);
-            if page.left == 0 {
+            if page.remaining == 0 {
                 next = Some((name, first));
                 break;
             }
-            if let Some(number) = page.add(name, first) {
+            if let Some(number) = page.add_topic(name, first) {
                 next = Some((name, number));
                 break;
             }
@@ -55,26 +59,26 @@ impl ImageApi for DescribeTopicPartitionsRequest {
 }
 
 /// No partition has a negative number.
-fn refused(asked: &SortedSet<&str>) -> Response {
+fn invalid_cursor_response(requested: &SortedSet<&str>) -> Response {
     let topic = |name: &&str| {
         DescribeTopicPartitionsResponseTopic::default()
             .with_name(Some(TopicName(StrBytes::from_string((*name).to_owned()))))
             .with_error_code(ErrorCode::InvalidRequest.code())
     };
-    let topics = asked.iter().map(topic).collect();
+    let topics = requested.iter().map(topic).collect();
     Response::DescribeTopicPartitions(DescribeTopicPartitionsResponse::default().with_topics(topics))
 }
 
-struct Page<'a> {
+struct ResponsePage<'a> {
     image: &'a MetadataImage,
-    left: usize,
+    remaining: usize,
     topics: Vec<DescribeTopicPartitionsResponseTopic>,
 }
 
-impl Page<'_> {
+impl ResponsePage<'_> {
     /// Adds a topic from a partition on; the first partition that did not fit.
-    fn add(&mut self, name: &str, first: i32) -> Option<i32> {
-        let told = DescribeTopicPartitionsResponseTopic::default()
+    fn add_topic(&mut self, name: &str, first: i32) -> Option<i32> {
+        let described = DescribeTopicPartitionsResponseTopic::default()
             .with_name(Some(TopicName(StrBytes::from_string(name.to_owned()))));
         let Some(topic) = self.image.topic_by_name(name) else {
             let error = if topics::is_valid_name(name) {
@@ -83,13 +87,14 @@ impl Page<'_> {
                 ErrorCode::InvalidTopicException
             };
             let operations = visible::TOPIC_OPERATIONS;
-            self.topics.push(told.with_error_code(error.code()).with_topic_authorized_operations(operations));
+            self.topics.push(described.with_error_code(error.code()).with_topic_authorized_operations(operations));
             return None;
         };
-        let (partitions, rest) = self.partitions(topic, first);
-        self.left -= partitions.len();
+        let (partitions, rest) = self.describe_partitions(topic, first);
+        self.remaining -= partitions.len();
         self.topics.push(
-            told.with_topic_id(topic.id.0)
+            described
+                .with_topic_id(topic.id.0)
                 .with_is_internal(topics::is_internal(name))
                 .with_partitions(partitions)
                 .with_topic_authorized_operations(visible::TOPIC_OPERATIONS),
@@ -97,26 +102,27 @@ impl Page<'_> {
         rest
     }
 
-    fn partitions(
+    fn describe_partitions(
         &self,
         topic: &TopicImage,
         first: i32,
     ) -> (Vec<DescribeTopicPartitionsResponsePartition>, Option<i32>) {
-        let mut wanted = topic.partitions.range(first..);
-        let told = wanted.by_ref().take(self.left).map(|(number, state)| self.partition(*number, state)).collect();
-        (told, wanted.next().map(|(number, _)| *number))
+        let mut rest = topic.partitions.range(first..);
+        let described =
+            rest.by_ref().take(self.remaining).map(|(number, state)| self.describe_partition(*number, state)).collect();
+        (described, rest.next().map(|(number, _)| *number))
     }
 
-    fn partition(&self, number: i32, state: &PartitionState) -> DescribeTopicPartitionsResponsePartition {
+    fn describe_partition(&self, number: i32, state: &PartitionState) -> DescribeTopicPartitionsResponsePartition {
         let leader = visible::leader(self.image, state);
         DescribeTopicPartitionsResponsePartition::default()
             .with_partition_index(number)
             .with_leader_id(WireBrokerId(leader.map_or(-1, |leader| leader.0)))
             .with_leader_epoch(state.leader_epoch)
-            .with_replica_nodes(visible::wire(&state.replicas))
-            .with_isr_nodes(visible::wire(&state.isr))
-            .with_eligible_leader_replicas(Some(visible::wire(&state.elr)))
-            .with_last_known_elr(Some(visible::wire(&state.last_known_elr)))
-            .with_offline_replicas(visible::offline(self.image, state))
+            .with_replica_nodes(visible::to_wire_ids(&state.replicas))
+            .with_isr_nodes(visible::to_wire_ids(&state.isr))
+            .with_eligible_leader_replicas(Some(visible::to_wire_ids(&state.elr)))
+            .with_last_known_elr(Some(visible::to_wire_ids(&state.last_known_elr)))
+            .with_offline_replicas(visible::offline_replicas(self.image, state))
     }
 }

@@ -1,9 +1,9 @@
 //! DescribeTransactions (key 65, version 0): the committed state of transactional ids (KIP-664).
 
-use crate::engine::api::{Caller, TransactionApi};
-use crate::engine::coordinator::Turn;
+use crate::engine::api::{RequestContext, TransactionApi};
+use crate::engine::coordinator::CoordinatorContext;
 use crate::engine::io::Ctx;
-use crate::engine::txn::Transactions;
+use crate::engine::txn::TransactionCoordinators;
 use crate::engine::txn::metadata::TransactionMetadata;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
@@ -15,9 +15,15 @@ use kafka_protocol::protocol::StrBytes;
 
 /// Responds with the state of each transactional id.
 impl TransactionApi for DescribeTransactionsRequest {
-    fn answer(txns: &mut Transactions, cx: &mut Ctx, turn: &mut Turn, &Caller { token, .. }: &Caller, request: &Self) {
-        let states = request.transactional_ids.iter().map(|id| match find(txns, turn, id) {
-            Ok(state) => described(id, &state),
+    fn handle(
+        txns: &mut TransactionCoordinators,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, .. }: &RequestContext,
+        request: &Self,
+    ) {
+        let states = request.transactional_ids.iter().map(|id| match find_transaction(txns, context, id) {
+            Ok(state) => describe_transaction(id, &state),
             Err(error) => TransactionState::default().with_transactional_id(id.clone()).with_error_code(error.code()),
         });
         let response = DescribeTransactionsResponse::default().with_transaction_states(states.collect());
@@ -25,14 +31,18 @@ impl TransactionApi for DescribeTransactionsRequest {
     }
 }
 
-fn find(txns: &mut Transactions, turn: &Turn, id: &str) -> Result<TransactionMetadata, ErrorCode> {
+fn find_transaction(
+    txns: &mut TransactionCoordinators,
+    context: &CoordinatorContext,
+    id: &str,
+) -> Result<TransactionMetadata, ErrorCode> {
     if id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    txns.shard(turn, id)?.shown(id).cloned().ok_or(ErrorCode::TransactionalIdNotFound)
+    txns.shard(context, id)?.committed_state(id).cloned().ok_or(ErrorCode::TransactionalIdNotFound)
 }
 
-fn described(id: &TransactionalId, state: &TransactionMetadata) -> TransactionState {
+fn describe_transaction(id: &TransactionalId, state: &TransactionMetadata) -> TransactionState {
     let mut topics: Vec<TopicData> = Vec::new();
     for (topic, number) in &state.partitions {
         match topics.iter_mut().find(|found| found.topic.as_str() == &**topic) {

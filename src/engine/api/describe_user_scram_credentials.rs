@@ -2,10 +2,10 @@
 //! iterations.
 
 use crate::engine::access::scram::{ScramCredential, mechanism_code};
-use crate::engine::api::{ImageApi, Known};
+use crate::engine::api::{ImageApi, MetadataView};
 use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
-use crate::protocol::sasl::Mechanism;
+use crate::protocol::sasl::SaslMechanism;
 use crate::sorted::SortedMap;
 use kafka_protocol::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
@@ -13,24 +13,24 @@ use kafka_protocol::messages::describe_user_scram_credentials_response::{
 use kafka_protocol::messages::{DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-const TWICE: &str = "Cannot describe SCRAM credentials for the same user twice in a single request";
-const UNKNOWN: &str = "Attempt to describe a user credential that does not exist";
+const DUPLICATE_USER_MESSAGE: &str = "Cannot describe SCRAM credentials for the same user twice in a single request";
+const UNKNOWN_USER_MESSAGE: &str = "Attempt to describe a user credential that does not exist";
 
 /// Responds with the requested users, or all.
 impl ImageApi for DescribeUserScramCredentialsRequest {
-    fn answer(&Known { image, .. }: &Known, _header: &RequestHeader, request: &Self) -> Response {
+    fn handle(&MetadataView { image, .. }: &MetadataView, _header: &RequestHeader, request: &Self) -> Response {
         let users = &image.access.users;
         // An empty list requests all users, like a missing one.
-        let asked = request.users.as_ref().filter(|users| !users.is_empty());
-        let results: Vec<DescribeUserScramCredentialsResult> = match asked {
-            None => users.iter().map(|(name, credentials)| described(name, credentials)).collect(),
-            Some(asked) => {
+        let requested = request.users.as_ref().filter(|users| !users.is_empty());
+        let results: Vec<DescribeUserScramCredentialsResult> = match requested {
+            None => users.iter().map(|(name, credentials)| describe_user(name, credentials)).collect(),
+            Some(requested) => {
                 let mut times: SortedMap<&str, usize> = SortedMap::new();
-                asked.iter().for_each(|user| *times.entry(user.name.as_str()).or_default() += 1);
+                requested.iter().for_each(|user| *times.entry(user.name.as_str()).or_default() += 1);
                 let result = |(name, times): (&&str, &usize)| match (users.get(*name), times) {
-                    (_, 2..) => refused(name, ErrorCode::DuplicateResource, TWICE),
-                    (None, _) => refused(name, ErrorCode::ResourceNotFound, UNKNOWN),
-                    (Some(credentials), _) => described(name, credentials),
+                    (_, 2..) => error_result(name, ErrorCode::DuplicateResource, DUPLICATE_USER_MESSAGE),
+                    (None, _) => error_result(name, ErrorCode::ResourceNotFound, UNKNOWN_USER_MESSAGE),
+                    (Some(credentials), _) => describe_user(name, credentials),
                 };
                 times.iter().map(result).collect()
             }
@@ -39,8 +39,11 @@ impl ImageApi for DescribeUserScramCredentialsRequest {
     }
 }
 
-fn described(user: &str, credentials: &SortedMap<Mechanism, ScramCredential>) -> DescribeUserScramCredentialsResult {
-    let info = |(mechanism, credential): (&Mechanism, &ScramCredential)| {
+fn describe_user(
+    user: &str,
+    credentials: &SortedMap<SaslMechanism, ScramCredential>,
+) -> DescribeUserScramCredentialsResult {
+    let info = |(mechanism, credential): (&SaslMechanism, &ScramCredential)| {
         let iterations = i32::try_from(credential.iterations).unwrap_or(i32::MAX);
         Some(CredentialInfo::default().with_mechanism(mechanism_code(*mechanism)?).with_iterations(iterations))
     };
@@ -49,9 +52,9 @@ fn described(user: &str, credentials: &SortedMap<Mechanism, ScramCredential>) ->
         .with_credential_infos(credentials.iter().filter_map(info).collect())
 }
 
-fn refused(user: &str, error: ErrorCode, why: &str) -> DescribeUserScramCredentialsResult {
+fn error_result(user: &str, error: ErrorCode, reason: &str) -> DescribeUserScramCredentialsResult {
     DescribeUserScramCredentialsResult::default()
         .with_user(StrBytes::from_string(user.to_owned()))
         .with_error_code(error.code())
-        .with_error_message(Some(StrBytes::from_string(format!("{why}: {user}"))))
+        .with_error_message(Some(StrBytes::from_string(format!("{reason}: {user}"))))
 }

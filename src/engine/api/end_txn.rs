@@ -1,50 +1,50 @@
 //! EndTxn (key 26, versions 0 to 5): commits or aborts a transaction. The response is sent when the decision is
 //! committed; the markers follow. From version 5 on the producer continues with a new epoch (KIP-890).
 
-use crate::engine::api::{Caller, TransactionApi};
-use crate::engine::coordinator::Turn;
+use crate::engine::api::{RequestContext, TransactionApi};
+use crate::engine::coordinator::CoordinatorContext;
 use crate::engine::io::Ctx;
 use crate::engine::mutant::Mutant;
-use crate::engine::txn::answers::ended;
-use crate::engine::txn::metadata::{BUMPS_FROM, End, Ended};
-use crate::engine::txn::{After, Transactions};
+use crate::engine::txn::metadata::{EPOCH_BUMP_VERSION, EndTxnOutcome, EndTxnParams};
+use crate::engine::txn::responses::end_txn_response;
+use crate::engine::txn::{AfterCommit, TransactionCoordinators};
 use crate::protocol::error::ErrorCode;
 use kafka_protocol::messages::EndTxnRequest;
 
-/// From this version on the client speaks version 2 of the transaction protocol.
-const BUMPING_FROM: i16 = 5;
+/// The first version whose clients use transaction version 2.
+const TRANSACTION_V2_FROM: i16 = 5;
 
 impl TransactionApi for EndTxnRequest {
-    fn answer(
-        txns: &mut Transactions,
+    fn handle(
+        txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        &Caller { token, ref header, .. }: &Caller,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
         let version = header.version;
-        let end = End {
+        let end = EndTxnParams {
             producer_id: request.producer_id.0,
             producer_epoch: request.producer_epoch,
             commits: request.committed,
-            client_version: if version >= BUMPING_FROM { BUMPS_FROM } else { 0 },
+            client_version: if version >= TRANSACTION_V2_FROM { EPOCH_BUMP_VERSION } else { 0 },
         };
         let outcome = if request.transactional_id.is_empty() {
             Err(ErrorCode::InvalidRequest)
         } else {
-            txns.with_shard(cx, turn, &request.transactional_id, |shard, cx, turn, id| {
-                let state = shard.known(id)?;
-                let late = End { producer_epoch: state.producer_epoch, ..end };
-                let end = if cx.has(Mutant::DelayedEndEndsNext) { late } else { end };
-                let decided = state.end(end, cx.wall.0, &mut || turn.producer_ids.take());
+            txns.with_shard(cx, context, &request.transactional_id, |shard, cx, context, id| {
+                let state = shard.existing_state(id)?;
+                let late = EndTxnParams { producer_epoch: state.producer_epoch, ..end };
+                let end = if cx.has_mutant(Mutant::DelayedEndEndsNext) { late } else { end };
+                let decided = state.end(end, cx.wall.0, &mut || context.producer_ids.next_id());
                 if decided == Err(ErrorCode::CoordinatorLoadInProgress) {
-                    turn.producer_ids.want();
+                    context.producer_ids.request_block();
                 }
                 match decided? {
-                    Ended::Already => Ok(Some(state.told())),
-                    Ended::Begin(next) => {
-                        let answer = ended(version, Ok(next.told())).into();
-                        shard.write(cx, turn, id, Some(next), After::Answer { token, answer });
+                    EndTxnOutcome::AlreadyEnded => Ok(Some(state.next_id_and_epoch())),
+                    EndTxnOutcome::Prepare(next) => {
+                        let response = end_txn_response(version, Ok(next.next_id_and_epoch())).into();
+                        shard.write(cx, context, id, Some(next), AfterCommit::Respond { token, response });
                         Ok(None)
                     }
                 }
@@ -52,8 +52,8 @@ impl TransactionApi for EndTxnRequest {
         };
         match outcome.flatten() {
             Ok(None) => {}
-            Ok(Some(told)) => cx.respond(token, ended(version, Ok(told))),
-            Err(error) => cx.respond(token, ended(version, Err(error))),
+            Ok(Some(producer)) => cx.respond(token, end_txn_response(version, Ok(producer))),
+            Err(error) => cx.respond(token, end_txn_response(version, Err(error))),
         }
     }
 }

@@ -7,15 +7,15 @@
 //! Deviations from Kafka: a batch is never cut. The only `replica.selector.class` is the `RackAwareReplicaSelector`.
 //! `replica_id` is ignored, because every client of this API is a consumer.
 
-use crate::engine::access::rules::Rights;
+use crate::engine::access::rules::Authorizer;
 use crate::engine::api::list_offsets::is_isolation_level;
-use crate::engine::api::{Caller, ReplicaApi};
+use crate::engine::api::{ReplicaApi, RequestContext};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::io::Ctx;
 use crate::engine::mutant::Mutant;
 use crate::engine::replica::partition::Replica;
-use crate::engine::replica::session::{FetchParams, FetchSet, FetchSlot, ParkedFetch, Reader, Source};
-use crate::engine::replica::{Access, ReplicaEnv, Replicas, leader_hint, resolve_topic};
+use crate::engine::replica::session::{FetchParams, FetchSet, FetchSlot, FetchSource, ParkedFetch, PartitionWatcher};
+use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, leader_hint, resolve_topic};
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::fetch::{AbortedTransaction, FetchReply, FetchReplyPartition, FetchReplyTopic, NodeEndpoint};
@@ -28,20 +28,20 @@ const IDS_FROM: i16 = 13;
 
 /// Responds to a fetch, at once or when there are enough records.
 impl ReplicaApi for FetchRequest {
-    fn answer(
-        replicas: &mut Replicas,
+    fn handle(
+        replicas: &mut ReplicaManager,
         cx: &mut Ctx,
         env: &ReplicaEnv,
-        &Caller { token, connection, ref header, ref client, .. }: &Caller,
+        &RequestContext { token, connection, ref header, ref client, .. }: &RequestContext,
         request: &Self,
     ) {
         if !is_isolation_level(request.isolation_level) || request.max_bytes < 0 {
-            return cx.respond(token, Response::Fetch(refused(request, ErrorCode::InvalidRequest)));
+            return cx.respond(token, Response::Fetch(error_response(request, ErrorCode::InvalidRequest)));
         }
         let source = match replicas.fetch_source(cx, env, header.version, client.as_ref(), request) {
             Ok(source) => source,
             Err(error) => {
-                let reply = FetchReply::failed(error);
+                let reply = FetchReply::from_error(error);
                 cx.respond(token, Response::Fetch(reply));
                 return;
             }
@@ -59,32 +59,32 @@ impl ReplicaApi for FetchRequest {
         let wait_ms = u64::try_from(request.max_wait_ms).unwrap_or(0);
         let deadline = cx.now.plus_millis(wait_ms);
         let fetch = ParkedFetch { token, connection, params, source, deadline };
-        replicas.attempt_fetch(cx, env, fetch, wait_ms == 0);
+        replicas.try_complete_fetch(cx, env, fetch, wait_ms == 0);
     }
 }
 
 /// A response with the same error for the request and for each partition, because old versions only have the latter.
-fn refused(request: &FetchRequest, error: ErrorCode) -> FetchReply {
+fn error_response(request: &FetchRequest, error: ErrorCode) -> FetchReply {
     let topics = request.topics.iter().map(|topic| FetchReplyTopic {
         name: topic.topic.to_string(),
         id: TopicId(topic.topic_id),
-        partitions: topic.partitions.iter().map(|one| FetchReplyPartition::failed(one.partition, error)).collect(),
+        partitions: topic.partitions.iter().map(|one| FetchReplyPartition::from_error(one.partition, error)).collect(),
     });
-    FetchReply { topics: topics.collect(), ..FetchReply::failed(error) }
+    FetchReply { topics: topics.collect(), ..FetchReply::from_error(error) }
 }
 
 /// One partition of a draft.
-struct Read {
+struct PartitionRead {
     slot: u32,
-    answer: FetchReplyPartition,
+    result: FetchReplyPartition,
     /// There may be more records than the limit allowed.
     is_held_back: bool,
 }
 
 /// The records for a response, until it is clear whether they are enough.
 #[derive(Default)]
-struct Draft {
-    answers: Vec<Read>,
+struct FetchDraft {
+    reads: Vec<PartitionRead>,
     bytes: usize,
     /// `bytes`, plus records that only a partition's limit excludes: they count for `min_bytes`
     /// (`DelayedFetch.tryComplete`).
@@ -92,36 +92,36 @@ struct Draft {
     /// A result that must not wait: an error, a divergence, or a closer replica.
     is_urgent: bool,
     /// The partition to start with next time, if not all were read.
-    next_turn: u32,
+    next_start: u32,
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// Responds to a fetch if there are enough records, or if it may not wait any longer.
-    pub(in crate::engine) fn attempt_fetch(
+    pub(in crate::engine) fn try_complete_fetch(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         mut fetch: ParkedFetch,
-        is_last: bool,
+        is_expired: bool,
     ) {
         let (session_id, is_full, mut set) = match &mut fetch.source {
-            Source::Request(set) => (0, true, std::mem::take(set)),
-            Source::Session { id, is_full } => match self.client_session(*id) {
+            FetchSource::Request(set) => (0, true, std::mem::take(set)),
+            FetchSource::Session { id, is_full } => match self.client_session(*id) {
                 Some(session) => (*id, *is_full, std::mem::take(&mut session.set)),
                 None => {
                     let error = ErrorCode::FetchSessionIdNotFound;
-                    let reply = FetchReply::failed(error);
+                    let reply = FetchReply::from_error(error);
                     cx.respond(fetch.token, Response::Fetch(reply));
                     return;
                 }
             },
         };
         let draft = self.read_set(cx, env, &fetch.params, &mut set, session_id, is_full);
-        let is_enough = is_last || draft.is_urgent || draft.available >= fetch.params.min_bytes || set.is_empty();
-        let reply = is_enough.then(|| reply_of(env.image, &mut set, draft, session_id, is_full));
+        let is_enough = is_expired || draft.is_urgent || draft.available >= fetch.params.min_bytes || set.is_empty();
+        let reply = is_enough.then(|| build_response(env.image, &mut set, draft, session_id, is_full));
         match &mut fetch.source {
-            Source::Request(place) => *place = set,
-            Source::Session { id, .. } => {
+            FetchSource::Request(stored) => *stored = set,
+            FetchSource::Session { id, .. } => {
                 if let Some(session) = self.client_session(*id) {
                     session.set = set;
                 }
@@ -144,57 +144,57 @@ impl Replicas {
         set: &mut FetchSet,
         session_id: i32,
         is_full: bool,
-    ) -> Draft {
-        let mut draft = Draft::default();
-        let mut has_turned = false;
+    ) -> FetchDraft {
+        let mut draft = FetchDraft::default();
+        let mut has_next_start = false;
         for index in if is_full { set.all() } else { set.all_dirty() } {
             let left = params.max_bytes.saturating_sub(draft.bytes);
             let is_over = draft.bytes > 0 && left == 0;
-            if is_over && !has_turned {
-                draft.next_turn = index;
-                has_turned = true;
+            if is_over && !has_next_start {
+                draft.next_start = index;
+                has_next_start = true;
             }
             if is_over && !is_full {
                 break;
             }
             let slot = set.slot_mut(index).expect("a dirty slot exists");
-            let budget = Budget { left, is_first: draft.bytes == 0 };
-            let (mut answer, watched) = self.read_slot(cx, env, params, slot, budget);
+            let budget = ReadBudget { left, is_first: draft.bytes == 0 };
+            let (mut result, watched) = self.read_slot(cx, env, params, slot, budget);
             // Only `watched` finds the reader again. One that stays behind would mark a slot that no longer exists.
             let unwatched = std::mem::replace(&mut slot.watched, watched).filter(|before| Some(*before) != watched);
             if let Some(replica) = unwatched.and_then(|id| self.replica_mut(id)) {
-                replica.readers.remove(&Reader::Session(session_id, index));
+                replica.readers.remove(&PartitionWatcher::Session(session_id, index));
             }
-            if let (Some(nearer), Some(id)) = (answer.preferred_read_replica, watched) {
-                self.note_reader(cx.now, id, nearer);
+            if let (Some(preferred), Some(id)) = (result.preferred_read_replica, watched) {
+                self.record_follower_reader(cx.now, id, preferred);
             }
             if session_id != 0
                 && let Some(replica) = watched.and_then(|id| self.replica_mut(id))
             {
-                replica.readers.insert(Reader::Session(session_id, index));
+                replica.readers.insert(PartitionWatcher::Session(session_id, index));
             }
-            let is_too_much = answer.records_size() > left && draft.bytes > 0;
-            if is_too_much {
-                answer.records.clear();
+            let exceeds_limit = result.records_size() > left && draft.bytes > 0;
+            if exceeds_limit {
+                result.records.clear();
                 draft.available += left;
-                if !has_turned {
-                    draft.next_turn = index;
-                    has_turned = true;
+                if !has_next_start {
+                    draft.next_start = index;
+                    has_next_start = true;
                 }
             }
-            draft.bytes += answer.records_size();
-            draft.available += match answer.records.last() {
-                Some(last) if last.header.next_offset() < readable_end(params, &answer) => {
-                    answer.records_size().max(left.min(usize::try_from(slot.max_bytes).unwrap_or(0)))
+            draft.bytes += result.records_size();
+            draft.available += match result.records.last() {
+                Some(last) if last.header.next_offset() < readable_end(params, &result) => {
+                    result.records_size().max(left.min(usize::try_from(slot.max_bytes).unwrap_or(0)))
                 }
-                _ => answer.records_size(),
+                _ => result.records_size(),
             };
-            draft.is_urgent |= is_urgent(&answer);
-            let is_held_back = is_over || is_too_much;
-            if !is_held_back && !has_news(slot, &answer) {
+            draft.is_urgent |= is_urgent(&result);
+            let is_held_back = is_over || exceeds_limit;
+            if !is_held_back && !has_changes(slot, &result) {
                 set.dirty.remove(&index);
             }
-            draft.answers.push(Read { slot: index, answer, is_held_back });
+            draft.reads.push(PartitionRead { slot: index, result, is_held_back });
         }
         draft
     }
@@ -206,15 +206,15 @@ impl Replicas {
         env: &ReplicaEnv,
         params: &FetchParams,
         slot: &FetchSlot,
-        budget: Budget,
+        budget: ReadBudget,
     ) -> (FetchReplyPartition, Option<PartitionId>) {
         let number = slot.partition;
-        let failed = |error| FetchReplyPartition::failed(number, error);
+        let failed = |error| FetchReplyPartition::from_error(number, error);
         // Before the topic is looked up: a client without the right must not learn whether it exists.
-        let rights = Rights::of(env.image, env.config, params.client.as_deref());
-        if rights
-            .is_some_and(|rights| !rights.may_read(&slot.topic_name, slot.topic_id) && !cx.has(Mutant::AclsNotAsked))
-        {
+        let rights = Authorizer::for_client(env.image, env.config, params.client.as_deref());
+        if rights.is_some_and(|rights| {
+            !rights.allows_read(&slot.topic_name, slot.topic_id) && !cx.has_mutant(Mutant::AclsNotAsked)
+        }) {
             return (failed(ErrorCode::TopicAuthorizationFailed), None);
         }
         if slot.max_bytes < 0 {
@@ -228,8 +228,8 @@ impl Replicas {
         };
         // From version 11 on, clients support preferred read replicas, so they may read from followers
         // (`FetchParams.fetchOnlyLeader`).
-        let access = if params.version >= 11 { Access::AnyReplica } else { Access::Leader };
-        let answer = match self.find(env, id, slot.current_leader_epoch, access) {
+        let access = if params.version >= 11 { ReplicaAccess::AnyReplica } else { ReplicaAccess::Leader };
+        let result = match self.find_replica(env, id, slot.current_leader_epoch, access) {
             Ok(replica) => read_replica(cx, env, replica, params, slot, budget),
             Err(error) => {
                 let is_moved = matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch);
@@ -237,13 +237,13 @@ impl Replicas {
                 FetchReplyPartition { current_leader, ..failed(error) }
             }
         };
-        (answer, Some(id))
+        (result, Some(id))
     }
 }
 
 /// The limits for the records.
 #[derive(Debug, Clone, Copy)]
-struct Budget {
+struct ReadBudget {
     left: usize,
     is_first: bool,
 }
@@ -254,53 +254,55 @@ fn read_replica(
     replica: &Replica,
     params: &FetchParams,
     slot: &FetchSlot,
-    budget: Budget,
+    budget: ReadBudget,
 ) -> FetchReplyPartition {
     let (start, end, high_watermark) = (replica.log.start_offset(), replica.log.end_offset(), replica.high_watermark);
-    let mut answer = FetchReplyPartition {
+    let mut result = FetchReplyPartition {
         high_watermark,
         last_stable_offset: replica.log.last_stable_offset(high_watermark),
         log_start_offset: start,
         // With read_committed the list is never null.
         aborted: params.read_committed.then(Vec::new),
-        ..FetchReplyPartition::failed(slot.partition, ErrorCode::None)
+        ..FetchReplyPartition::from_error(slot.partition, ErrorCode::None)
     };
-    if let Some(diverging) = replica.log.diverging(slot.last_fetched_epoch, slot.offset) {
+    if let Some(diverging) = replica.log.diverging_epoch(slot.last_fetched_epoch, slot.offset) {
         if diverging.end_offset < 0 {
-            return FetchReplyPartition::failed(slot.partition, ErrorCode::OffsetOutOfRange);
+            return FetchReplyPartition::from_error(slot.partition, ErrorCode::OffsetOutOfRange);
         }
-        answer.diverging_epoch = Some(diverging);
-        return answer;
+        result.diverging_epoch = Some(diverging);
+        return result;
     }
     if slot.offset < start || slot.offset > end {
         // A follower with a lag does not know whether the offset exists (KIP-392).
         let may_come = !replica.is_leader() && slot.offset > end;
         let error = if may_come { ErrorCode::OffsetNotAvailable } else { ErrorCode::OffsetOutOfRange };
-        return FetchReplyPartition::failed(slot.partition, error);
+        return FetchReplyPartition::from_error(slot.partition, error);
     }
     if !replica.is_leader() && slot.offset > high_watermark {
-        return FetchReplyPartition::failed(slot.partition, ErrorCode::OffsetNotAvailable);
+        return FetchReplyPartition::from_error(slot.partition, ErrorCode::OffsetNotAvailable);
     }
-    if let Some(nearer) = nearer_replica(env, replica, params, slot.offset) {
-        answer.preferred_read_replica = Some(nearer);
-        return answer;
+    if let Some(preferred) = preferred_read_replica(env, replica, params, slot.offset) {
+        result.preferred_read_replica = Some(preferred);
+        return result;
     }
-    let limit = match cx.has(Mutant::FollowerServesBeyondHighWatermark) && !replica.is_leader() {
+    let limit = match cx.has_mutant(Mutant::FollowerServesBeyondHighWatermark) && !replica.is_leader() {
         true => end,
-        false => replica.readable_end(params.read_committed && !cx.has(Mutant::StableBeyondOpenTransaction)),
+        false => replica.readable_end(params.read_committed && !cx.has_mutant(Mutant::StableBeyondOpenTransaction)),
     };
     let max_bytes = budget.left.min(usize::try_from(slot.max_bytes).unwrap_or(0));
     if slot.offset >= limit || (budget.left == 0 && !budget.is_first) {
-        return answer;
+        return result;
     }
     match replica.log.read(cx.log(), slot.offset, max_bytes, limit) {
-        Ok(records) => answer.records = records,
-        Err(error) => return FetchReplyPartition::failed(slot.partition, Replicas::storage_failed(cx, &error)),
+        Ok(records) => result.records = records,
+        Err(error) => {
+            return FetchReplyPartition::from_error(slot.partition, ReplicaManager::on_read_error(cx, &error));
+        }
     }
     if params.read_committed {
-        let upper = answer.records.last().map_or(slot.offset, |batch| batch.header.next_offset());
+        let upper = result.records.last().map_or(slot.offset, |batch| batch.header.next_offset());
         let aborted = replica.log.aborted_transactions(slot.offset, upper).into_iter();
-        answer.aborted = Some(
+        result.aborted = Some(
             aborted
                 .map(|aborted| AbortedTransaction {
                     producer_id: aborted.producer_id,
@@ -309,12 +311,12 @@ fn read_replica(
                 .collect(),
         );
     }
-    answer
+    result
 }
 
 /// An in-sync replica in the client's rack that has the offset, if the leader is in another rack. Of several, the one
 /// with the highest log end offset (KIP-392).
-fn nearer_replica(env: &ReplicaEnv, replica: &Replica, params: &FetchParams, offset: i64) -> Option<BrokerId> {
+fn preferred_read_replica(env: &ReplicaEnv, replica: &Replica, params: &FetchParams, offset: i64) -> Option<BrokerId> {
     let rack = params.rack.as_ref().filter(|_| env.config.clients.selects_by_rack)?;
     let leader = replica.as_leader()?;
     let is_near =
@@ -333,61 +335,61 @@ fn nearer_replica(env: &ReplicaEnv, replica: &Replica, params: &FetchParams, off
 }
 
 /// The end offset for the client's reads.
-fn readable_end(params: &FetchParams, answer: &FetchReplyPartition) -> i64 {
-    if params.read_committed { answer.last_stable_offset } else { answer.high_watermark }
+fn readable_end(params: &FetchParams, result: &FetchReplyPartition) -> i64 {
+    if params.read_committed { result.last_stable_offset } else { result.high_watermark }
 }
 
-fn is_urgent(answer: &FetchReplyPartition) -> bool {
-    !answer.error.is_none() || answer.diverging_epoch.is_some() || answer.preferred_read_replica.is_some()
+fn is_urgent(result: &FetchReplyPartition) -> bool {
+    !result.error.is_none() || result.diverging_epoch.is_some() || result.preferred_read_replica.is_some()
 }
 
 /// Whether a session's response contains the partition (`CachedPartition.maybeUpdateResponseData`).
-fn has_news(slot: &FetchSlot, answer: &FetchReplyPartition) -> bool {
-    !answer.records.is_empty()
-        || is_urgent(answer)
-        || slot.told_high_watermark != answer.high_watermark
-        || slot.told_log_start != answer.log_start_offset
+fn has_changes(slot: &FetchSlot, result: &FetchReplyPartition) -> bool {
+    !result.records.is_empty()
+        || is_urgent(result)
+        || slot.sent_high_watermark != result.high_watermark
+        || slot.sent_log_start != result.log_start_offset
 }
 
 /// The response from a draft, and the size of its records in bytes.
-fn reply_of(
+fn build_response(
     image: &MetadataImage,
     set: &mut FetchSet,
-    draft: Draft,
+    draft: FetchDraft,
     session_id: i32,
     is_full: bool,
 ) -> (FetchReply, usize) {
-    let mut reply = FetchReply { session_id, ..FetchReply::failed(ErrorCode::None) };
-    let mut places: LargeMap<(String, TopicId), usize> = LargeMap::new();
-    set.next_turn = draft.next_turn;
-    for Read { slot: index, answer, is_held_back } in draft.answers {
+    let mut reply = FetchReply { session_id, ..FetchReply::from_error(ErrorCode::None) };
+    let mut topic_indexes: LargeMap<(String, TopicId), usize> = LargeMap::new();
+    set.next_slot = draft.next_start;
+    for PartitionRead { slot: index, result, is_held_back } in draft.reads {
         let slot = set.slot_mut(index).expect("a slot that was read");
-        if !is_full && !has_news(slot, &answer) {
+        if !is_full && !has_changes(slot, &result) {
             continue;
         }
         // After an error, the next response contains the partition again.
-        slot.told_high_watermark = if answer.error.is_none() { answer.high_watermark } else { -1 };
-        slot.told_log_start = answer.log_start_offset;
+        slot.sent_high_watermark = if result.error.is_none() { result.high_watermark } else { -1 };
+        slot.sent_log_start = result.log_start_offset;
         let key = (slot.topic_name.to_string(), TopicId(slot.topic_id));
         // After records, the client's next request has a new position. Without records, there is nothing to read until
         // the partition changes.
-        if !is_held_back && !is_urgent(&answer) && answer.records.is_empty() {
+        if !is_held_back && !is_urgent(&result) && result.records.is_empty() {
             set.dirty.remove(&index);
         }
-        if let Some(hint) = answer.current_leader {
-            name_endpoint(&mut reply, image, hint.broker);
+        if let Some(hint) = result.current_leader {
+            add_node_endpoint(&mut reply, image, hint.broker);
         }
-        let place = *places.entry(key.clone()).or_insert_with(|| {
+        let topic_index = *topic_indexes.entry(key.clone()).or_insert_with(|| {
             reply.topics.push(FetchReplyTopic { name: key.0, id: key.1, partitions: Vec::new() });
             reply.topics.len() - 1
         });
-        reply.topics[place].partitions.push(answer);
+        reply.topics[topic_index].partitions.push(result);
     }
     (reply, draft.bytes)
 }
 
 /// Adds a leader's address, once (KIP-951).
-fn name_endpoint(reply: &mut FetchReply, image: &MetadataImage, leader: Option<BrokerId>) {
+fn add_node_endpoint(reply: &mut FetchReply, image: &MetadataImage, leader: Option<BrokerId>) {
     let Some(broker) = leader else { return };
     let Some(found) = image.brokers.get(&broker) else { return };
     if reply.node_endpoints.iter().all(|endpoint| endpoint.broker != broker) {

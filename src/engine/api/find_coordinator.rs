@@ -4,12 +4,12 @@
 //! The internal topic is created at the first request. Until then there is no coordinator, and clients repeat the
 //! request. The key of a share partition is `group:topic id:partition` (from version 6 on, KIP-932).
 
-use crate::engine::api::{BrokerApi, Caller, visible};
+use crate::engine::api::{BrokerApi, RequestContext, visible};
 use crate::engine::broker::Broker;
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::group::{self, OFFSETS_TOPIC};
 use crate::engine::io::Ctx;
-use crate::engine::share::{SHARE_TOPIC, ShareKey, ShareStates};
+use crate::engine::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
 use crate::engine::txn::{self, TRANSACTIONS_TOPIC};
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
@@ -19,30 +19,30 @@ use kafka_protocol::messages::{BrokerId as WireBrokerId, FindCoordinatorRequest,
 use kafka_protocol::protocol::StrBytes;
 
 /// The kind of key that is a group's name.
-pub(in crate::engine) const GROUP: i8 = 0;
+pub(in crate::engine) const GROUP_KEY: i8 = 0;
 /// The kind of key that is a transactional id.
-pub(in crate::engine) const TRANSACTION: i8 = 1;
+pub(in crate::engine) const TRANSACTION_KEY: i8 = 1;
 /// The kind of key that is a share partition.
-pub(in crate::engine) const SHARE: i8 = 2;
+pub(in crate::engine) const SHARE_KEY: i8 = 2;
 /// The first version with several keys.
-pub(in crate::engine) const MANY_KEYS_FROM: i16 = 4;
+pub(in crate::engine) const BATCHED_KEYS_FROM: i16 = 4;
 
 /// Responds, and requests the creation of a missing internal topic.
 impl BrokerApi for FindCoordinatorRequest {
-    fn answer(broker: &mut Broker, cx: &mut Ctx, Caller { token, header, .. }: Caller, request: Self) {
+    fn handle(broker: &mut Broker, cx: &mut Ctx, RequestContext { token, header, .. }: RequestContext, request: Self) {
         // Versions before 1 only support groups.
-        let kind = if header.version >= 1 { request.key_type } else { GROUP };
+        let kind = if header.version >= 1 { request.key_type } else { GROUP_KEY };
         match kind {
             // The check of rights removes the keys that the client may not describe.
-            _ if header.version >= MANY_KEYS_FROM && request.coordinator_keys.is_empty() => {}
-            GROUP => broker.create_internal_topic(cx, &header, OFFSETS_TOPIC),
-            TRANSACTION => broker.create_internal_topic(cx, &header, TRANSACTIONS_TOPIC),
-            SHARE => broker.create_internal_topic(cx, &header, SHARE_TOPIC),
+            _ if header.version >= BATCHED_KEYS_FROM && request.coordinator_keys.is_empty() => {}
+            GROUP_KEY => broker.create_internal_topic(cx, &header, OFFSETS_TOPIC),
+            TRANSACTION_KEY => broker.create_internal_topic(cx, &header, TRANSACTIONS_TOPIC),
+            SHARE_KEY => broker.create_internal_topic(cx, &header, SHARE_TOPIC),
             _ => {}
         }
         let image = &broker.image;
-        let find = |key: &StrBytes| told(image, key, coordinator(image, kind, key));
-        let response = if header.version >= MANY_KEYS_FROM {
+        let find = |key: &StrBytes| coordinator_entry(image, key, find_coordinator(image, kind, key));
+        let response = if header.version >= BATCHED_KEYS_FROM {
             FindCoordinatorResponse::default().with_coordinators(request.coordinator_keys.iter().map(find).collect())
         } else {
             let found = find(&request.key);
@@ -57,29 +57,29 @@ impl BrokerApi for FindCoordinatorRequest {
     }
 }
 
-fn coordinator(image: &MetadataImage, kind: i8, key: &str) -> Result<BrokerId, ErrorCode> {
+fn find_coordinator(image: &MetadataImage, kind: i8, key: &str) -> Result<BrokerId, ErrorCode> {
     let found = match kind {
         // The group of no name as well: old clients commit offsets to it.
-        GROUP => group::coordinator_of(image, key),
-        TRANSACTION => txn::coordinator_of(image, key),
-        SHARE if ShareKey::by_name(key).is_some() => ShareStates::coordinator_of(image, key),
+        GROUP_KEY => group::coordinator_of(image, key),
+        TRANSACTION_KEY => txn::coordinator_of(image, key),
+        SHARE_KEY if SharePartitionKey::parse(key).is_some() => ShareCoordinators::coordinator_of(image, key),
         _ => return Err(ErrorCode::InvalidRequest),
     };
-    let found = found.filter(|broker| visible::is_told(image, *broker));
+    let found = found.filter(|broker| visible::is_visible(image, *broker));
     found.ok_or(ErrorCode::CoordinatorNotAvailable)
 }
 
-fn told(image: &MetadataImage, key: &StrBytes, found: Result<BrokerId, ErrorCode>) -> Coordinator {
-    let told = Coordinator::default().with_key(key.clone()).with_node_id(WireBrokerId(-1)).with_port(-1);
+fn coordinator_entry(image: &MetadataImage, key: &StrBytes, found: Result<BrokerId, ErrorCode>) -> Coordinator {
+    let entry = Coordinator::default().with_key(key.clone()).with_node_id(WireBrokerId(-1)).with_port(-1);
     match found
         .and_then(|id| image.brokers.get(&id).map(|broker| (id, broker)).ok_or(ErrorCode::CoordinatorNotAvailable))
     {
-        Ok((id, broker)) => told
+        Ok((id, broker)) => entry
             .with_node_id(id.into())
             .with_host(StrBytes::from_string(broker.host.clone()))
             .with_port(i32::from(broker.port)),
         Err(error) => {
-            told.with_error_code(error.code()).with_error_message(Some(StrBytes::from_static_str(error.name())))
+            entry.with_error_code(error.code()).with_error_message(Some(StrBytes::from_static_str(error.name())))
         }
     }
 }

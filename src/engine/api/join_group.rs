@@ -1,10 +1,10 @@
 //! JoinGroup (key 11, versions 0 to 9). The response is sent when the new generation starts.
 
-use crate::engine::api::{Caller, GroupApi};
-use crate::engine::coordinator::Turn;
-use crate::engine::group::Groups;
-use crate::engine::group::answers::{host_of, join_refused};
-use crate::engine::group::member::{Asker, Join};
+use crate::engine::api::{GroupApi, RequestContext};
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::GroupCoordinators;
+use crate::engine::group::member::{JoinParams, WaitingRequest};
+use crate::engine::group::responses::{client_host, join_error_response};
 use crate::engine::io::Ctx;
 use crate::protocol::codec::RequestHeader;
 use crate::protocol::error::ErrorCode;
@@ -14,41 +14,47 @@ use std::sync::Arc;
 
 /// Passes a client's JoinGroup to its group.
 impl GroupApi for JoinGroupRequest {
-    fn answer(
-        groups: &mut Groups,
+    fn handle(
+        groups: &mut GroupCoordinators,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        &Caller { token, ref header, .. }: &Caller,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let asker = Asker { token, version: header.version };
+        let origin = WaitingRequest { token, version: header.version };
         let member = request.member_id.as_str();
-        let outcome = check(turn, header, request).and_then(|()| {
-            let join = read(cx, asker, header, request);
-            groups.with_shard(cx, turn, &request.group_id, |shard, cx, turn, group| shard.join(cx, turn, group, join))
+        let outcome = validate_request(context, header, request).and_then(|()| {
+            let join = parse_join(cx, origin, header, request);
+            groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+                shard.join(cx, context, group, join)
+            })
         });
         if let Err(error) = outcome {
-            cx.respond(token, join_refused(asker, member, error));
+            cx.respond(token, join_error_response(origin, member, error));
         }
     }
 }
 
 /// The maximum length of a name. A new member's id adds a dash and a UUID, and has to fit into the group's records.
-const LONGEST_NAME: usize = i16::MAX as usize - 37;
+const MAX_ID_PREFIX_BYTES: usize = i16::MAX as usize - 37;
 
 /// The first part of a new member's id.
-fn name_of<'a>(header: &'a RequestHeader, request: &'a JoinGroupRequest) -> &'a str {
+fn member_id_prefix<'a>(header: &'a RequestHeader, request: &'a JoinGroupRequest) -> &'a str {
     request.group_instance_id.as_deref().or(header.client_id.as_deref()).unwrap_or_default()
 }
 
-fn check(turn: &Turn, header: &RequestHeader, request: &JoinGroupRequest) -> Result<(), ErrorCode> {
+fn validate_request(
+    context: &CoordinatorContext,
+    header: &RequestHeader,
+    request: &JoinGroupRequest,
+) -> Result<(), ErrorCode> {
     if request.group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    if name_of(header, request).len() > LONGEST_NAME {
+    if member_id_prefix(header, request).len() > MAX_ID_PREFIX_BYTES {
         return Err(ErrorCode::InvalidRequest);
     }
-    let config = turn.env.config;
+    let config = context.env.config;
     let allowed = config.group_min_session_timeout_ms..=config.group_max_session_timeout_ms;
     match u64::try_from(request.session_timeout_ms) {
         Ok(session_ms) if allowed.contains(&session_ms) => Ok(()),
@@ -56,16 +62,16 @@ fn check(turn: &Turn, header: &RequestHeader, request: &JoinGroupRequest) -> Res
     }
 }
 
-fn read(cx: &mut Ctx, asker: Asker, header: &RequestHeader, request: &JoinGroupRequest) -> Join {
+fn parse_join(cx: &mut Ctx, origin: WaitingRequest, header: &RequestHeader, request: &JoinGroupRequest) -> JoinParams {
     let session_timeout_ms = u64::try_from(request.session_timeout_ms).unwrap_or(0);
     let client_id = header.client_id.as_deref().unwrap_or_default();
     let instance: Option<Arc<str>> = request.group_instance_id.as_deref().map(Arc::from);
-    Join {
-        asker,
+    JoinParams {
+        request: origin,
         member: Arc::from(request.member_id.as_str()),
-        new_member: Arc::from(format!("{}-{}", name_of(header, request), cx.rng.uuid())),
+        new_member: Arc::from(format!("{}-{}", member_id_prefix(header, request), cx.rng.uuid())),
         client_id: Arc::from(client_id),
-        client_host: host_of(header),
+        client_host: client_host(header),
         session_timeout_ms,
         // Before version 1 the session timeout held for it.
         rebalance_timeout_ms: match header.version {

@@ -1,7 +1,7 @@
 //! ListConfigResources (key 74, KIP-1142): the resources with a configuration. Version 0 returns the subscriptions of
 //! client metrics.
 
-use crate::engine::api::{ImageApi, Known};
+use crate::engine::api::{ImageApi, MetadataView};
 use crate::engine::controller::record::ConfigResource as Owner;
 use crate::engine::telemetry::subscriptions;
 use crate::protocol::codec::{RequestHeader, Response};
@@ -18,11 +18,11 @@ const GROUP: i8 = 32;
 const KINDS: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
 impl ImageApi for ListConfigResourcesRequest {
-    fn answer(&Known { image, .. }: &Known, header: &RequestHeader, request: &Self) -> Response {
+    fn handle(&MetadataView { image, .. }: &MetadataView, header: &RequestHeader, request: &Self) -> Response {
         let kinds = match &request.resource_types[..] {
             _ if header.version == 0 => &[CLIENT_METRICS][..],
             [] => &KINDS,
-            asked => asked,
+            requested => requested,
         };
         let response = ListConfigResourcesResponse::default();
         if kinds.iter().any(|kind| !KINDS.contains(kind)) {

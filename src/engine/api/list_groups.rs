@@ -1,11 +1,11 @@
 //! ListGroups (key 16, versions 0 to 5): the groups that this broker coordinates. Clients ask every broker.
 
-use crate::engine::api::{Caller, GroupApi};
-use crate::engine::coordinator::Turn;
+use crate::engine::api::{GroupApi, RequestContext};
+use crate::engine::coordinator::CoordinatorContext;
 use crate::engine::group::classic::ClassicGroup;
-use crate::engine::group::shard::Shard;
-use crate::engine::group::snapshot::{SHARE, STREAMS};
-use crate::engine::group::{Groups, answers};
+use crate::engine::group::shard::GroupShard;
+use crate::engine::group::snapshot::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use crate::engine::group::{GroupCoordinators, responses};
 use crate::engine::io::Ctx;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
@@ -19,28 +19,28 @@ const CLASSIC: &str = "classic";
 const CONSUMER: &str = "consumer";
 
 impl GroupApi for ListGroupsRequest {
-    fn answer(
-        groups: &mut Groups,
+    fn handle(
+        groups: &mut GroupCoordinators,
         cx: &mut Ctx,
-        _turn: &mut Turn,
-        &Caller { token, ref header, .. }: &Caller,
+        _context: &mut CoordinatorContext,
+        &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
         let mut response = ListGroupsResponse::default();
-        if !groups.shards().all(Shard::is_active) {
+        if !groups.shards().all(GroupShard::is_active) {
             response.error_code = ErrorCode::CoordinatorLoadInProgress.code();
             return cx.respond(token, Response::ListGroups(response));
         }
         let allows = |filter: &[StrBytes], value: &str| {
-            filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(value))
+            filter.is_empty() || filter.iter().any(|entry| entry.eq_ignore_ascii_case(value))
         };
-        let is_wanted = |group: &&ClassicGroup| {
+        let matches_filters = |group: &&ClassicGroup| {
             allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, CLASSIC)
         };
         let listed = |group: &ClassicGroup| {
-            let kind = group.protocol_type().map(|kind| answers::text(kind)).unwrap_or_default();
+            let kind = group.protocol_type().map(|kind| responses::text(kind)).unwrap_or_default();
             let mut listed =
-                ListedGroup::default().with_group_id(GroupId(answers::text(group.id()))).with_protocol_type(kind);
+                ListedGroup::default().with_group_id(GroupId(responses::text(group.id()))).with_protocol_type(kind);
             if header.version >= 4 {
                 listed.group_state = StrBytes::from_static_str(group.state().name());
             }
@@ -49,13 +49,13 @@ impl GroupApi for ListGroupsRequest {
             }
             listed
         };
-        response.groups = groups.shards().flat_map(Shard::groups).filter(is_wanted).map(listed).collect();
-        let consumers = groups.shards().flat_map(Shard::consumer_groups).filter(|(_, group)| {
+        response.groups = groups.shards().flat_map(GroupShard::groups).filter(matches_filters).map(listed).collect();
+        let consumers = groups.shards().flat_map(GroupShard::consumer_groups).filter(|(_, group)| {
             allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, CONSUMER)
         });
         let newer = |id: &str, kind: &'static str, state: &'static str| {
             let mut listed = ListedGroup::default()
-                .with_group_id(GroupId(answers::text(id)))
+                .with_group_id(GroupId(responses::text(id)))
                 .with_protocol_type(StrBytes::from_static_str(kind));
             if header.version >= 4 {
                 listed.group_state = StrBytes::from_static_str(state);
@@ -66,15 +66,14 @@ impl GroupApi for ListGroupsRequest {
             listed
         };
         response.groups.extend(consumers.map(|(id, group)| newer(id, CONSUMER, group.state().name())));
-        let shares = groups
-            .shards()
-            .flat_map(Shard::share_groups)
-            .filter(|(_, group)| allows(&request.states_filter, group.state()) && allows(&request.types_filter, SHARE));
-        response.groups.extend(shares.map(|(id, group)| newer(id, SHARE, group.state())));
-        let streams = groups.shards().flat_map(Shard::streams_groups).filter(|(_, group)| {
-            allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, STREAMS)
+        let shares = groups.shards().flat_map(GroupShard::share_groups).filter(|(_, group)| {
+            allows(&request.states_filter, group.state()) && allows(&request.types_filter, SHARE_GROUP_TYPE)
         });
-        response.groups.extend(streams.map(|(id, group)| newer(id, STREAMS, group.state().name())));
+        response.groups.extend(shares.map(|(id, group)| newer(id, SHARE_GROUP_TYPE, group.state())));
+        let streams = groups.shards().flat_map(GroupShard::streams_groups).filter(|(_, group)| {
+            allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, STREAMS_GROUP_TYPE)
+        });
+        response.groups.extend(streams.map(|(id, group)| newer(id, STREAMS_GROUP_TYPE, group.state().name())));
         cx.respond(token, Response::ListGroups(response));
     }
 }

@@ -4,10 +4,10 @@
 //! Invariant: a new leader returns an error until its high watermark has reached its epoch, so that offsets never
 //! decrease (KIP-207). There is no tiered storage: all records are local.
 
-use crate::engine::api::{Caller, ReplicaApi};
+use crate::engine::api::{ReplicaApi, RequestContext};
 use crate::engine::io::Ctx;
 use crate::engine::replica::partition::Replica;
-use crate::engine::replica::{Access, ReplicaEnv, Replicas, resolve_topic};
+use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
@@ -25,9 +25,9 @@ const EARLIEST_PENDING_UPLOAD: i64 = -6;
 /// The `replica_id` of tools that read from any replica (`ListOffsetsRequest.DEBUGGING_REPLICA_ID`).
 const DEBUGGING_REPLICA: i32 = -2;
 
-/// An offset that was found.
+/// An offset with its timestamp and leader epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Found {
+struct ListedOffset {
     timestamp: i64,
     offset: i64,
     leader_epoch: i32,
@@ -35,36 +35,36 @@ struct Found {
 
 /// Responds with the requested offsets.
 impl ReplicaApi for ListOffsetsRequest {
-    fn answer(
-        replicas: &mut Replicas,
+    fn handle(
+        replicas: &mut ReplicaManager,
         cx: &mut Ctx,
         env: &ReplicaEnv,
-        &Caller { token, ref header, .. }: &Caller,
+        &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let mut seen = LargeSet::new();
-        let mut twice = LargeSet::new();
+        let mut unique = LargeSet::new();
+        let mut duplicates = LargeSet::new();
         for topic in &request.topics {
             for partition in &topic.partitions {
-                if !seen.insert((&topic.name, partition.partition_index)) {
-                    twice.insert((&topic.name, partition.partition_index));
+                if !unique.insert((&topic.name, partition.partition_index)) {
+                    duplicates.insert((&topic.name, partition.partition_index));
                 }
             }
         }
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {
             let mut partitions = Vec::with_capacity(topic.partitions.len());
-            for wanted in &topic.partitions {
-                let is_twice = twice.contains(&(&topic.name, wanted.partition_index));
-                let outcome = if is_twice || !is_isolation_level(request.isolation_level) {
+            for requested in &topic.partitions {
+                let is_duplicate = duplicates.contains(&(&topic.name, requested.partition_index));
+                let outcome = if is_duplicate || !is_isolation_level(request.isolation_level) {
                     Err(ErrorCode::InvalidRequest)
                 } else {
                     resolve_topic(env.image, &topic.name, uuid::Uuid::nil()).and_then(|topic| {
-                        let id = PartitionId::new(topic, wanted.partition_index);
-                        list(replicas, cx, env, id, wanted, request, header.version)
+                        let id = PartitionId::new(topic, requested.partition_index);
+                        list_offset(replicas, cx, env, id, requested, request, header.version)
                     })
                 };
-                partitions.push(answer_of(wanted.partition_index, outcome, header.version));
+                partitions.push(partition_response(requested.partition_index, outcome, header.version));
             }
             topics.push(ListOffsetsTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions));
         }
@@ -72,11 +72,15 @@ impl ReplicaApi for ListOffsetsRequest {
     }
 }
 
-fn answer_of(index: i32, outcome: Result<Option<Found>, ErrorCode>, version: i16) -> ListOffsetsPartitionResponse {
-    let nothing = Found { timestamp: -1, offset: -1, leader_epoch: -1 };
+fn partition_response(
+    index: i32,
+    outcome: Result<Option<ListedOffset>, ErrorCode>,
+    version: i16,
+) -> ListOffsetsPartitionResponse {
+    let no_offset = ListedOffset { timestamp: -1, offset: -1, leader_epoch: -1 };
     let (error, found) = match outcome {
-        Ok(found) => (ErrorCode::None, found.unwrap_or(nothing)),
-        Err(error) => (error, nothing),
+        Ok(found) => (ErrorCode::None, found.unwrap_or(no_offset)),
+        Err(error) => (error, no_offset),
     };
     ListOffsetsPartitionResponse::default()
         .with_partition_index(index)
@@ -92,7 +96,7 @@ pub(in crate::engine) fn is_isolation_level(level: i8) -> bool {
 }
 
 /// The first version that supports a special timestamp, if it is one.
-fn known_from(timestamp: i64) -> Option<i16> {
+fn min_version_for(timestamp: i64) -> Option<i16> {
     match timestamp {
         LATEST | EARLIEST | 0.. => Some(1),
         MAX_TIMESTAMP => Some(7),
@@ -104,38 +108,40 @@ fn known_from(timestamp: i64) -> Option<i16> {
 }
 
 /// The rules of `Partition.fetchOffsetForTimestamp`.
-fn list(
-    replicas: &Replicas,
+fn list_offset(
+    replicas: &ReplicaManager,
     cx: &mut Ctx,
     env: &ReplicaEnv,
     id: PartitionId,
-    wanted: &ListOffsetsPartition,
+    requested: &ListOffsetsPartition,
     request: &ListOffsetsRequest,
     version: i16,
-) -> Result<Option<Found>, ErrorCode> {
-    if known_from(wanted.timestamp).is_none_or(|known_from| version < known_from) {
+) -> Result<Option<ListedOffset>, ErrorCode> {
+    if min_version_for(requested.timestamp).is_none_or(|min_version| version < min_version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
     let is_debugging = request.replica_id.0 == DEBUGGING_REPLICA;
-    let access = if is_debugging { Access::AnyReplica } else { Access::Leader };
-    let replica = replicas.find(env, id, wanted.current_leader_epoch, access)?;
+    let access = if is_debugging { ReplicaAccess::AnyReplica } else { ReplicaAccess::Leader };
+    let replica = replicas.find_replica(env, id, requested.current_leader_epoch, access)?;
     let visible_end =
         if is_debugging { replica.log.end_offset() } else { replica.readable_end(request.isolation_level == 1) };
     let epoch_start = replica.as_leader().map_or(0, |leader| leader.epoch_start);
     // Not the last stable offset: a transaction may be open since an earlier epoch.
     let is_behind = !is_debugging && epoch_start > replica.high_watermark;
     let not_yet = if version >= 5 { ErrorCode::OffsetNotAvailable } else { ErrorCode::LeaderNotAvailable };
-    match wanted.timestamp {
+    match requested.timestamp {
         LATEST if is_behind => Err(not_yet),
-        LATEST => {
-            Ok(Some(Found { timestamp: -1, offset: visible_end, leader_epoch: replica.log.last_epoch().unwrap_or(-1) }))
-        }
+        LATEST => Ok(Some(ListedOffset {
+            timestamp: -1,
+            offset: visible_end,
+            leader_epoch: replica.log.last_epoch().unwrap_or(-1),
+        })),
         EARLIEST | EARLIEST_LOCAL => {
             let offset = replica.log.start_offset();
-            Ok(Some(Found { timestamp: -1, offset, leader_epoch: epoch_at(replica, offset) }))
+            Ok(Some(ListedOffset { timestamp: -1, offset, leader_epoch: epoch_at(replica, offset) }))
         }
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(None),
-        _ => match by_time(cx, replica, wanted.timestamp, visible_end)? {
+        _ => match offset_for_timestamp(cx, replica, requested.timestamp, visible_end)? {
             Some(found) => Ok(Some(found)),
             None if is_behind => Err(not_yet),
             None => Ok(None),
@@ -143,14 +149,23 @@ fn list(
     }
 }
 
-fn by_time(cx: &mut Ctx, replica: &Replica, timestamp: i64, limit: i64) -> Result<Option<Found>, ErrorCode> {
+fn offset_for_timestamp(
+    cx: &mut Ctx,
+    replica: &Replica,
+    timestamp: i64,
+    limit: i64,
+) -> Result<Option<ListedOffset>, ErrorCode> {
     let found = if timestamp == MAX_TIMESTAMP {
         replica.log.max_timestamp(cx.log(), limit)
     } else {
         replica.log.offset_for_time(cx.log(), timestamp, limit)
     };
-    let found = found.map_err(|error| Replicas::storage_failed(cx, &error))?;
-    Ok(found.map(|found| Found { timestamp: found.timestamp, offset: found.offset, leader_epoch: found.leader_epoch }))
+    let found = found.map_err(|error| ReplicaManager::on_read_error(cx, &error))?;
+    Ok(found.map(|found| ListedOffset {
+        timestamp: found.timestamp,
+        offset: found.offset,
+        leader_epoch: found.leader_epoch,
+    }))
 }
 
 /// The epoch of the record at an offset; −1 if the log has no epochs.
@@ -163,8 +178,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_timestamp_with_a_meaning_is_known_from_a_version_on() {
-        assert_eq!([-1, -2, -3, -4, -5, -6].map(known_from), [1, 1, 7, 8, 9, 11].map(Some));
-        assert_eq!((known_from(-7), known_from(0)), (None, Some(1)));
+    fn special_timestamps_have_a_minimum_version() {
+        assert_eq!([-1, -2, -3, -4, -5, -6].map(min_version_for), [1, 1, 7, 8, 9, 11].map(Some));
+        assert_eq!((min_version_for(-7), min_version_for(0)), (None, Some(1)));
     }
 }

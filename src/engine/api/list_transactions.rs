@@ -1,13 +1,13 @@
 //! ListTransactions (key 66, versions 0 to 2): the transactional ids that a broker coordinates, filtered by state,
 //! producer, duration (KIP-994) and a regular expression for their names (KIP-1152).
 
-use crate::engine::api::{Caller, TransactionApi};
-use crate::engine::coordinator::Turn;
+use crate::engine::api::{RequestContext, TransactionApi};
+use crate::engine::coordinator::CoordinatorContext;
 use crate::engine::io::Ctx;
 use crate::engine::pattern;
-use crate::engine::txn::Transactions;
+use crate::engine::txn::TransactionCoordinators;
 use crate::engine::txn::metadata::{TransactionMetadata, TransactionStatus};
-use crate::engine::txn::shard::Shard;
+use crate::engine::txn::shard::TransactionShard;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use kafka_protocol::messages::list_transactions_response::TransactionState;
@@ -16,8 +16,14 @@ use kafka_protocol::protocol::StrBytes;
 
 /// Responds with all transactions that match the filters.
 impl TransactionApi for ListTransactionsRequest {
-    fn answer(txns: &mut Transactions, cx: &mut Ctx, _turn: &mut Turn, &Caller { token, .. }: &Caller, request: &Self) {
-        let response = match list(txns, cx.wall.0, request) {
+    fn handle(
+        txns: &mut TransactionCoordinators,
+        cx: &mut Ctx,
+        _context: &mut CoordinatorContext,
+        &RequestContext { token, .. }: &RequestContext,
+        request: &Self,
+    ) {
+        let response = match list_transactions(txns, cx.wall.0, request) {
             Ok(response) => response,
             Err(error) => ListTransactionsResponse::default().with_error_code(error.code()),
         };
@@ -25,21 +31,21 @@ impl TransactionApi for ListTransactionsRequest {
     }
 }
 
-fn list(
-    txns: &Transactions,
+fn list_transactions(
+    txns: &TransactionCoordinators,
     now_ms: i64,
     request: &ListTransactionsRequest,
 ) -> Result<ListTransactionsResponse, ErrorCode> {
-    if !txns.shards().all(Shard::is_active) {
+    if !txns.shards().all(TransactionShard::is_active) {
         return Err(ErrorCode::CoordinatorLoadInProgress);
     }
     let pattern = request.transactional_id_pattern.as_ref().filter(|pattern| !pattern.is_empty());
     let pattern = pattern.map(|pattern| pattern::compile(pattern)).transpose();
     let pattern = pattern.map_err(|_| ErrorCode::InvalidRegularExpression)?;
-    let known = |name: &StrBytes| TransactionStatus::from_name(name);
-    let unknown = request.state_filters.iter().filter(|name| known(name).is_none()).cloned().collect();
-    let states: Vec<TransactionStatus> = request.state_filters.iter().filter_map(known).collect();
-    let is_wanted = |id: &str, state: &TransactionMetadata| {
+    let parse_status = |name: &StrBytes| TransactionStatus::from_name(name);
+    let unknown = request.state_filters.iter().filter(|name| parse_status(name).is_none()).cloned().collect();
+    let states: Vec<TransactionStatus> = request.state_filters.iter().filter_map(parse_status).collect();
+    let matches_filters = |id: &str, state: &TransactionMetadata| {
         let of_state = request.state_filters.is_empty() || states.contains(&state.status);
         let producer = ProducerId(state.producer_id);
         let of_producer = request.producer_id_filters.is_empty() || request.producer_id_filters.contains(&producer);
@@ -48,12 +54,14 @@ fn list(
             request.duration_filter < 0 || now_ms.saturating_sub(state.started_at_ms) > request.duration_filter;
         of_state && of_producer && of_duration && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
     };
-    let found = txns.shards().flat_map(Shard::committed).filter(|(id, state)| is_wanted(id, state));
-    let told = found.map(|(id, state)| {
+    let found = txns.shards().flat_map(TransactionShard::committed).filter(|(id, state)| matches_filters(id, state));
+    let listed = found.map(|(id, state)| {
         TransactionState::default()
             .with_transactional_id(TransactionalId(StrBytes::from_string(id.to_string())))
             .with_producer_id(ProducerId(state.producer_id))
             .with_transaction_state(StrBytes::from_static_str(state.status.name()))
     });
-    Ok(ListTransactionsResponse::default().with_unknown_state_filters(unknown).with_transaction_states(told.collect()))
+    Ok(ListTransactionsResponse::default()
+        .with_unknown_state_filters(unknown)
+        .with_transaction_states(listed.collect()))
 }

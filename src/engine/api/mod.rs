@@ -2,7 +2,7 @@
 //!
 //! The table in `protocol/api.rs` assigns each API to a part of the broker: metadata, replicas, groups, transactions, share partitions or the
 //! controller.
-//! [`Broker::on_request`] is generated from it. Each part has a trait that its handlers implement, and a function in [`by`].
+//! [`Broker::on_request`] is generated from it. Each part has a trait that its handlers implement, and a function in [`dispatch`].
 
 pub mod add_offsets_to_txn;
 pub mod add_partitions_to_txn;
@@ -58,19 +58,19 @@ pub mod txn_offset_commit;
 pub mod visible;
 pub mod write_txn_markers;
 
-use crate::engine::access::login::Client;
+use crate::engine::access::login::ClientIdentity;
 use crate::engine::broker::Broker;
 use crate::engine::config::ClusterConfig;
-use crate::engine::controller::admin::AdminTurn;
+use crate::engine::controller::admin::AdminContext;
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::secrets;
-use crate::engine::coordinator::Turn;
-use crate::engine::group::Groups;
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::GroupCoordinators;
 use crate::engine::io::{Ctx, RequestToken};
 use crate::engine::quorum::Quorum;
-use crate::engine::replica::{ReplicaEnv, Replicas};
-use crate::engine::share::leader::Shares;
-use crate::engine::txn::Transactions;
+use crate::engine::replica::{ReplicaEnv, ReplicaManager};
+use crate::engine::share::leader::SharePartitionManager;
+use crate::engine::txn::TransactionCoordinators;
 use crate::protocol::api::for_each_api;
 use crate::protocol::codec::{Request, RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
@@ -79,20 +79,20 @@ use std::sync::Arc;
 
 /// The origin and the version of a request.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Caller {
+pub(in crate::engine) struct RequestContext {
     /// Identifies the request.
     pub token: RequestToken,
     pub connection: ConnectionId,
     pub header: RequestHeader,
     /// The client, if its access is limited.
-    pub client: Option<Arc<Client>>,
+    pub client: Option<Arc<ClientIdentity>>,
     /// The client, if it uses a secured listener, whatever its rights are.
-    pub login: Option<Arc<Client>>,
+    pub login: Option<Arc<ClientIdentity>>,
 }
 
 /// What every broker knows about the cluster.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::engine) struct Known<'a> {
+pub(in crate::engine) struct MetadataView<'a> {
     /// The metadata that it has applied.
     pub image: &'a MetadataImage,
     /// The configuration that all brokers share.
@@ -105,107 +105,135 @@ pub(in crate::engine) struct Known<'a> {
 
 /// A request that every broker answers from its metadata.
 pub(in crate::engine) trait ImageApi {
-    fn answer(known: &Known, header: &RequestHeader, request: &Self) -> Response;
+    fn handle(view: &MetadataView, header: &RequestHeader, request: &Self) -> Response;
 }
 
 /// A request that the replicas on a broker answer, at once or later.
 pub(in crate::engine) trait ReplicaApi {
-    fn answer(replicas: &mut Replicas, cx: &mut Ctx, env: &ReplicaEnv, caller: &Caller, request: &Self);
+    fn handle(replicas: &mut ReplicaManager, cx: &mut Ctx, env: &ReplicaEnv, caller: &RequestContext, request: &Self);
 }
 
 /// A request that group coordinators answer, at once or later.
 pub(in crate::engine) trait GroupApi {
-    fn answer(groups: &mut Groups, cx: &mut Ctx, turn: &mut Turn, caller: &Caller, request: &Self);
+    fn handle(
+        groups: &mut GroupCoordinators,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        caller: &RequestContext,
+        request: &Self,
+    );
 }
 
 /// A request that transaction coordinators answer, at once or later.
 pub(in crate::engine) trait TransactionApi {
-    fn answer(txns: &mut Transactions, cx: &mut Ctx, turn: &mut Turn, caller: &Caller, request: &Self);
+    fn handle(
+        txns: &mut TransactionCoordinators,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        caller: &RequestContext,
+        request: &Self,
+    );
 }
 
 /// A request that the leaders of share partitions answer, at once or later.
 pub(in crate::engine) trait ShareApi {
-    fn answer(shares: &mut Shares, cx: &mut Ctx, turn: &mut Turn, caller: &Caller, request: &Self);
+    fn handle(
+        shares: &mut SharePartitionManager,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        caller: &RequestContext,
+        request: &Self,
+    );
 }
 
 /// A request that needs several parts of a broker.
 pub(in crate::engine) trait BrokerApi {
-    fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self);
+    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self);
 }
 
 /// A request that the controller's broker answers, whichever broker gets it.
 pub(in crate::engine) trait AdminApi {
     /// The response with an error in every part, for a version.
-    fn refusal(&self, version: i16, error: ErrorCode) -> Response;
+    fn error_response(&self, version: i16, error: ErrorCode) -> Response;
 }
 
 /// An admin request that the active controller decides.
 pub(in crate::engine) trait ControllerApi: AdminApi {
     /// The checks of the receiving broker before it forwards the request.
-    fn refuse(&self, _known: &Known, _caller: &Caller) -> Option<Response> {
+    fn validate_on_broker(&self, _view: &MetadataView, _caller: &RequestContext) -> Option<Response> {
         None
     }
     /// Decides the request. The response waits until the records are committed.
-    fn decide(&self, turn: &mut AdminTurn) -> Response;
+    fn decide(&self, context: &mut AdminContext) -> Response;
 }
 
 /// An admin request that the leader of the metadata quorum answers at once.
 pub(in crate::engine) trait QuorumApi: AdminApi {
-    fn answer(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response;
+    fn handle(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response;
 }
 
 /// One function for each part in the API table.
-mod by {
+mod dispatch {
     use super::{
-        BrokerApi, Caller, ControllerApi, GroupApi, ImageApi, QuorumApi, ReplicaApi, ShareApi, TransactionApi,
+        BrokerApi, ControllerApi, GroupApi, ImageApi, QuorumApi, ReplicaApi, RequestContext, ShareApi, TransactionApi,
     };
     use crate::engine::api::raft_voters::VotersApi;
     use crate::engine::broker::Broker;
     use crate::engine::io::Ctx;
     use crate::protocol::codec::AdminRequest;
 
-    pub fn image<R: ImageApi>(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: R) {
-        let response = R::answer(&broker.known(), &caller.header, &request);
+    pub fn image<R: ImageApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+        let response = R::handle(&broker.metadata_view(), &caller.header, &request);
         cx.respond(caller.token, response);
     }
 
-    pub fn replicas<R: ReplicaApi>(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: R) {
-        broker.with_replicas(cx, |replicas, cx, rpc, env| replicas.answer(cx, rpc, env, &caller, &request));
+    pub fn replicas<R: ReplicaApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+        broker.with_replicas(cx, |replicas, cx, rpc, env| replicas.handle_request(cx, rpc, env, &caller, &request));
     }
 
-    pub fn groups<R: GroupApi>(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: R) {
-        broker.with_groups(cx, |groups, cx, turn| R::answer(groups, cx, turn, &caller, &request));
+    pub fn groups<R: GroupApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+        broker.with_groups(cx, |groups, cx, context| R::handle(groups, cx, context, &caller, &request));
     }
 
-    pub fn transactions<R: TransactionApi>(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: R) {
-        broker.with_txns(cx, |txns, cx, turn| R::answer(txns, cx, turn, &caller, &request));
+    pub fn transactions<R: TransactionApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+        broker.with_txns(cx, |txns, cx, context| R::handle(txns, cx, context, &caller, &request));
     }
 
-    pub fn shares<R: ShareApi>(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: R) {
-        broker.with_shares(cx, |shares, cx, turn| R::answer(shares, cx, turn, &caller, &request));
+    pub fn shares<R: ShareApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+        broker.with_shares(cx, |shares, cx, context| R::handle(shares, cx, context, &caller, &request));
     }
 
-    pub fn broker<R: BrokerApi>(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: R) {
-        R::answer(broker, cx, caller, request);
+    pub fn broker<R: BrokerApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+        R::handle(broker, cx, caller, request);
     }
 
     pub fn controller<R: ControllerApi + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
-        caller: Caller,
+        caller: RequestContext,
         request: R,
     ) {
-        match request.refuse(&broker.known(), &caller) {
-            Some(refusal) => cx.respond(caller.token, refusal),
+        match request.validate_on_broker(&broker.metadata_view(), &caller) {
+            Some(response) => cx.respond(caller.token, response),
             None => broker.forward(cx, caller, request.into()),
         }
     }
 
-    pub fn quorum<R: QuorumApi + Into<AdminRequest>>(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: R) {
+    pub fn quorum<R: QuorumApi + Into<AdminRequest>>(
+        broker: &mut Broker,
+        cx: &mut Ctx,
+        caller: RequestContext,
+        request: R,
+    ) {
         broker.forward(cx, caller, request.into());
     }
 
-    pub fn voters<R: VotersApi + Into<AdminRequest>>(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: R) {
+    pub fn voters<R: VotersApi + Into<AdminRequest>>(
+        broker: &mut Broker,
+        cx: &mut Ctx,
+        caller: RequestContext,
+        request: R,
+    ) {
         broker.forward(cx, caller, request.into());
     }
 }
@@ -214,9 +242,9 @@ macro_rules! define_routes {
     ($($name:ident = $key:literal, $min:literal, $max:literal, $by:ident, $request:ident, $response:ident;)*) => {
         impl Broker {
             /// Passes a client's request to the part that answers it. Removes secrets first.
-            pub(in crate::engine) fn on_request(&mut self, cx: &mut Ctx, caller: Caller, request: Request) {
-                let request = secrets::hidden(&request).unwrap_or(request);
-                match request { $(Request::$name(request) => by::$by(self, cx, caller, request),)* }
+            pub(in crate::engine) fn on_request(&mut self, cx: &mut Ctx, caller: RequestContext, request: Request) {
+                let request = secrets::strip_secrets(&request).unwrap_or(request);
+                match request { $(Request::$name(request) => dispatch::$by(self, cx, caller, request),)* }
             }
         }
     };
@@ -225,8 +253,8 @@ for_each_api!(define_routes);
 
 impl Broker {
     /// What this broker knows about the cluster.
-    pub(in crate::engine) fn known(&self) -> Known<'_> {
+    pub(in crate::engine) fn metadata_view(&self) -> MetadataView<'_> {
         let controller = self.controller_id();
-        Known { image: &self.image, config: &self.config.cluster, broker: self.config.broker, controller }
+        MetadataView { image: &self.image, config: &self.config.cluster, broker: self.config.broker, controller }
     }
 }

@@ -1,15 +1,15 @@
 //! OffsetCommit (key 8, versions 2 to 10): commits the offsets of a group. The response is sent when every in-sync
 //! replica has them. From version 10 on topics are identified by id.
 
-use crate::engine::api::visible::topic_of_offsets;
-use crate::engine::api::{Caller, GroupApi};
+use crate::engine::api::visible::resolve_offsets_topic;
+use crate::engine::api::{GroupApi, RequestContext};
 use crate::engine::controller::image::{MetadataImage, TopicImage};
-use crate::engine::coordinator::Turn;
+use crate::engine::coordinator::CoordinatorContext;
 use crate::engine::group::classic::GroupState;
-use crate::engine::group::offsets::{Committer, may_commit};
+use crate::engine::group::offsets::{Committer, validate_commit};
 use crate::engine::group::record::{CommittedOffset, GroupRecord};
-use crate::engine::group::shard::Shard;
-use crate::engine::group::{After, Groups, Outcome};
+use crate::engine::group::shard::GroupShard;
+use crate::engine::group::{GroupCoordinators, GroupFollowUp, GroupOutcome};
 use crate::engine::io::{Ctx, RequestToken};
 use crate::engine::mutant::Mutant;
 use crate::protocol::codec::Response;
@@ -21,11 +21,11 @@ use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use std::sync::Arc;
 
 impl GroupApi for OffsetCommitRequest {
-    fn answer(
-        groups: &mut Groups,
+    fn handle(
+        groups: &mut GroupCoordinators,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        &Caller { token, ref header, .. }: &Caller,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
         let committer = Committer {
@@ -34,48 +34,52 @@ impl GroupApi for OffsetCommitRequest {
             generation: request.generation_id_or_member_epoch,
             version: header.version,
         };
-        let committed = groups.with_shard(cx, turn, &request.group_id, |shard, cx, turn, group| {
-            commit(shard, cx, turn, group, token, &committer, request)
+        let result = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+            commit_offsets(shard, cx, context, group, token, &committer, request)
         });
-        if let Err(error) = committed.flatten() {
-            cx.respond(token, Response::OffsetCommit(refused(turn.env.image, header.version, request, error)));
+        if let Err(error) = result.flatten() {
+            cx.respond(
+                token,
+                Response::OffsetCommit(error_response(context.env.image, header.version, request, error)),
+            );
         }
     }
 }
 
-fn commit(
-    shard: &mut Shard,
+fn commit_offsets(
+    shard: &mut GroupShard,
     cx: &mut Ctx,
-    turn: &mut Turn,
+    context: &mut CoordinatorContext,
     group: &Arc<str>,
     token: RequestToken,
     committer: &Committer,
     request: &OffsetCommitRequest,
 ) -> Result<(), ErrorCode> {
-    let (image, version) = (turn.env.image, committer.version);
-    let asked = request.topics.iter().map(|topic| (topic, topic_of_offsets(image, version, &topic.name)));
-    let asked: Vec<(&OffsetCommitRequestTopic, Result<&TopicImage, ErrorCode>)> = asked.collect();
-    let places = asked.iter().filter_map(|(topic, found)| Some((&topic.partitions, found.ok()?.id)));
-    let places = places.flat_map(|(partitions, id)| partitions.iter().map(move |one| (id, one.partition_index)));
-    let checked = may_commit(shard, group, committer, false, places);
-    if !cx.has(Mutant::OldGenerationCommits) {
+    let (image, version) = (context.env.image, committer.version);
+    let requested = request.topics.iter().map(|topic| (topic, resolve_offsets_topic(image, version, &topic.name)));
+    let requested: Vec<(&OffsetCommitRequestTopic, Result<&TopicImage, ErrorCode>)> = requested.collect();
+    let partition_ids = requested.iter().filter_map(|(topic, found)| Some((&topic.partitions, found.ok()?.id)));
+    let partition_ids =
+        partition_ids.flat_map(|(partitions, id)| partitions.iter().map(move |one| (id, one.partition_index)));
+    let checked = validate_commit(shard, group, committer, false, partition_ids);
+    if !cx.has_mutant(Mutant::OldGenerationCommits) {
         checked?;
     }
     // A commit restarts the member's session.
-    shard.with_group(cx, turn, group, |group, at, _| {
+    shard.with_group(cx, context, group, |group, at, _| {
         if matches!(group.state(), GroupState::Stable | GroupState::PreparingRebalance) {
-            group.show(&committer.member, at.now);
+            group.renew_session(&committer.member, at.now);
         }
     });
     let mut records = Vec::new();
     let mut response = OffsetCommitResponse::default();
-    for (topic, found) in asked {
-        let mut answer = OffsetCommitResponseTopic::default().with_name(topic.name.clone());
+    for (topic, found) in requested {
+        let mut result = OffsetCommitResponseTopic::default().with_name(topic.name.clone());
         let name: Arc<str> = Arc::from(found.map_or("", |found| found.name.as_str()));
         let id = found.map_or(TopicId::NONE, |found| found.id);
         for partition in &topic.partitions {
             let checked = found.and_then(|found| match found.partitions.contains_key(&partition.partition_index) {
-                true => check_metadata(partition, turn.env.config.offset_metadata_max_bytes),
+                true => check_metadata(partition, context.env.config.offset_metadata_max_bytes),
                 false => Err(ErrorCode::UnknownTopicOrPartition),
             });
             if checked.is_ok() {
@@ -83,28 +87,28 @@ fn commit(
                     group: Arc::clone(group),
                     topic: Arc::clone(&name),
                     partition: partition.partition_index,
-                    value: Some(committed(id, partition, cx.wall.0, request.retention_time_ms)),
+                    value: Some(committed_offset(id, partition, cx.wall.0, request.retention_time_ms)),
                 });
             }
-            answer.partitions.push(
+            result.partitions.push(
                 OffsetCommitResponsePartition::default()
                     .with_partition_index(partition.partition_index)
                     .with_error_code(checked.err().unwrap_or(ErrorCode::None).code()),
             );
         }
-        response.topics.push(answer);
+        response.topics.push(result);
     }
-    let after = vec![After::Answer { token, answer: response.into() }];
-    shard.carry_out(cx, turn, Outcome { records, after, ..Outcome::default() });
+    let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+    shard.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
     Ok(())
 }
 
-fn check_metadata(partition: &OffsetCommitRequestPartition, most: usize) -> Result<(), ErrorCode> {
+fn check_metadata(partition: &OffsetCommitRequestPartition, max_bytes: usize) -> Result<(), ErrorCode> {
     let size = partition.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
-    if size > most { Err(ErrorCode::OffsetMetadataTooLarge) } else { Ok(()) }
+    if size > max_bytes { Err(ErrorCode::OffsetMetadataTooLarge) } else { Ok(()) }
 }
 
-fn committed(
+fn committed_offset(
     topic_id: TopicId,
     partition: &OffsetCommitRequestPartition,
     wall_ms: i64,
@@ -121,14 +125,14 @@ fn committed(
 }
 
 /// Each partition has the error, but those that do not exist have their own: no other coordinator or generation would help.
-fn refused(
+fn error_response(
     image: &MetadataImage,
     version: i16,
     request: &OffsetCommitRequest,
     error: ErrorCode,
 ) -> OffsetCommitResponse {
     let topics = request.topics.iter().map(|topic| {
-        let found = topic_of_offsets(image, version, &topic.name);
+        let found = resolve_offsets_topic(image, version, &topic.name);
         let partition = |partition: &OffsetCommitRequestPartition| {
             let error = match found {
                 Ok(found) if found.partitions.contains_key(&partition.partition_index) => error,

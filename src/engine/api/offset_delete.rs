@@ -1,11 +1,11 @@
 //! OffsetDelete (key 47, version 0, KIP-496): deletes the committed offsets of topics that no member of the group
 //! subscribes to.
 
-use crate::engine::api::{Caller, GroupApi};
-use crate::engine::coordinator::Turn;
-use crate::engine::group::offsets::{check_delete, tombstone};
-use crate::engine::group::shard::Shard;
-use crate::engine::group::{After, Groups, Outcome};
+use crate::engine::api::{GroupApi, RequestContext};
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::offsets::{tombstone, validate_offset_delete};
+use crate::engine::group::shard::GroupShard;
+use crate::engine::group::{GroupCoordinators, GroupFollowUp, GroupOutcome};
 use crate::engine::io::Ctx;
 use crate::protocol::error::ErrorCode;
 use kafka_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
@@ -14,14 +14,20 @@ use std::sync::Arc;
 
 /// Deletes offsets, and responds when that is committed.
 impl GroupApi for OffsetDeleteRequest {
-    fn answer(groups: &mut Groups, cx: &mut Ctx, turn: &mut Turn, &Caller { token, .. }: &Caller, request: &Self) {
+    fn handle(
+        groups: &mut GroupCoordinators,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, .. }: &RequestContext,
+        request: &Self,
+    ) {
         let decided = if request.group_id.is_empty() {
             Err(ErrorCode::InvalidGroupId)
         } else {
-            let decided = groups.with_shard(cx, turn, &request.group_id, |shard, cx, turn, group| {
-                let (mut outcome, response) = decide(shard, turn, group, request)?;
-                outcome.after.push(After::Answer { token, answer: response.into() });
-                shard.carry_out(cx, turn, outcome);
+            let decided = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+                let (mut outcome, response) = delete_offsets(shard, context, group, request)?;
+                outcome.follow_ups.push(GroupFollowUp::Respond { token, response: response.into() });
+                shard.apply_outcome(cx, context, outcome);
                 Ok(())
             });
             decided.flatten()
@@ -32,23 +38,23 @@ impl GroupApi for OffsetDeleteRequest {
     }
 }
 
-fn decide(
-    shard: &Shard,
-    turn: &Turn,
+fn delete_offsets(
+    shard: &GroupShard,
+    context: &CoordinatorContext,
     group: &Arc<str>,
     request: &OffsetDeleteRequest,
-) -> Result<(Outcome, OffsetDeleteResponse), ErrorCode> {
+) -> Result<(GroupOutcome, OffsetDeleteResponse), ErrorCode> {
     let streams = shard.streams_group(group);
     if shard.group(group).is_none() && shard.consumer_group(group).is_none() && streams.is_none() {
         return Err(ErrorCode::GroupIdNotFound);
     }
     let image = shard.appended().group(group);
-    let mut outcome = Outcome::default();
+    let mut outcome = GroupOutcome::default();
     let mut response = OffsetDeleteResponse::default();
     for topic in &request.topics {
         let name: Arc<str> = Arc::from(topic.name.as_str());
         let checked = match (shard.group(group), shard.consumer_group(group)) {
-            (Some(classic), _) => check_delete(classic, &name),
+            (Some(classic), _) => validate_offset_delete(classic, &name),
             (None, Some(consumers)) if consumers.is_subscribed_to(&name) => Err(ErrorCode::GroupSubscribedToTopic),
             (None, Some(_)) => Ok(()),
             (None, None) if streams.is_some_and(|streams| streams.is_subscribed_to(&name)) => {
@@ -60,28 +66,28 @@ fn decide(
             Err(ErrorCode::NonEmptyGroup) => return Err(ErrorCode::NonEmptyGroup),
             checked => checked.err(),
         };
-        let known = turn.env.image.topic_by_name(&name);
-        let mut answer = OffsetDeleteResponseTopic::default().with_name(topic.name.clone());
+        let metadata = context.env.image.topic_by_name(&name);
+        let mut result = OffsetDeleteResponseTopic::default().with_name(topic.name.clone());
         for partition in &topic.partitions {
             let number = partition.partition_index;
-            let refused = match known {
+            let refused = match metadata {
                 Some(topic) if topic.partitions.contains_key(&number) => refused,
                 _ => Some(ErrorCode::UnknownTopicOrPartition),
             };
-            let is_there = || {
+            let exists = || {
                 image.is_some_and(|image| image.offset(&name, number).is_some())
                     || shard.appended().is_unstable(group, &name, number)
             };
-            if refused.is_none() && is_there() {
+            if refused.is_none() && exists() {
                 outcome.records.push(tombstone(group, &name, number));
             }
-            answer.partitions.push(
+            result.partitions.push(
                 OffsetDeleteResponsePartition::default()
                     .with_partition_index(number)
                     .with_error_code(refused.unwrap_or(ErrorCode::None).code()),
             );
         }
-        response.topics.push(answer);
+        response.topics.push(result);
     }
     Ok((outcome, response))
 }

@@ -1,9 +1,9 @@
 //! OffsetForLeaderEpoch (key 23, versions 2 to 4): the end offset of a leader epoch (KIP-101, KIP-279, KIP-320), for
 //! consumers that check whether their records were truncated. Followers get it with their fetches (KIP-595).
 
-use crate::engine::api::{Caller, ReplicaApi};
+use crate::engine::api::{ReplicaApi, RequestContext};
 use crate::engine::io::Ctx;
-use crate::engine::replica::{Access, ReplicaEnv, Replicas, resolve_topic};
+use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{EpochEnd, PartitionId};
@@ -13,24 +13,31 @@ use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpoch
 
 /// Responds with the largest epoch that is not above the requested one, and its end offset.
 impl ReplicaApi for OffsetForLeaderEpochRequest {
-    fn answer(replicas: &mut Replicas, cx: &mut Ctx, env: &ReplicaEnv, &Caller { token, .. }: &Caller, request: &Self) {
+    fn handle(
+        replicas: &mut ReplicaManager,
+        cx: &mut Ctx,
+        env: &ReplicaEnv,
+        &RequestContext { token, .. }: &RequestContext,
+        request: &Self,
+    ) {
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {
             let found = resolve_topic(env.image, &topic.topic, uuid::Uuid::nil());
-            let answer = |wanted: &OffsetForLeaderPartition| {
-                let outcome = found
-                    .and_then(|topic| end_of_epoch(replicas, env, PartitionId::new(topic, wanted.partition), wanted));
+            let partition_result = |requested: &OffsetForLeaderPartition| {
+                let outcome = found.and_then(|topic| {
+                    end_of_epoch(replicas, env, PartitionId::new(topic, requested.partition), requested)
+                });
                 let (error, end) = match outcome {
                     Ok(end) => (ErrorCode::None, end),
                     Err(error) => (error, EpochEnd { epoch: -1, end_offset: -1 }),
                 };
                 EpochEndOffset::default()
                     .with_error_code(error.code())
-                    .with_partition(wanted.partition)
+                    .with_partition(requested.partition)
                     .with_leader_epoch(end.epoch)
                     .with_end_offset(end.end_offset)
             };
-            let partitions = topic.partitions.iter().map(answer).collect();
+            let partitions = topic.partitions.iter().map(partition_result).collect();
             topics.push(
                 OffsetForLeaderTopicResult::default().with_topic(topic.topic.clone()).with_partitions(partitions),
             );
@@ -40,11 +47,11 @@ impl ReplicaApi for OffsetForLeaderEpochRequest {
 }
 
 fn end_of_epoch(
-    replicas: &Replicas,
+    replicas: &ReplicaManager,
     env: &ReplicaEnv,
     id: PartitionId,
-    wanted: &OffsetForLeaderPartition,
+    requested: &OffsetForLeaderPartition,
 ) -> Result<EpochEnd, ErrorCode> {
-    let replica = replicas.find(env, id, wanted.current_leader_epoch, Access::Leader)?;
-    Ok(replica.log.epoch_end(wanted.leader_epoch))
+    let replica = replicas.find_replica(env, id, requested.current_leader_epoch, ReplicaAccess::Leader)?;
+    Ok(replica.log.epoch_end(requested.leader_epoch))
 }

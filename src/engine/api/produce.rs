@@ -7,18 +7,18 @@
 //!
 //! Deviations from Kafka, besides those of `docs/compatibility.md`: with acks=1 a request waits for the local disk
 //! regardless of its timeout. A batch that follows a batch of the same producer that was just refused with a retriable
-//! error gets the same error, instead of OUT_OF_ORDER_SEQUENCE_NUMBER (`replica/refused.rs`).
+//! error gets the same error, instead of OUT_OF_ORDER_SEQUENCE_NUMBER (`replica/rejected_batches.rs`).
 
-use crate::engine::api::{BrokerApi, Caller};
+use crate::engine::api::{BrokerApi, RequestContext};
 use crate::engine::broker::Broker;
 use crate::engine::io::{Ctx, Effect};
 use crate::engine::log::RecordError;
 use crate::engine::mutant::Mutant;
-use crate::engine::replica::append::{Refusal, Terms, Written};
-use crate::engine::replica::purgatory::{Draft, ParkedPartition, WaitFor, set_error};
-use crate::engine::replica::verified::Verified;
-use crate::engine::replica::{ReplicaEnv, Replicas, resolve_topic};
-use crate::engine::txn::verification::{Held, HeldRequest};
+use crate::engine::replica::append::{ClientAppendInfo, ProduceError, ProduceParams};
+use crate::engine::replica::purgatory::{ParkedPartition, PendingResponse, WaitFor, set_error};
+use crate::engine::replica::verification::VerificationResults;
+use crate::engine::replica::{ReplicaEnv, ReplicaManager, resolve_topic};
+use crate::engine::txn::verification::{DeferredRequest, TransactionalRequest};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{PartitionId, TopicId};
 use kafka_protocol::messages::produce_response::{
@@ -31,8 +31,8 @@ use kafka_protocol::protocol::StrBytes;
 const IDS_FROM: i16 = 13;
 
 impl BrokerApi for ProduceRequest {
-    fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self) {
-        broker.carry_out_verified(cx, Held { caller, request: HeldRequest::Produce(request) });
+    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
+        broker.verify_and_execute(cx, DeferredRequest { caller, request: TransactionalRequest::Produce(request) });
     }
 }
 
@@ -40,45 +40,46 @@ impl BrokerApi for ProduceRequest {
 pub(in crate::engine) fn write_verified(
     broker: &mut Broker,
     cx: &mut Ctx,
-    caller: &Caller,
+    caller: &RequestContext,
     request: ProduceRequest,
-    verified: &Verified,
+    verified: &VerificationResults,
 ) {
     broker.with_replicas(cx, |replicas, cx, rpc, env| {
-        replicas.turn(cx, rpc, env, |replicas, cx| write(replicas, cx, env, caller, request, verified));
+        replicas.run_step(cx, rpc, env, |replicas, cx| append_records(replicas, cx, env, caller, request, verified));
     });
 }
 
 /// Writes records, and responds when the requested acks are reached.
-pub(in crate::engine) fn write(
-    replicas: &mut Replicas,
+pub(in crate::engine) fn append_records(
+    replicas: &mut ReplicaManager,
     cx: &mut Ctx,
     env: &ReplicaEnv,
-    &Caller { token, connection, ref header, .. }: &Caller,
+    &RequestContext { token, connection, ref header, .. }: &RequestContext,
     request: ProduceRequest,
-    verified: &Verified,
+    verified: &VerificationResults,
 ) {
     let acks = request.acks;
-    let terms = Terms { acks, version: header.version, has_transactional_id: request.transactional_id.is_some() };
-    let mut draft = Draft::Produce(ProduceResponse::default());
-    let mut places = Vec::new();
+    let terms =
+        ProduceParams { acks, version: header.version, has_transactional_id: request.transactional_id.is_some() };
+    let mut draft = PendingResponse::Produce(ProduceResponse::default());
+    let mut parked = Vec::new();
     let mut has_failed = false;
     for (topic_at, topic) in request.topic_data.into_iter().enumerate() {
         let found = resolve_topic(env.image, &topic.name, topic.topic_id);
         // An id of zeros is unknown too.
         let found = found.map_err(|error| if header.version >= IDS_FROM { ErrorCode::UnknownTopicId } else { error });
-        let shell = TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.topic_id);
-        add_topic(&mut draft, shell);
+        let topic_response = TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.topic_id);
+        add_topic(&mut draft, topic_response);
         for (partition_at, data) in topic.partition_data.into_iter().enumerate() {
             let at = (topic_at, partition_at);
             let id = PartitionId::new(found.unwrap_or(TopicId::NONE), data.index);
-            let outcome = found.map_err(Refusal::of).and_then(|_| {
-                let vouched = verified.get(&id).copied().transpose();
-                replicas.append_from_client(cx, env, id, data.records.as_ref(), terms, vouched)
+            let outcome = found.map_err(ProduceError::from_code).and_then(|_| {
+                let guard = verified.get(&id).copied().transpose();
+                replicas.append_from_client(cx, env, id, data.records.as_ref(), terms, guard)
             });
-            let place = fill(&mut draft, at, env, id, acks, outcome);
-            has_failed |= place.is_err();
-            places.extend(place.ok().flatten());
+            let waiting = add_partition_result(&mut draft, at, env, id, acks, outcome);
+            has_failed |= waiting.is_err();
+            parked.extend(waiting.ok().flatten());
         }
     }
     if acks == 0 {
@@ -90,53 +91,53 @@ pub(in crate::engine) fn write(
         return;
     }
     let deadline = (acks != 1).then(|| cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0)));
-    let waits: Vec<PartitionId> = places.iter().map(|place: &ParkedPartition| place.partition).collect();
-    if replicas.park(cx, token, connection, deadline, draft, places).is_some() {
+    let waits: Vec<PartitionId> = parked.iter().map(|waiting: &ParkedPartition| waiting.partition).collect();
+    if replicas.park(cx, token, connection, deadline, draft, parked).is_some() {
         for id in waits {
             // The records may already be persisted, if they are duplicates.
-            replicas.finish_persisted(cx, env, id);
-            replicas.finish_replicated(cx, env, id);
+            replicas.complete_persisted_waits(cx, env, id);
+            replicas.complete_replicated_waits(cx, env, id);
         }
     }
 }
 
-fn on_wire(error: RecordError) -> BatchIndexAndErrorMessage {
+fn record_error_to_wire(error: RecordError) -> BatchIndexAndErrorMessage {
     BatchIndexAndErrorMessage::default()
         .with_batch_index(error.batch_index)
         .with_batch_index_error_message(Some(StrBytes::from_string(error.message)))
 }
 
-fn add_topic(draft: &mut Draft, topic: TopicProduceResponse) {
-    if let Draft::Produce(response) = draft {
+fn add_topic(draft: &mut PendingResponse, topic: TopicProduceResponse) {
+    if let PendingResponse::Produce(response) = draft {
         response.responses.push(topic);
     }
 }
 
 /// Stores a partition's result. Returns what it waits for, if it waits.
-fn fill(
-    draft: &mut Draft,
+fn add_partition_result(
+    draft: &mut PendingResponse,
     at: (usize, usize),
     env: &ReplicaEnv,
     id: PartitionId,
     acks: i16,
-    outcome: Result<Written, Refusal>,
+    outcome: Result<ClientAppendInfo, ProduceError>,
 ) -> Result<Option<ParkedPartition>, ()> {
-    let mut answer = PartitionProduceResponse::default()
+    let mut result = PartitionProduceResponse::default()
         .with_index(id.partition)
         .with_base_offset(-1)
         .with_log_append_time_ms(-1)
         .with_log_start_offset(-1);
-    let mut refused = None;
-    let mut place = None;
+    let mut error_code = None;
+    let mut waiting = None;
     match outcome {
         Ok(written) => {
-            answer.base_offset = written.first_offset;
-            answer.log_append_time_ms = written.log_append_time_ms;
-            answer.log_start_offset = written.log_start;
-            let is_leader_enough = acks == 1 || env.config.has(Mutant::AckBeforeIsr);
+            result.base_offset = written.first_offset;
+            result.log_append_time_ms = written.log_append_time_ms;
+            result.log_start_offset = written.log_start;
+            let is_leader_enough = acks == 1 || env.config.has_mutant(Mutant::AckBeforeIsr);
             let wait_for = if is_leader_enough { WaitFor::Persisted } else { WaitFor::Replicated };
-            let waits = !(written.is_duplicate && env.config.has(Mutant::DuplicateAckedAtOnce));
-            place = (acks != 0 && waits).then_some(ParkedPartition {
+            let waits = !(written.is_duplicate && env.config.has_mutant(Mutant::DuplicateAckedAtOnce));
+            waiting = (acks != 0 && waits).then_some(ParkedPartition {
                 at,
                 partition: id,
                 offset: written.next_offset,
@@ -144,21 +145,21 @@ fn fill(
                 is_done: false,
             });
         }
-        Err(refusal) => {
-            answer.log_start_offset = refusal.log_start;
-            answer.error_message = refusal.message.map(StrBytes::from_string);
-            answer.record_errors = refusal.records.into_iter().map(on_wire).collect();
-            refused = Some(refusal.code);
+        Err(error) => {
+            result.log_start_offset = error.log_start;
+            result.error_message = error.message.map(StrBytes::from_string);
+            result.record_errors = error.record_errors.into_iter().map(record_error_to_wire).collect();
+            error_code = Some(error.code);
         }
     }
-    if let Draft::Produce(response) = draft {
-        response.responses[at.0].partition_responses.push(answer);
+    if let PendingResponse::Produce(response) = draft {
+        response.responses[at.0].partition_responses.push(result);
     }
-    match refused {
+    match error_code {
         Some(code) => {
             set_error(draft, at, code, env.image, id);
             Err(())
         }
-        None => Ok(place),
+        None => Ok(waiting),
     }
 }

@@ -7,7 +7,7 @@
 //! A leader that is to be removed first hands over the leadership, and the next leader handles the request. In Kafka it
 //! leads until the change is committed.
 
-use crate::engine::active::{Answer, Asker};
+use crate::engine::active_controller::{ReadyResponse, RequestOrigin};
 use crate::engine::api::AdminApi;
 use crate::engine::broker::Broker;
 use crate::engine::io::Ctx;
@@ -28,9 +28,9 @@ pub(in crate::engine) trait VotersApi: AdminApi {
     ///
     /// # Errors
     /// If the change is invalid, or not possible now.
-    fn change(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError>;
+    fn apply(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError>;
     /// The response.
-    fn told(error: ErrorCode, message: Option<StrBytes>) -> Response;
+    fn build_response(error: ErrorCode, message: Option<StrBytes>) -> Response;
 }
 
 impl VotersApi for AddRaftVoterRequest {
@@ -38,11 +38,11 @@ impl VotersApi for AddRaftVoterRequest {
         self.cluster_id.as_deref()
     }
 
-    fn change(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError> {
+    fn apply(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError> {
         quorum.add_voter(cx, BrokerId(self.voter_id), DirectoryId(self.voter_directory_id))
     }
 
-    fn told(error: ErrorCode, message: Option<StrBytes>) -> Response {
+    fn build_response(error: ErrorCode, message: Option<StrBytes>) -> Response {
         AddRaftVoterResponse::default().with_error_code(error.code()).with_error_message(message).into()
     }
 }
@@ -52,17 +52,17 @@ impl VotersApi for RemoveRaftVoterRequest {
         self.cluster_id.as_deref()
     }
 
-    fn change(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError> {
+    fn apply(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError> {
         quorum.remove_voter(cx, BrokerId(self.voter_id), DirectoryId(self.voter_directory_id))
     }
 
-    fn told(error: ErrorCode, message: Option<StrBytes>) -> Response {
+    fn build_response(error: ErrorCode, message: Option<StrBytes>) -> Response {
         RemoveRaftVoterResponse::default().with_error_code(error.code()).with_error_message(message).into()
     }
 }
 
 /// The error code for a refused change.
-fn code(error: VoterChangeError) -> ErrorCode {
+fn error_code(error: VoterChangeError) -> ErrorCode {
     match error {
         VoterChangeError::NotLeader => ErrorCode::NotLeaderOrFollower,
         VoterChangeError::NoChange => ErrorCode::DuplicateVoter,
@@ -72,30 +72,34 @@ fn code(error: VoterChangeError) -> ErrorCode {
         VoterChangeError::NotCommitted
         | VoterChangeError::NotCaughtUp
         | VoterChangeError::NoIntactMajority
-        | VoterChangeError::Leads => ErrorCode::RequestTimedOut,
+        | VoterChangeError::IsLeader => ErrorCode::RequestTimedOut,
     }
 }
 
 impl Broker {
     /// Changes the voters, as the leader of the quorum.
-    pub(super) fn change_voters<R: VotersApi>(&mut self, cx: &mut Ctx, asker: Asker, request: &R) {
-        if request.cluster_id().is_some_and(|asked| asked != self.config.cluster.cluster_id) {
+    pub(super) fn change_voters<R: VotersApi>(&mut self, cx: &mut Ctx, origin: RequestOrigin, request: &R) {
+        if request.cluster_id().is_some_and(|requested| requested != self.config.cluster.cluster_id) {
             let message = StrBytes::from_static_str("The request is for another cluster.");
-            return self.answer_admin(cx, asker, R::told(ErrorCode::InconsistentClusterId, Some(message)));
+            return self.send_admin_response(
+                cx,
+                origin,
+                R::build_response(ErrorCode::InconsistentClusterId, Some(message)),
+            );
         }
-        match request.change(&mut self.quorum, cx) {
+        match request.apply(&mut self.quorum, cx) {
             Ok(offset) => {
                 if let Some(controller) = &mut self.controller {
-                    controller.hold(offset + 1, asker, R::told(ErrorCode::None, None));
+                    controller.defer_response(offset + 1, origin, R::build_response(ErrorCode::None, None));
                 }
             }
-            Err(VoterChangeError::Leads) => {
-                self.quorum.hand_over(cx, &mut self.rpc);
-                self.deliver(cx, Answer { asker, reply: None });
+            Err(VoterChangeError::IsLeader) => {
+                self.quorum.hand_over_leadership(cx, &mut self.rpc);
+                self.deliver_controller_response(cx, ReadyResponse { origin, reply: None });
             }
             Err(error) => {
                 let message = StrBytes::from_string(error.to_string());
-                self.answer_admin(cx, asker, R::told(code(error), Some(message)));
+                self.send_admin_response(cx, origin, R::build_response(error_code(error), Some(message)));
             }
         }
     }

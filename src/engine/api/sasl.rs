@@ -1,7 +1,7 @@
 //! SaslHandshake (key 17, versions 0 and 1) and SaslAuthenticate (key 36, versions 0 to 2) without a login: on a
 //! listener without SASL, and from a client whose login does not expire. `access/login.rs` handles logins.
 
-use crate::engine::api::{BrokerApi, Caller};
+use crate::engine::api::{BrokerApi, RequestContext};
 use crate::engine::broker::Broker;
 use crate::engine::io::Ctx;
 use crate::protocol::error::ErrorCode;
@@ -11,13 +11,13 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 impl BrokerApi for SaslHandshakeRequest {
-    fn answer(_broker: &mut Broker, cx: &mut Ctx, Caller { token, .. }: Caller, _request: Self) {
+    fn handle(_broker: &mut Broker, cx: &mut Ctx, RequestContext { token, .. }: RequestContext, _request: Self) {
         cx.respond(token, SaslHandshakeResponse::default().with_error_code(ErrorCode::IllegalSaslState.code()));
     }
 }
 
 impl BrokerApi for SaslAuthenticateRequest {
-    fn answer(_broker: &mut Broker, cx: &mut Ctx, Caller { token, .. }: Caller, _request: Self) {
+    fn handle(_broker: &mut Broker, cx: &mut Ctx, RequestContext { token, .. }: RequestContext, _request: Self) {
         let message = "SaslAuthenticate request received after successful authentication";
         let response = SaslAuthenticateResponse::default().with_error_code(ErrorCode::IllegalSaslState.code());
         cx.respond(token, response.with_error_message(Some(StrBytes::from_static_str(message))));

@@ -1,13 +1,13 @@
 //! ShareAcknowledge (key 79, versions 1 and 2, KIP-932): a member of a share group acknowledges its records. The
 //! response is sent when this is stored.
 
-use crate::engine::api::share_fetch::member_of;
-use crate::engine::api::{Caller, ShareApi};
-use crate::engine::coordinator::Turn;
+use crate::engine::api::share_fetch::member_key;
+use crate::engine::api::{RequestContext, ShareApi};
+use crate::engine::coordinator::CoordinatorContext;
 use crate::engine::io::Ctx;
-use crate::engine::share::flight::Said;
-use crate::engine::share::leader::{ShareRequest, ShareRequestKind, Shares};
-use crate::engine::share::session::{BEGINS, ENDS};
+use crate::engine::share::in_flight::AcknowledgementBatch;
+use crate::engine::share::leader::{SharePartitionManager, ShareRequest, ShareRequestKind};
+use crate::engine::share::session::{FINAL_EPOCH, INITIAL_EPOCH};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{PartitionId, TopicId};
 use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
@@ -15,8 +15,14 @@ use kafka_protocol::protocol::StrBytes;
 
 /// Responds when the acknowledgements are stored.
 impl ShareApi for ShareAcknowledgeRequest {
-    fn answer(shares: &mut Shares, cx: &mut Ctx, turn: &mut Turn, caller: &Caller, request: &Self) {
-        if let Err(error) = begin(shares, cx, turn, caller, request) {
+    fn handle(
+        shares: &mut SharePartitionManager,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        caller: &RequestContext,
+        request: &Self,
+    ) {
+        if let Err(error) = start_acknowledge(shares, cx, context, caller, request) {
             let message = StrBytes::from_static_str(error.name());
             let response = ShareAcknowledgeResponse::default().with_error_code(error.code());
             cx.respond(caller.token, response.with_error_message(Some(message)));
@@ -24,30 +30,32 @@ impl ShareApi for ShareAcknowledgeRequest {
     }
 }
 
-fn begin(
-    shares: &mut Shares,
+fn start_acknowledge(
+    shares: &mut SharePartitionManager,
     cx: &mut Ctx,
-    turn: &mut Turn,
-    caller: &Caller,
+    context: &mut CoordinatorContext,
+    caller: &RequestContext,
     request: &ShareAcknowledgeRequest,
 ) -> Result<(), ErrorCode> {
-    let member = member_of(turn, request.group_id.as_ref(), request.member_id.as_ref())?;
+    let member = member_key(context, request.group_id.as_ref(), request.member_id.as_ref())?;
     let epoch = request.share_session_epoch;
-    if epoch == BEGINS {
+    if epoch == INITIAL_EPOCH {
         return Err(ErrorCode::InvalidShareSessionEpoch);
     }
-    shares.session(cx, turn, &member, epoch, caller.connection)?;
-    let (mut acks, mut said) = (Vec::new(), Vec::new());
+    shares.open_session(cx, context, &member, epoch, caller.connection)?;
+    let (mut acks, mut ack_batches) = (Vec::new(), Vec::new());
     for topic in &request.topics {
         for partition in &topic.partitions {
             acks.push((PartitionId::new(TopicId(topic.topic_id), partition.partition_index), None));
             let batches = partition.acknowledgement_batches.iter();
-            let batch = |batch: &kafka_protocol::messages::share_acknowledge_request::AcknowledgementBatch| Said {
-                first: batch.first_offset,
-                last: batch.last_offset,
-                words: batch.acknowledge_types.clone(),
+            let batch = |batch: &kafka_protocol::messages::share_acknowledge_request::AcknowledgementBatch| {
+                AcknowledgementBatch {
+                    first: batch.first_offset,
+                    last: batch.last_offset,
+                    types: batch.acknowledge_types.clone(),
+                }
             };
-            said.push(batches.map(batch).collect());
+            ack_batches.push(batches.map(batch).collect());
         }
     }
     let request = ShareRequest {
@@ -58,10 +66,10 @@ fn begin(
         group: member.0,
         member: member.1,
         kind: ShareRequestKind::Acknowledge,
-        ends: epoch == ENDS,
+        ends_session: epoch == FINAL_EPOCH,
         deadline: cx.now,
         acks,
     };
-    shares.begin(cx, turn, request, &said);
+    shares.handle_request(cx, context, request, &ack_batches);
     Ok(())
 }

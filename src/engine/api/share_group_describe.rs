@@ -1,13 +1,13 @@
 //! ShareGroupDescribe (key 77, version 1, KIP-932): the committed state, epochs and members of a share group. Groups of
 //! other types are not found.
 
-use crate::engine::api::{Caller, GroupApi, visible};
+use crate::engine::api::{GroupApi, RequestContext, visible};
 use crate::engine::controller::image::MetadataImage;
-use crate::engine::coordinator::Turn;
-use crate::engine::group::Groups;
-use crate::engine::group::answers::text;
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::GroupCoordinators;
+use crate::engine::group::responses::text;
 use crate::engine::group::share::assignor;
-use crate::engine::group::share::image::ShareImage;
+use crate::engine::group::share::image::ShareGroupImage;
 use crate::engine::group::share::record::ShareMember;
 use crate::engine::io::Ctx;
 use crate::protocol::error::ErrorCode;
@@ -18,26 +18,32 @@ use kafka_protocol::protocol::StrBytes;
 use std::sync::Arc;
 
 impl GroupApi for ShareGroupDescribeRequest {
-    fn answer(groups: &mut Groups, cx: &mut Ctx, turn: &mut Turn, &Caller { token, .. }: &Caller, request: &Self) {
+    fn handle(
+        groups: &mut GroupCoordinators,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, .. }: &RequestContext,
+        request: &Self,
+    ) {
         // Each group once: a response may be thousands of times as large as the request.
-        let mut told = LargeSet::new();
-        let described = request.group_ids.iter().filter(|id| told.insert(id.as_str())).map(|id| {
-            let mut described = match groups.shown(turn, id) {
-                _ if id.is_empty() => refused(ErrorCode::InvalidGroupId, None),
-                Err(error) => refused(error, None),
+        let mut unique = LargeSet::new();
+        let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
+            let mut described = match groups.shard_for_read(context, id) {
+                _ if id.is_empty() => error_group(ErrorCode::InvalidGroupId, None),
+                Err(error) => error_group(error, None),
                 Ok(shard) => match shard.committed().group(id) {
-                    Some(group) if group.share.exists() => describe(turn.env.image, &group.share),
+                    Some(group) if group.share.exists() => describe_group(context.env.image, &group.share),
                     found => {
                         let is_other = found.is_some() || shard.group(id).is_some();
-                        let why = if is_other { "is not a share group" } else { "not found" };
-                        refused(ErrorCode::GroupIdNotFound, Some(format!("Group {} {why}.", id.as_str())))
+                        let reason = if is_other { "is not a share group" } else { "not found" };
+                        error_group(ErrorCode::GroupIdNotFound, Some(format!("Group {} {reason}.", id.as_str())))
                     }
                 },
             };
             described.authorized_operations = if request.include_authorized_operations && described.error_code == 0 {
                 visible::GROUP_OPERATIONS
             } else {
-                visible::OPERATIONS_NOT_ASKED
+                visible::OPERATIONS_OMITTED
             };
             described.with_group_id(id.clone())
         });
@@ -46,11 +52,11 @@ impl GroupApi for ShareGroupDescribeRequest {
     }
 }
 
-fn refused(error: ErrorCode, message: Option<String>) -> DescribedGroup {
+fn error_group(error: ErrorCode, message: Option<String>) -> DescribedGroup {
     DescribedGroup::default().with_error_code(error.code()).with_error_message(message.map(StrBytes::from_string))
 }
 
-fn describe(metadata: &MetadataImage, group: &ShareImage) -> DescribedGroup {
+fn describe_group(metadata: &MetadataImage, group: &ShareGroupImage) -> DescribedGroup {
     let member = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
         let current = group.current(id);
         let topics = current.assigned.iter().filter_map(|(id, numbers)| {
@@ -75,6 +81,6 @@ fn describe(metadata: &MetadataImage, group: &ShareImage) -> DescribedGroup {
         .with_group_state(StrBytes::from_static_str(group.state()))
         .with_group_epoch(group.epoch())
         .with_assignment_epoch(group.target_epoch())
-        .with_assignor_name(StrBytes::from_static_str(assignor::NAME))
+        .with_assignor_name(StrBytes::from_static_str(assignor::ASSIGNOR_NAME))
         .with_members(group.members().map(member).collect())
 }

@@ -1,15 +1,15 @@
 //! ShareGroupHeartbeat (key 76, version 1, KIP-932): a member of a share group joins, sends heartbeats, gets its
 //! partitions, and leaves. Clients choose their member ids.
 
-use crate::engine::api::{Caller, GroupApi};
+use crate::engine::api::{GroupApi, RequestContext};
 use crate::engine::controller::features::SHARE_VERSION;
-use crate::engine::coordinator::Turn;
-use crate::engine::group::Groups;
-use crate::engine::group::answers::host_of;
-use crate::engine::group::consumer::draft::Refusal;
-use crate::engine::group::consumer::heartbeat::LEAVES;
-use crate::engine::group::share::draft::ShareBeat;
-use crate::engine::group::share::turn::refused;
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::GroupCoordinators;
+use crate::engine::group::consumer::heartbeat::LEAVE_EPOCH;
+use crate::engine::group::consumer::update::GroupError;
+use crate::engine::group::responses::client_host;
+use crate::engine::group::share::handlers::heartbeat_error_response;
+use crate::engine::group::share::update::ShareHeartbeat;
 use crate::engine::io::Ctx;
 use crate::protocol::error::ErrorCode;
 use kafka_protocol::messages::ShareGroupHeartbeatRequest;
@@ -17,41 +17,41 @@ use std::sync::Arc;
 
 /// Passes a member's heartbeat to its group.
 impl GroupApi for ShareGroupHeartbeatRequest {
-    fn answer(
-        groups: &mut Groups,
+    fn handle(
+        groups: &mut GroupCoordinators,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        &Caller { token, ref header, .. }: &Caller,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let refusal = match turn.env.image.feature(SHARE_VERSION) {
-            ..1 => Some(Refusal::new(ErrorCode::UnsupportedVersion, "")),
-            _ => check(request).err(),
+        let api_error = match context.env.image.feature(SHARE_VERSION) {
+            ..1 => Some(GroupError::new(ErrorCode::UnsupportedVersion, "")),
+            _ => validate_request(request).err(),
         };
-        if let Some(refusal) = refusal {
-            return cx.respond(token, refused(&refusal));
+        if let Some(api_error) = api_error {
+            return cx.respond(token, heartbeat_error_response(&api_error));
         }
         let topics = request.subscribed_topic_names.as_ref();
-        let beat = ShareBeat {
+        let heartbeat = ShareHeartbeat {
             member: Arc::from(request.member_id.as_str()),
             epoch: request.member_epoch,
             rack: request.rack_id.as_deref().map(Arc::from),
             topics: topics.map(|names| names.iter().map(|name| Arc::from(name.as_str())).collect()),
             client_id: Arc::from(header.client_id.as_deref().unwrap_or_default()),
-            client_host: host_of(header),
+            client_host: client_host(header),
         };
-        let found = groups.with_shard(cx, turn, &request.group_id, |shard, cx, turn, group| {
-            shard.share_heartbeat(cx, turn, group, &beat, token);
+        let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+            shard.share_heartbeat(cx, context, group, &heartbeat, token);
         });
         if let Err(error) = found {
-            cx.respond(token, refused(&Refusal::new(error, "")));
+            cx.respond(token, heartbeat_error_response(&GroupError::new(error, "")));
         }
     }
 }
 
 /// Checks that do not depend on the group (`GroupCoordinatorService.throwIfShareGroupHeartbeatRequestIsInvalid`).
-fn check(request: &ShareGroupHeartbeatRequest) -> Result<(), Refusal> {
-    let invalid = |message: &str| Err(Refusal::new(ErrorCode::InvalidRequest, message));
+fn validate_request(request: &ShareGroupHeartbeatRequest) -> Result<(), GroupError> {
+    let invalid = |message: &str| Err(GroupError::new(ErrorCode::InvalidRequest, message));
     if request.group_id.trim().is_empty() {
         return invalid("GroupId can't be empty.");
     }
@@ -65,7 +65,7 @@ fn check(request: &ShareGroupHeartbeatRequest) -> Result<(), Refusal> {
         0 if request.subscribed_topic_names.as_ref().is_none_or(Vec::is_empty) => {
             invalid("SubscribedTopicNames must be set in first request.")
         }
-        epoch if epoch < LEAVES => invalid("MemberEpoch is invalid."),
+        epoch if epoch < LEAVE_EPOCH => invalid("MemberEpoch is invalid."),
         _ => Ok(()),
     }
 }

@@ -2,41 +2,41 @@
 //! (84), WriteShareGroupState (85), DeleteShareGroupState (86) and ReadShareGroupStateSummary (87). The brokers of this
 //! program use messages of their own (`protocol/share_state.rs`); these are for other programs.
 
-use crate::engine::api::{BrokerApi, Caller};
+use crate::engine::api::{BrokerApi, RequestContext};
 use crate::engine::broker::Broker;
 use crate::engine::io::Ctx;
-use crate::engine::share::work::{Answered, ShareWork, WorkKind};
+use crate::engine::share::state_operations::{RequestAndResponse, ShareOperation, ShareOperationKind};
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{PartitionId, TopicId};
-use crate::protocol::later::{READ_COMPLETE, WRITTEN_COMPLETE};
-use crate::protocol::share_state::{Delivery, ShareStateAsk, ShareStateRequest, ShareStateResponse, StateBatch};
+use crate::protocol::newer_versions::{READ_COMPLETE_COUNT, WRITE_COMPLETE_COUNT};
+use crate::protocol::share_state::{DeliveryState, ShareStateOp, ShareStateRequest, ShareStateResponse, StateBatch};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use std::sync::Arc;
 
 /// A request to the coordinator of share partitions.
-pub(in crate::engine) trait StateRequest {
+pub(in crate::engine) trait ShareStateApi {
     const API: ApiKey;
 
     /// The requests for each partition.
-    fn asks(&self) -> Vec<ShareStateRequest>;
+    fn partition_requests(&self) -> Vec<ShareStateRequest>;
 }
 
 macro_rules! define_state_apis {
     ($($api:ident, $request:ident, $partition:ident => $ask:expr;)*) => {
-        $(impl StateRequest for m::$request {
+        $(impl ShareStateApi for m::$request {
             const API: ApiKey = ApiKey::$api;
 
-            fn asks(&self) -> Vec<ShareStateRequest> {
+            fn partition_requests(&self) -> Vec<ShareStateRequest> {
                 let group: Arc<str> = Arc::from(self.group_id.as_str());
                 let mut asks = Vec::new();
                 for topic in &self.topics {
                     asks.extend(topic.partitions.iter().map(|$partition| ShareStateRequest {
                         group: Arc::clone(&group),
                         partition: PartitionId::new(TopicId(topic.topic_id), $partition.partition),
-                        ask: $ask,
+                        op: $ask,
                     }));
                 }
                 asks
@@ -44,39 +44,39 @@ macro_rules! define_state_apis {
         }
 
         impl BrokerApi for m::$request {
-            fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self) {
-                let kind = WorkKind::State { token: caller.token, api: Self::API };
-                broker.begin_share_work(cx, ShareWork { kind, asks: request.asks() });
+            fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
+                let kind = ShareOperationKind::State { token: caller.token, api: Self::API };
+                broker.begin_share_operation(cx, ShareOperation { kind, requests: request.partition_requests() });
             }
         })*
     };
 }
 define_state_apis! {
-    InitializeShareGroupState, InitializeShareGroupStateRequest, partition => ShareStateAsk::Initialize {
+    InitializeShareGroupState, InitializeShareGroupStateRequest, partition => ShareStateOp::Initialize {
         state_epoch: partition.state_epoch,
         start_offset: partition.start_offset,
     };
-    ReadShareGroupState, ReadShareGroupStateRequest, partition => ShareStateAsk::Read {
+    ReadShareGroupState, ReadShareGroupStateRequest, partition => ShareStateOp::Read {
         leader_epoch: partition.leader_epoch,
     };
-    WriteShareGroupState, WriteShareGroupStateRequest, partition => written(partition);
-    DeleteShareGroupState, DeleteShareGroupStateRequest, partition => ShareStateAsk::Delete;
-    ReadShareGroupStateSummary, ReadShareGroupStateSummaryRequest, partition => ShareStateAsk::Summary;
+    WriteShareGroupState, WriteShareGroupStateRequest, partition => write_op(partition);
+    DeleteShareGroupState, DeleteShareGroupStateRequest, partition => ShareStateOp::Delete;
+    ReadShareGroupStateSummary, ReadShareGroupStateSummaryRequest, partition => ShareStateOp::Summary;
 }
 
-fn written(partition: &m::write_share_group_state_request::PartitionData) -> ShareStateAsk {
+fn write_op(partition: &m::write_share_group_state_request::PartitionData) -> ShareStateOp {
     let batches = partition.state_batches.iter().map(|batch| StateBatch {
         first: batch.first_offset,
         last: batch.last_offset,
-        state: Delivery::from_number(batch.delivery_state),
+        state: DeliveryState::from_number(batch.delivery_state),
         count: batch.delivery_count,
     });
-    ShareStateAsk::Write {
+    ShareStateOp::Write {
         number: None,
         state_epoch: partition.state_epoch,
         leader_epoch: partition.leader_epoch,
         start_offset: partition.start_offset,
-        complete_count: i32::try_from(WRITTEN_COMPLETE.of(&partition.unknown_tagged_fields)).unwrap_or(-1),
+        complete_count: i32::try_from(WRITE_COMPLETE_COUNT.get(&partition.unknown_tagged_fields)).unwrap_or(-1),
         batches: batches.collect(),
     }
 }
@@ -103,55 +103,58 @@ macro_rules! results {
 }
 
 /// The response if the complete request is refused.
-pub(in crate::engine) fn refused(api: ApiKey, asks: Vec<ShareStateRequest>, error: ErrorCode) -> Response {
-    let told = |asked: ShareStateRequest| {
-        let answer = ShareStateResponse::plain(asked.api_name(), error);
-        (asked, answer)
+pub(in crate::engine) fn error_response(api: ApiKey, requests: Vec<ShareStateRequest>, error: ErrorCode) -> Response {
+    let with_error = |request: ShareStateRequest| {
+        let response = ShareStateResponse::from_error(request.api_name(), error);
+        (request, response)
     };
-    answer(api, &asks.into_iter().map(told).collect::<Vec<Answered>>())
+    build_response(api, &requests.into_iter().map(with_error).collect::<Vec<RequestAndResponse>>())
 }
 
-pub(in crate::engine) fn answer(api: ApiKey, answers: &[Answered]) -> Response {
+pub(in crate::engine) fn build_response(api: ApiKey, responses: &[RequestAndResponse]) -> Response {
     match api {
         ApiKey::InitializeShareGroupState => {
             let results =
-                results!(answers, initialize_share_group_state_response::InitializeStateResult, |told, _| told);
+                results!(responses, initialize_share_group_state_response::InitializeStateResult, |result, _| result);
             m::InitializeShareGroupStateResponse::default().with_results(results).into()
         }
         ApiKey::ReadShareGroupState => {
-            let results = results!(answers, read_share_group_state_response::ReadStateResult, |told, answer| {
-                let batches = answer.batches.iter().map(|batch| {
+            let results = results!(responses, read_share_group_state_response::ReadStateResult, |result, state| {
+                let batches = state.batches.iter().map(|batch| {
                     m::read_share_group_state_response::StateBatch::default()
                         .with_first_offset(batch.first)
                         .with_last_offset(batch.last)
                         .with_delivery_state(batch.state.number())
                         .with_delivery_count(batch.count)
                 });
-                let told = told.with_state_epoch(answer.state_epoch).with_start_offset(answer.start_offset);
-                told.with_state_batches(batches.collect())
+                let result = result.with_state_epoch(state.state_epoch).with_start_offset(state.start_offset);
+                result.with_state_batches(batches.collect())
             });
             m::ReadShareGroupStateResponse::default().with_results(results).into()
         }
         ApiKey::WriteShareGroupState => {
-            let results = results!(answers, write_share_group_state_response::WriteStateResult, |told, _| told);
+            let results = results!(responses, write_share_group_state_response::WriteStateResult, |result, _| result);
             m::WriteShareGroupStateResponse::default().with_results(results).into()
         }
         ApiKey::DeleteShareGroupState => {
-            let results = results!(answers, delete_share_group_state_response::DeleteStateResult, |told, _| told);
+            let results = results!(responses, delete_share_group_state_response::DeleteStateResult, |result, _| result);
             m::DeleteShareGroupStateResponse::default().with_results(results).into()
         }
         _ => {
-            let module_results =
-                results!(answers, read_share_group_state_summary_response::ReadStateSummaryResult, |told, answer| {
-                    let mut told = told
-                        .with_state_epoch(answer.state_epoch)
-                        .with_leader_epoch(answer.leader_epoch)
-                        .with_start_offset(answer.start_offset);
-                    if answer.complete_count >= 0 {
-                        READ_COMPLETE.set(&mut told.unknown_tagged_fields, i64::from(answer.complete_count));
+            let module_results = results!(
+                responses,
+                read_share_group_state_summary_response::ReadStateSummaryResult,
+                |result, state| {
+                    let mut result = result
+                        .with_state_epoch(state.state_epoch)
+                        .with_leader_epoch(state.leader_epoch)
+                        .with_start_offset(state.start_offset);
+                    if state.complete_count >= 0 {
+                        READ_COMPLETE_COUNT.set(&mut result.unknown_tagged_fields, i64::from(state.complete_count));
                     }
-                    told
-                });
+                    result
+                }
+            );
             m::ReadShareGroupStateSummaryResponse::default().with_results(module_results).into()
         }
     }

@@ -1,14 +1,14 @@
 //! StreamsGroupDescribe (key 89, version 0, KIP-1071): the committed state, epochs, topology and members of a Streams
 //! group, with their tasks.
 
-use crate::engine::api::{Caller, GroupApi, visible};
-use crate::engine::coordinator::Turn;
-use crate::engine::group::Groups;
-use crate::engine::group::answers::text;
-use crate::engine::group::streams::image::StreamsImage;
+use crate::engine::api::{GroupApi, RequestContext, visible};
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::GroupCoordinators;
+use crate::engine::group::responses::text;
+use crate::engine::group::streams::handlers::task_ids;
+use crate::engine::group::streams::image::StreamsGroupImage;
 use crate::engine::group::streams::record::{StreamsMember, TaskSet};
-use crate::engine::group::streams::topics::configure;
-use crate::engine::group::streams::turn::task_ids;
+use crate::engine::group::streams::topics::configure_topics;
 use crate::engine::io::Ctx;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::streams::{
@@ -19,25 +19,31 @@ use crate::sorted::LargeSet;
 use std::sync::Arc;
 
 impl GroupApi for StreamsGroupDescribeRequest {
-    fn answer(groups: &mut Groups, cx: &mut Ctx, turn: &mut Turn, &Caller { token, .. }: &Caller, request: &Self) {
+    fn handle(
+        groups: &mut GroupCoordinators,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, .. }: &RequestContext,
+        request: &Self,
+    ) {
         // Each group once: a response may be thousands of times as large as the request.
-        let mut told = LargeSet::new();
-        let described = request.group_ids.iter().filter(|id| told.insert(id.as_str())).map(|id| {
-            let described = match groups.shown(turn, id) {
-                _ if id.is_empty() => refused(ErrorCode::InvalidGroupId, None),
-                Err(error) => refused(error, None),
+        let mut unique = LargeSet::new();
+        let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
+            let described = match groups.shard_for_read(context, id) {
+                _ if id.is_empty() => error_group(ErrorCode::InvalidGroupId, None),
+                Err(error) => error_group(error, None),
                 Ok(shard) => match shard.committed().group(id) {
-                    Some(group) if group.streams.exists() => describe(turn, &group.streams),
+                    Some(group) if group.streams.exists() => describe_group(context, &group.streams),
                     found => {
                         let is_other = found.is_some() || shard.group(id).is_some();
-                        let why = if is_other { "is not a streams group" } else { "not found" };
-                        refused(ErrorCode::GroupIdNotFound, Some(format!("Group {} {why}.", id.as_str())))
+                        let reason = if is_other { "is not a streams group" } else { "not found" };
+                        error_group(ErrorCode::GroupIdNotFound, Some(format!("Group {} {reason}.", id.as_str())))
                     }
                 },
             };
             let authorized_operations = match request.include_authorized_operations && described.error_code == 0 {
                 true => visible::GROUP_OPERATIONS,
-                false => visible::OPERATIONS_NOT_ASKED,
+                false => visible::OPERATIONS_OMITTED,
             };
             DescribedGroup { group_id: id.clone(), authorized_operations, ..described }
         });
@@ -46,7 +52,7 @@ impl GroupApi for StreamsGroupDescribeRequest {
     }
 }
 
-fn refused(error: ErrorCode, message: Option<String>) -> DescribedGroup {
+fn error_group(error: ErrorCode, message: Option<String>) -> DescribedGroup {
     DescribedGroup {
         error_code: error.code(),
         error_message: message.as_deref().map(text),
@@ -54,21 +60,21 @@ fn refused(error: ErrorCode, message: Option<String>) -> DescribedGroup {
     }
 }
 
-fn describe(turn: &Turn, group: &StreamsImage) -> DescribedGroup {
+fn describe_group(context: &CoordinatorContext, group: &StreamsGroupImage) -> DescribedGroup {
     DescribedGroup {
         group_state: text(group.state().name()),
         group_epoch: group.epoch(),
         assignment_epoch: group.target_epoch(),
-        topology: topology(turn, group),
+        topology: describe_topology(context, group),
         members: group.members().map(|(id, member)| describe_member(group, id, member)).collect(),
         ..DescribedGroup::default()
     }
 }
 
 /// The topology with the numbers of partitions that its topics have; without its parts while topics are missing.
-fn topology(turn: &Turn, group: &StreamsImage) -> Option<DescribedTopology> {
+fn describe_topology(context: &CoordinatorContext, group: &StreamsGroupImage) -> Option<DescribedTopology> {
     let topology = group.topology()?;
-    let configured = configure(topology, turn.env.image).ok().filter(|found| !found.tasks.is_empty());
+    let configured = configure_topics(topology, context.env.image).ok().filter(|found| !found.tasks.is_empty());
     let subtopologies = configured.map(|configured| {
         let sized = |infos: &[TopicInfo]| {
             let size = |info: &TopicInfo| {
@@ -89,7 +95,7 @@ fn topology(turn: &Turn, group: &StreamsImage) -> Option<DescribedTopology> {
     Some(DescribedTopology { epoch: topology.epoch, subtopologies })
 }
 
-fn describe_member(group: &StreamsImage, id: &Arc<str>, member: &StreamsMember) -> DescribedMember {
+fn describe_member(group: &StreamsGroupImage, id: &Arc<str>, member: &StreamsMember) -> DescribedMember {
     let current = group.current(id);
     let assignment = |tasks: &TaskSet| Assignment {
         active_tasks: task_ids(&tasks.active),

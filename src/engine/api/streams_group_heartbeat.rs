@@ -2,54 +2,59 @@
 //! heartbeats, gets its tasks, and leaves. Missing internal topics of the application are created, with the rights of
 //! the member.
 
-use crate::engine::api::{BrokerApi, Caller};
+use crate::engine::api::{BrokerApi, RequestContext};
 use crate::engine::broker::Broker;
 use crate::engine::controller::features::STREAMS_VERSION;
-use crate::engine::group::answers::host_of;
-use crate::engine::group::consumer::draft::Refusal;
-use crate::engine::group::streams::draft::Heartbeat;
+use crate::engine::group::consumer::update::GroupError;
+use crate::engine::group::responses::client_host;
+use crate::engine::group::streams::handlers::heartbeat_error_response;
 use crate::engine::group::streams::record::{TaskSet, Tasks};
 use crate::engine::group::streams::topics::check_topic_names;
-use crate::engine::group::streams::turn::refused;
+use crate::engine::group::streams::update::StreamsHeartbeat;
 use crate::engine::io::Ctx;
 use crate::protocol::codec::RequestHeader;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::streams::{TaskIds, Topology};
-use crate::protocol::messages::{Field, StreamsGroupHeartbeatRequest};
+use crate::protocol::messages::{StreamsGroupHeartbeatRequest, WireField};
 use crate::sorted::Sorting;
 use bytes::BytesMut;
 use kafka_protocol::protocol::StrBytes;
 use std::sync::Arc;
 
 /// The epoch of a static member that leaves temporarily.
-const LEAVES_FOR_A_WHILE: i32 = -2;
+const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// Passes a member's heartbeat to its group.
 impl BrokerApi for StreamsGroupHeartbeatRequest {
-    fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self) {
-        let refusal = match broker.known().image.feature(STREAMS_VERSION) {
-            ..1 => Some(Refusal::new(ErrorCode::UnsupportedVersion, "")),
-            _ => request.topology.as_ref().map_or(Ok(()), check_topic_names).and_then(|()| check(&request)).err(),
+    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
+        let api_error = match broker.metadata_view().image.feature(STREAMS_VERSION) {
+            ..1 => Some(GroupError::new(ErrorCode::UnsupportedVersion, "")),
+            _ => request
+                .topology
+                .as_ref()
+                .map_or(Ok(()), check_topic_names)
+                .and_then(|()| validate_request(&request))
+                .err(),
         };
-        if let Some(refusal) = refusal {
-            return cx.respond(caller.token, refused(&refusal));
+        if let Some(api_error) = api_error {
+            return cx.respond(caller.token, heartbeat_error_response(&api_error));
         }
-        let beat = Heartbeat { client: caller.client.clone(), ..read(&caller.header, &request) };
-        let found = broker.with_groups(cx, |groups, cx, turn| {
-            groups.with_shard(cx, turn, &request.group_id, |shard, cx, turn, group| {
-                shard.streams_heartbeat(cx, turn, group, &beat, caller.token)
+        let heartbeat = StreamsHeartbeat { client: caller.client.clone(), ..parse_heartbeat(&caller.header, &request) };
+        let found = broker.with_groups(cx, |groups, cx, context| {
+            groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
+                shard.streams_heartbeat(cx, context, group, &heartbeat, caller.token)
             })
         });
         match found {
-            Ok(missing) => broker.create_topics_of_application(cx, &caller.header, missing),
-            Err(error) => cx.respond(caller.token, refused(&Refusal::new(error, ""))),
+            Ok(missing) => broker.create_streams_topics(cx, &caller.header, missing),
+            Err(error) => cx.respond(caller.token, heartbeat_error_response(&GroupError::new(error, ""))),
         }
     }
 }
 
 /// Checks that do not depend on the group (`GroupCoordinatorService.throwIfStreamsGroupHeartbeatRequestIsInvalid`).
-fn check(request: &StreamsGroupHeartbeatRequest) -> Result<(), Refusal> {
-    let invalid = |message: &str| Err(Refusal::new(ErrorCode::InvalidRequest, message));
+fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupError> {
+    let invalid = |message: &str| Err(GroupError::new(ErrorCode::InvalidRequest, message));
     let is_blank = |text: &Option<StrBytes>| text.as_ref().is_some_and(|text| text.trim().is_empty());
     let subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
     let has_warmup_tasks = request.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty());
@@ -100,25 +105,25 @@ fn check(request: &StreamsGroupHeartbeatRequest) -> Result<(), Refusal> {
                     info.name.as_str(),
                     info.partitions
                 );
-                return Err(Refusal::new(ErrorCode::StreamsInvalidTopology, message));
+                return Err(GroupError::new(ErrorCode::StreamsInvalidTopology, message));
             }
         }
         // Static members, which there are not, leave for a while with it.
-        LEAVES_FOR_A_WHILE => return invalid("InstanceId can't be null."),
-        epoch if epoch < LEAVES_FOR_A_WHILE => {
+        STATIC_LEAVE_EPOCH => return invalid("InstanceId can't be null."),
+        epoch if epoch < STATIC_LEAVE_EPOCH => {
             return invalid(&format!("MemberEpoch is {epoch}, but must be greater than or equal to -2."));
         }
         _ if request.topology.is_some() => return invalid("Topology can only be provided when (re-)joining."),
         _ => {}
     }
-    let said = tasks.iter().filter(|(tasks, _)| tasks.is_some()).count();
-    if said != 0 && said != tasks.len() {
+    let present = tasks.iter().filter(|(tasks, _)| tasks.is_some()).count();
+    if present != 0 && present != tasks.len() {
         return invalid("If one task-type is non-null, all must be non-null.");
     }
     Ok(())
 }
 
-fn read(header: &RequestHeader, request: &StreamsGroupHeartbeatRequest) -> Heartbeat {
+fn parse_heartbeat(header: &RequestHeader, request: &StreamsGroupHeartbeatRequest) -> StreamsHeartbeat {
     let arc = |text: &StrBytes| Arc::from(text.as_str());
     let tasks = |ids: &Option<Vec<TaskIds>>| -> Tasks {
         let filled = ids.iter().flatten().filter(|ids| !ids.partitions.is_empty());
@@ -129,12 +134,12 @@ fn read(header: &RequestHeader, request: &StreamsGroupHeartbeatRequest) -> Heart
         standby: tasks(&request.standby_tasks),
         warmup: tasks(&request.warmup_tasks),
     };
-    Heartbeat {
+    StreamsHeartbeat {
         member: arc(&request.member_id),
         epoch: request.member_epoch,
         rack: request.rack_id.as_ref().map(arc),
         rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout_ms| *timeout_ms >= 0),
-        topology: request.topology.as_ref().map(kept),
+        topology: request.topology.as_ref().map(normalized_topology),
         owned: request.active_tasks.is_some().then(owned),
         process: request.process_id.as_ref().map(arc),
         endpoint: request.user_endpoint.as_ref().map(|endpoint| (arc(&endpoint.host), endpoint.port)),
@@ -145,16 +150,16 @@ fn read(header: &RequestHeader, request: &StreamsGroupHeartbeatRequest) -> Heart
         shuts_down: request.shutdown_application,
         endpoint_epoch: request.endpoint_information_epoch,
         client_id: Arc::from(header.client_id.as_deref().unwrap_or_default()),
-        client_host: host_of(header),
+        client_host: client_host(header),
         client: None,
     }
 }
 
 /// A copy of a topology with sorted subtopologies, which does not keep the request's bytes in memory.
-fn kept(topology: &Topology) -> Topology {
+fn normalized_topology(topology: &Topology) -> Topology {
     let mut topology = topology.clone();
     topology.subtopologies.order_by(|a, b| a.subtopology_id.cmp(&b.subtopology_id));
     let mut bytes = BytesMut::new();
-    topology.put(&mut bytes);
-    Topology::take(&mut bytes.freeze()).expect("it was just written")
+    topology.write_to(&mut bytes);
+    Topology::read_from(&mut bytes.freeze()).expect("it was just written")
 }

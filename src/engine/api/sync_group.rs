@@ -1,13 +1,13 @@
 //! SyncGroup (key 14, versions 0 to 5): the group's leader sends the assignments, and every member gets its own when
 //! they are committed.
 
-use crate::engine::api::{Caller, GroupApi};
-use crate::engine::coordinator::Turn;
-use crate::engine::group::Groups;
-use crate::engine::group::answers::synced;
-use crate::engine::group::consumer::turn::sync_refused;
-use crate::engine::group::member::Asker;
-use crate::engine::group::session::Sync;
+use crate::engine::api::{GroupApi, RequestContext};
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::GroupCoordinators;
+use crate::engine::group::consumer::handlers::sync_error_response;
+use crate::engine::group::member::WaitingRequest;
+use crate::engine::group::responses::sync_response;
+use crate::engine::group::session::SyncParams;
 use crate::engine::io::Ctx;
 use crate::protocol::error::ErrorCode;
 use bytes::Bytes;
@@ -19,25 +19,26 @@ const PROTOCOLS_FROM: i16 = 5;
 
 /// Passes a member's SyncGroup to its group.
 impl GroupApi for SyncGroupRequest {
-    fn answer(
-        groups: &mut Groups,
+    fn handle(
+        groups: &mut GroupCoordinators,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        &Caller { token, ref header, .. }: &Caller,
+        context: &mut CoordinatorContext,
+        &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let refuse = |cx: &mut Ctx, error| cx.respond(token, synced(header.version, error, None, None, Bytes::new()));
+        let reject =
+            |cx: &mut Ctx, error| cx.respond(token, sync_response(header.version, error, None, None, Bytes::new()));
         if request.group_id.is_empty() {
-            return refuse(cx, ErrorCode::InvalidGroupId);
+            return reject(cx, ErrorCode::InvalidGroupId);
         }
         if header.version >= PROTOCOLS_FROM && (request.protocol_type.is_none() || request.protocol_name.is_none()) {
-            return refuse(cx, ErrorCode::InconsistentGroupProtocol);
+            return reject(cx, ErrorCode::InconsistentGroupProtocol);
         }
         let assignment = |given: &kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment| {
             (Arc::from(given.member_id.as_str()), Bytes::copy_from_slice(&given.assignment))
         };
-        let sync = Sync {
-            asker: Asker { token, version: header.version },
+        let sync = SyncParams {
+            request: WaitingRequest { token, version: header.version },
             member: Arc::from(request.member_id.as_str()),
             instance: request.group_instance_id.as_deref().map(Arc::from),
             generation: request.generation_id,
@@ -45,19 +46,19 @@ impl GroupApi for SyncGroupRequest {
             protocol: request.protocol_name.as_deref().map(Arc::from),
             assignment: request.assignments.iter().map(assignment).collect(),
         };
-        let found = groups.with_shard(cx, turn, &request.group_id, |shard, cx, turn, group| {
+        let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
             if shard.consumer_group(group).is_some() {
-                if let Err(error) = shard.classic_syncs(cx, turn, group, &sync) {
-                    cx.respond(token, sync_refused(&sync, error));
+                if let Err(error) = shard.on_classic_sync(cx, context, group, &sync) {
+                    cx.respond(token, sync_error_response(&sync, error));
                 }
                 return Some(());
             }
-            shard.with_group(cx, turn, group, |group, at, out| group.sync(at, sync, out))
+            shard.with_group(cx, context, group, |group, at, out| group.sync(at, sync, out))
         });
         match found {
             Ok(Some(())) => {}
-            Ok(None) => refuse(cx, ErrorCode::UnknownMemberId),
-            Err(error) => refuse(cx, error),
+            Ok(None) => reject(cx, ErrorCode::UnknownMemberId),
+            Err(error) => reject(cx, error),
         }
     }
 }

@@ -1,17 +1,17 @@
 //! TxnOffsetCommit (key 28, versions 0 to 5): offsets of a group that become valid when the transaction commits. From
 //! version 5 on this request also adds the group's partition to the transaction (KIP-890).
 
-use crate::engine::api::{BrokerApi, Caller};
+use crate::engine::api::{BrokerApi, RequestContext};
 use crate::engine::broker::Broker;
-use crate::engine::coordinator::Turn;
-use crate::engine::group::offsets::{Committer, may_commit};
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::offsets::{Committer, validate_commit};
 use crate::engine::group::record::{CommittedOffset, GroupRecord};
-use crate::engine::group::shard::Shard;
-use crate::engine::group::{self, After, Outcome};
+use crate::engine::group::shard::GroupShard;
+use crate::engine::group::{self, GroupFollowUp, GroupOutcome};
 use crate::engine::io::Ctx;
 use crate::engine::mutant::Mutant;
-use crate::engine::replica::verified::{Guard, Verified, is_enabled};
-use crate::engine::txn::verification::{Held, HeldRequest, Question};
+use crate::engine::replica::verification::{VerificationGuard, VerificationResults, is_enabled};
+use crate::engine::txn::verification::{DeferredRequest, TransactionalRequest, VerificationRequest};
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::TopicId;
@@ -23,12 +23,12 @@ use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use std::sync::Arc;
 
 /// The first version that adds the group's partition to the transaction.
-const ADDS_FROM: i16 = 5;
+const ADDS_PARTITION_FROM: i16 = 5;
 /// Before this version, producers may fail on COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
-const LOADING_FROM: i16 = 2;
+const LOAD_IN_PROGRESS_FROM: i16 = 2;
 
 /// The error in a form that the oldest producers support.
-fn known_to_old(error: ErrorCode) -> ErrorCode {
+fn to_legacy_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::CoordinatorLoadInProgress => ErrorCode::CoordinatorNotAvailable,
         error => error,
@@ -36,23 +36,26 @@ fn known_to_old(error: ErrorCode) -> ErrorCode {
 }
 
 impl BrokerApi for TxnOffsetCommitRequest {
-    fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self) {
-        broker.carry_out_verified(cx, Held { caller, request: HeldRequest::TxnOffsetCommit(request) });
+    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
+        broker.verify_and_execute(
+            cx,
+            DeferredRequest { caller, request: TransactionalRequest::TxnOffsetCommit(request) },
+        );
     }
 }
 
 /// The request that the transaction's coordinator has to answer first, if any.
-pub(in crate::engine) fn question(
+pub(in crate::engine) fn verification_request(
     broker: &mut Broker,
     cx: &mut Ctx,
     version: i16,
     request: &TxnOffsetCommitRequest,
-) -> Option<Question> {
+) -> Option<VerificationRequest> {
     let producer = (request.producer_id.0, request.producer_epoch);
-    let adds = version >= ADDS_FROM;
+    let adds = version >= ADDS_PARTITION_FROM;
     let id = group::partition_of(&broker.image, &request.group_id)?;
     broker.with_replicas(cx, |replicas, _, _, env| {
-        replicas.question_of_offsets(env, id, &request.transactional_id, producer, adds)
+        replicas.verification_for_offsets(env, id, &request.transactional_id, producer, adds)
     })
 }
 
@@ -60,35 +63,35 @@ pub(in crate::engine) fn question(
 pub(in crate::engine) fn commit_verified(
     broker: &mut Broker,
     cx: &mut Ctx,
-    caller: &Caller,
+    caller: &RequestContext,
     request: &TxnOffsetCommitRequest,
-    verified: &Verified,
+    verified: &VerificationResults,
 ) {
-    let committed = broker.with_groups(cx, |groups, cx, turn| {
+    let result = broker.with_groups(cx, |groups, cx, context| {
         if request.group_id.is_empty() {
             return Err(ErrorCode::InvalidGroupId);
         }
         groups
-            .with_shard(cx, turn, &request.group_id, |shard, cx, turn, group| {
+            .with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
                 let guard = verified.get(&shard.id()).copied().transpose();
-                let guard = guard.map_err(|error| told(error, caller.header.version))?;
-                commit(shard, cx, turn, group, caller, request, guard)
+                let guard = guard.map_err(|error| map_verification_error(error, caller.header.version))?;
+                commit_offsets(shard, cx, context, group, caller, request, guard)
             })
             .flatten()
     });
-    if let Err(error) = committed {
-        let error = if caller.header.version < LOADING_FROM { known_to_old(error) } else { error };
-        cx.respond(caller.token, Response::TxnOffsetCommit(refused(request, error)));
+    if let Err(error) = result {
+        let error = if caller.header.version < LOAD_IN_PROGRESS_FROM { to_legacy_error(error) } else { error };
+        cx.respond(caller.token, Response::TxnOffsetCommit(error_response(request, error)));
     }
 }
 
 /// The error if the transaction's coordinator did not verify the transaction. The client must not take it for an error
 /// of the group coordinator (`GroupCoordinatorService.commitTransactionalOffsets`).
-fn told(error: ErrorCode, version: i16) -> ErrorCode {
+fn map_verification_error(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         ErrorCode::TransactionAbortable if version < 4 => ErrorCode::InvalidTxnState,
-        ErrorCode::ConcurrentTransactions if version >= ADDS_FROM => error,
+        ErrorCode::ConcurrentTransactions if version >= ADDS_PARTITION_FROM => error,
         ErrorCode::ConcurrentTransactions
         | ErrorCode::NetworkException
         | ErrorCode::CoordinatorNotAvailable
@@ -97,14 +100,14 @@ fn told(error: ErrorCode, version: i16) -> ErrorCode {
     }
 }
 
-fn commit(
-    shard: &mut Shard,
+fn commit_offsets(
+    shard: &mut GroupShard,
     cx: &mut Ctx,
-    turn: &mut Turn,
+    context: &mut CoordinatorContext,
     group: &Arc<str>,
-    caller: &Caller,
+    caller: &RequestContext,
     request: &TxnOffsetCommitRequest,
-    guard: Option<Guard>,
+    guard: Option<VerificationGuard>,
 ) -> Result<(), ErrorCode> {
     let producer = (request.producer_id.0, request.producer_epoch);
     let committer = Committer {
@@ -113,57 +116,62 @@ fn commit(
         generation: request.generation_id,
         version: caller.header.version,
     };
-    let ids = &turn.env.image.topic_ids;
-    let places = request.topics.iter().filter_map(|topic| Some((*ids.get(topic.name.as_str())?, &topic.partitions)));
-    let places =
-        places.flat_map(|(id, partitions)| partitions.iter().map(move |partition| (id, partition.partition_index)));
-    let checked = may_commit(shard, group, &committer, true, places);
-    if !cx.has(Mutant::OldGenerationCommitsInTransaction) {
+    let ids = &context.env.image.topic_ids;
+    let partition_ids =
+        request.topics.iter().filter_map(|topic| Some((*ids.get(topic.name.as_str())?, &topic.partitions)));
+    let partition_ids = partition_ids
+        .flat_map(|(id, partitions)| partitions.iter().map(move |partition| (id, partition.partition_index)));
+    let checked = validate_commit(shard, group, &committer, true, partition_ids);
+    if !cx.has_mutant(Mutant::OldGenerationCommitsInTransaction) {
         checked?;
     }
-    if is_enabled(turn.env) {
-        turn.replicas.check_offsets_verified(shard.id(), producer, guard)?;
+    if is_enabled(context.env) {
+        context.replicas.check_offsets_verified(shard.id(), producer, guard)?;
     }
     let mut records = Vec::new();
     let mut response = TxnOffsetCommitResponse::default();
     for topic in &request.topics {
         let name: Arc<str> = Arc::from(topic.name.as_str());
-        let found = turn.env.image.topic_by_name(&topic.name);
-        let mut answer = TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone());
+        let found = context.env.image.topic_by_name(&topic.name);
+        let mut result = TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone());
         for partition in &topic.partitions {
             let is_known = found.is_some_and(|found| found.partitions.contains_key(&partition.partition_index));
-            let error = check(partition, is_known, turn.env.config.offset_metadata_max_bytes);
+            let error = validate_partition(partition, is_known, context.env.config.offset_metadata_max_bytes);
             if error.is_none() {
                 records.push(GroupRecord::Offset {
                     group: Arc::clone(group),
                     topic: Arc::clone(&name),
                     partition: partition.partition_index,
-                    value: Some(committed(found.map_or(TopicId::NONE, |found| found.id), partition, cx.wall.0)),
+                    value: Some(committed_offset(found.map_or(TopicId::NONE, |found| found.id), partition, cx.wall.0)),
                 });
             }
-            answer.partitions.push(
+            result.partitions.push(
                 TxnOffsetCommitResponsePartition::default()
                     .with_partition_index(partition.partition_index)
                     .with_error_code(error.code()),
             );
         }
-        response.topics.push(answer);
+        response.topics.push(result);
     }
-    let after = vec![After::Answer { token: caller.token, answer: response.into() }];
-    shard.carry_out(cx, turn, Outcome { records, producer: Some(producer), after, ..Outcome::default() });
+    let follow_ups = vec![GroupFollowUp::Respond { token: caller.token, response: response.into() }];
+    shard.apply_outcome(
+        cx,
+        context,
+        GroupOutcome { records, producer: Some(producer), follow_ups, ..GroupOutcome::default() },
+    );
     Ok(())
 }
 
-fn check(partition: &TxnOffsetCommitRequestPartition, is_known: bool, most: usize) -> ErrorCode {
+fn validate_partition(partition: &TxnOffsetCommitRequestPartition, is_known: bool, max_bytes: usize) -> ErrorCode {
     let size = partition.committed_metadata.as_ref().map_or(0, |metadata| metadata.len());
     match is_known {
         false => ErrorCode::UnknownTopicOrPartition,
-        true if size > most => ErrorCode::OffsetMetadataTooLarge,
+        true if size > max_bytes => ErrorCode::OffsetMetadataTooLarge,
         true => ErrorCode::None,
     }
 }
 
-fn committed(topic_id: TopicId, partition: &TxnOffsetCommitRequestPartition, wall_ms: i64) -> CommittedOffset {
+fn committed_offset(topic_id: TopicId, partition: &TxnOffsetCommitRequestPartition, wall_ms: i64) -> CommittedOffset {
     CommittedOffset {
         offset: partition.committed_offset,
         leader_epoch: partition.committed_leader_epoch,
@@ -174,7 +182,7 @@ fn committed(topic_id: TopicId, partition: &TxnOffsetCommitRequestPartition, wal
     }
 }
 
-fn refused(request: &TxnOffsetCommitRequest, error: ErrorCode) -> TxnOffsetCommitResponse {
+fn error_response(request: &TxnOffsetCommitRequest, error: ErrorCode) -> TxnOffsetCommitResponse {
     let partition = |partition: &TxnOffsetCommitRequestPartition| {
         TxnOffsetCommitResponsePartition::default()
             .with_partition_index(partition.partition_index)
@@ -193,8 +201,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_producers_are_not_told_that_a_coordinator_loads() {
-        assert_eq!(known_to_old(ErrorCode::CoordinatorLoadInProgress), ErrorCode::CoordinatorNotAvailable);
-        assert_eq!(known_to_old(ErrorCode::NotCoordinator), ErrorCode::NotCoordinator);
+    fn the_oldest_producers_do_not_get_coordinator_load_in_progress() {
+        assert_eq!(to_legacy_error(ErrorCode::CoordinatorLoadInProgress), ErrorCode::CoordinatorNotAvailable);
+        assert_eq!(to_legacy_error(ErrorCode::NotCoordinator), ErrorCode::NotCoordinator);
     }
 }

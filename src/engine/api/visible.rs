@@ -7,11 +7,11 @@ use crate::engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use crate::engine::controller::record::PartitionState;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::protocol::topic_ids::{IDS_FROM, id_of};
+use crate::protocol::topic_ids::{TOPIC_IDS_FROM, name_to_id};
 use kafka_protocol::messages::BrokerId as WireBrokerId;
 
 /// The value if the operations were not requested.
-pub const OPERATIONS_NOT_ASKED: i32 = i32::MIN;
+pub const OPERATIONS_OMITTED: i32 = i32::MIN;
 
 /// Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs.
 pub const TOPIC_OPERATIONS: i32 = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11;
@@ -26,9 +26,13 @@ pub const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 ///
 /// # Errors
 /// `UNKNOWN_TOPIC_OR_PARTITION` or `UNKNOWN_TOPIC_ID`.
-pub fn topic_of_offsets<'a>(image: &'a MetadataImage, version: i16, name: &str) -> Result<&'a TopicImage, ErrorCode> {
-    let (found, error) = if version >= IDS_FROM {
-        (id_of(name).and_then(|id| image.topics.get(&id)), ErrorCode::UnknownTopicId)
+pub fn resolve_offsets_topic<'a>(
+    image: &'a MetadataImage,
+    version: i16,
+    name: &str,
+) -> Result<&'a TopicImage, ErrorCode> {
+    let (found, error) = if version >= TOPIC_IDS_FROM {
+        (name_to_id(name).and_then(|id| image.topics.get(&id)), ErrorCode::UnknownTopicId)
     } else {
         (image.topic_by_name(name), ErrorCode::UnknownTopicOrPartition)
     };
@@ -41,21 +45,21 @@ pub fn brokers(image: &MetadataImage) -> impl Iterator<Item = (BrokerId, &Broker
 }
 
 /// Whether clients can see a broker.
-pub fn is_told(image: &MetadataImage, broker: BrokerId) -> bool {
+pub fn is_visible(image: &MetadataImage, broker: BrokerId) -> bool {
     image.brokers.get(&broker).is_some_and(|broker| !broker.fenced)
 }
 
 /// The leader, if clients can reach it.
 pub fn leader(image: &MetadataImage, partition: &PartitionState) -> Result<BrokerId, ErrorCode> {
-    partition.leader.filter(|leader| is_told(image, *leader)).ok_or(ErrorCode::LeaderNotAvailable)
+    partition.leader.filter(|leader| is_visible(image, *leader)).ok_or(ErrorCode::LeaderNotAvailable)
 }
 
 /// The replicas on brokers that clients cannot see.
-pub fn offline(image: &MetadataImage, partition: &PartitionState) -> Vec<WireBrokerId> {
-    partition.replicas.iter().filter(|replica| !is_told(image, **replica)).map(|replica| (*replica).into()).collect()
+pub fn offline_replicas(image: &MetadataImage, partition: &PartitionState) -> Vec<WireBrokerId> {
+    partition.replicas.iter().filter(|replica| !is_visible(image, **replica)).map(|replica| (*replica).into()).collect()
 }
 
 /// Broker ids in the form of the protocol.
-pub fn wire(brokers: &[BrokerId]) -> Vec<WireBrokerId> {
+pub fn to_wire_ids(brokers: &[BrokerId]) -> Vec<WireBrokerId> {
     brokers.iter().map(|broker| (*broker).into()).collect()
 }

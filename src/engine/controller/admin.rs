@@ -3,11 +3,11 @@
 
 use crate::engine::access::login::ANONYMOUS;
 use crate::engine::api::{AdminApi, ControllerApi};
-use crate::engine::controller::brokers::{self, Sessions};
-use crate::engine::controller::draft::Draft;
+use crate::engine::controller::brokers::{self, BrokerSessions};
+use crate::engine::controller::decision_builder::DecisionBuilder;
 use crate::engine::controller::{alter_configs, elections, features, reassign, topics};
 use crate::engine::prng::Prng;
-use crate::engine::quota::mutations::Permits;
+use crate::engine::quota::mutations::MutationPermits;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::peer::ForwardRequest;
@@ -15,15 +15,15 @@ use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 
 /// What the controller uses to decide a client's request.
-pub(in crate::engine) struct AdminTurn<'a, 'i> {
+pub(in crate::engine) struct AdminContext<'a, 'i> {
     /// The decision in progress.
-    pub(super) draft: &'a mut Draft<'i>,
+    pub(super) draft: &'a mut DecisionBuilder<'i>,
     /// Which brokers are alive.
-    pub(super) sessions: &'a mut Sessions,
+    pub(super) sessions: &'a mut BrokerSessions,
     /// Randomness: topic ids, placement.
     pub(super) rng: &'a mut Prng,
     /// How many partitions may be created and deleted for the client.
-    pub(super) permits: Permits<'a>,
+    pub(super) permits: MutationPermits<'a>,
     /// The version of request and response.
     pub(super) version: i16,
     pub(super) principal: &'a str,
@@ -44,34 +44,34 @@ pub(in crate::engine) struct Requester<'a> {
 
 impl Requester<'_> {
     /// The sender of a forwarded request.
-    pub fn of(what: &ForwardRequest) -> Requester<'_> {
-        let principal = what.principal.as_deref();
+    pub fn from_forward(forward: &ForwardRequest) -> Requester<'_> {
+        let principal = forward.principal.as_deref();
         Requester {
-            version: what.header.version,
+            version: forward.header.version,
             principal: principal.unwrap_or(ANONYMOUS),
             user: principal.map_or("", |principal| principal.split_once(':').map_or(principal, |(_, name)| name)),
-            client_id: what.header.client_id.as_deref().unwrap_or_default(),
+            client_id: forward.header.client_id.as_deref().unwrap_or_default(),
         }
     }
 }
 
-fn text(error: ErrorCode) -> Option<StrBytes> {
+fn error_message(error: ErrorCode) -> Option<StrBytes> {
     Some(StrBytes::from_static_str(error.name()))
 }
 
 impl ControllerApi for m::CreateTopicsRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
-        Response::CreateTopics(topics::create(turn, self))
+    fn decide(&self, context: &mut AdminContext) -> Response {
+        Response::CreateTopics(topics::create_topics(context, self))
     }
 }
 
 impl AdminApi for m::CreateTopicsRequest {
-    fn refusal(&self, _version: i16, error: ErrorCode) -> Response {
+    fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let topic = |topic: &m::create_topics_request::CreatableTopic| {
             m::create_topics_response::CreatableTopicResult::default()
                 .with_name(topic.name.clone())
                 .with_error_code(error.code())
-                .with_error_message(text(error))
+                .with_error_message(error_message(error))
         };
         let topics = self.topics.iter().map(topic).collect();
         Response::CreateTopics(m::CreateTopicsResponse::default().with_topics(topics))
@@ -79,13 +79,13 @@ impl AdminApi for m::CreateTopicsRequest {
 }
 
 impl ControllerApi for m::DeleteTopicsRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
-        Response::DeleteTopics(topics::delete(turn, self))
+    fn decide(&self, context: &mut AdminContext) -> Response {
+        Response::DeleteTopics(topics::delete_topics(context, self))
     }
 }
 
 impl AdminApi for m::DeleteTopicsRequest {
-    fn refusal(&self, _version: i16, error: ErrorCode) -> Response {
+    fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = m::delete_topics_response::DeletableTopicResult::default().with_error_code(error.code());
         let by_name = self.topic_names.iter().map(|name| result.clone().with_name(Some(name.clone())));
         let of_state = |topic: &m::delete_topics_request::DeleteTopicState| {
@@ -97,18 +97,18 @@ impl AdminApi for m::DeleteTopicsRequest {
 }
 
 impl ControllerApi for m::CreatePartitionsRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
-        Response::CreatePartitions(topics::create_partitions(turn, self))
+    fn decide(&self, context: &mut AdminContext) -> Response {
+        Response::CreatePartitions(topics::create_partitions(context, self))
     }
 }
 
 impl AdminApi for m::CreatePartitionsRequest {
-    fn refusal(&self, _version: i16, error: ErrorCode) -> Response {
+    fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = |topic: &m::create_partitions_request::CreatePartitionsTopic| {
             m::create_partitions_response::CreatePartitionsTopicResult::default()
                 .with_name(topic.name.clone())
                 .with_error_code(error.code())
-                .with_error_message(text(error))
+                .with_error_message(error_message(error))
         };
         let results = self.topics.iter().map(result).collect();
         Response::CreatePartitions(m::CreatePartitionsResponse::default().with_results(results))
@@ -116,19 +116,19 @@ impl AdminApi for m::CreatePartitionsRequest {
 }
 
 impl ControllerApi for m::AlterConfigsRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
-        Response::AlterConfigs(alter_configs::replace(turn.draft, self))
+    fn decide(&self, context: &mut AdminContext) -> Response {
+        Response::AlterConfigs(alter_configs::alter_legacy(context.draft, self))
     }
 }
 
 impl AdminApi for m::AlterConfigsRequest {
-    fn refusal(&self, _version: i16, error: ErrorCode) -> Response {
+    fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = |resource: &m::alter_configs_request::AlterConfigsResource| {
             m::alter_configs_response::AlterConfigsResourceResponse::default()
                 .with_resource_type(resource.resource_type)
                 .with_resource_name(resource.resource_name.clone())
                 .with_error_code(error.code())
-                .with_error_message(text(error))
+                .with_error_message(error_message(error))
         };
         let responses = self.resources.iter().map(result).collect();
         Response::AlterConfigs(m::AlterConfigsResponse::default().with_responses(responses))
@@ -136,19 +136,19 @@ impl AdminApi for m::AlterConfigsRequest {
 }
 
 impl ControllerApi for m::IncrementalAlterConfigsRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
-        Response::IncrementalAlterConfigs(alter_configs::incremental(turn.draft, self))
+    fn decide(&self, context: &mut AdminContext) -> Response {
+        Response::IncrementalAlterConfigs(alter_configs::alter_incremental(context.draft, self))
     }
 }
 
 impl AdminApi for m::IncrementalAlterConfigsRequest {
-    fn refusal(&self, _version: i16, error: ErrorCode) -> Response {
+    fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = |resource: &m::incremental_alter_configs_request::AlterConfigsResource| {
             m::incremental_alter_configs_response::AlterConfigsResourceResponse::default()
                 .with_resource_type(resource.resource_type)
                 .with_resource_name(resource.resource_name.clone())
                 .with_error_code(error.code())
-                .with_error_message(text(error))
+                .with_error_message(error_message(error))
         };
         let responses = self.resources.iter().map(result).collect();
         Response::IncrementalAlterConfigs(m::IncrementalAlterConfigsResponse::default().with_responses(responses))
@@ -156,20 +156,20 @@ impl AdminApi for m::IncrementalAlterConfigsRequest {
 }
 
 impl ControllerApi for m::ElectLeadersRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
-        Response::ElectLeaders(elections::elect(turn.draft, turn.version, self))
+    fn decide(&self, context: &mut AdminContext) -> Response {
+        Response::ElectLeaders(elections::elect_leaders(context.draft, context.version, self))
     }
 }
 
 impl AdminApi for m::ElectLeadersRequest {
     /// Version 0 has no top-level error, only one per partition (`ElectLeadersRequest.getErrorResponse`).
-    fn refusal(&self, version: i16, error: ErrorCode) -> Response {
+    fn error_response(&self, version: i16, error: ErrorCode) -> Response {
         let topic = |topic: &m::elect_leaders_request::TopicPartitions| {
             let partition = |number: &i32| {
                 m::elect_leaders_response::PartitionResult::default()
                     .with_partition_id(*number)
                     .with_error_code(error.code())
-                    .with_error_message(text(error))
+                    .with_error_message(error_message(error))
             };
             m::elect_leaders_response::ReplicaElectionResult::default()
                 .with_topic(topic.topic.clone())
@@ -183,17 +183,17 @@ impl AdminApi for m::ElectLeadersRequest {
 }
 
 /// The refusal of an API with one top-level error.
-macro_rules! refused_as_a_whole {
+macro_rules! impl_top_level_error {
     ($($request:ident => $name:ident, $response:ident;)*) => {
         $(impl AdminApi for m::$request {
-            fn refusal(&self, _version: i16, error: ErrorCode) -> Response {
+            fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
                 let response = m::$response::default().with_error_code(error.code());
-                Response::$name(response.with_error_message(text(error)))
+                Response::$name(response.with_error_message(error_message(error)))
             }
         })*
     };
 }
-refused_as_a_whole! {
+impl_top_level_error! {
     AlterPartitionReassignmentsRequest => AlterPartitionReassignments, AlterPartitionReassignmentsResponse;
     ListPartitionReassignmentsRequest => ListPartitionReassignments, ListPartitionReassignmentsResponse;
     DescribeQuorumRequest => DescribeQuorum, DescribeQuorumResponse;
@@ -204,26 +204,26 @@ refused_as_a_whole! {
 }
 
 impl ControllerApi for m::AlterPartitionReassignmentsRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
-        Response::AlterPartitionReassignments(reassign::alter(turn.draft, turn.version, self))
+    fn decide(&self, context: &mut AdminContext) -> Response {
+        Response::AlterPartitionReassignments(reassign::alter_reassignments(context.draft, context.version, self))
     }
 }
 
 impl ControllerApi for m::ListPartitionReassignmentsRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
-        Response::ListPartitionReassignments(reassign::list(turn.draft.image, self))
+    fn decide(&self, context: &mut AdminContext) -> Response {
+        Response::ListPartitionReassignments(reassign::list_reassignments(context.draft.image, self))
     }
 }
 
 impl ControllerApi for m::UnregisterBrokerRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
-        Response::UnregisterBroker(brokers::unregister(turn.sessions, turn.draft, self))
+    fn decide(&self, context: &mut AdminContext) -> Response {
+        Response::UnregisterBroker(brokers::unregister(context.sessions, context.draft, self))
     }
 }
 
 impl ControllerApi for m::UpdateFeaturesRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
-        Response::UpdateFeatures(features::update(turn.draft, turn.version, self))
+    fn decide(&self, context: &mut AdminContext) -> Response {
+        Response::UpdateFeatures(features::update_features(context.draft, context.version, self))
     }
 }
 
@@ -298,11 +298,11 @@ mod tests {
     }
 
     #[test]
-    fn every_version_can_say_a_refusal() {
+    fn every_version_can_encode_an_error_response() {
         for (api, first, request) in requests() {
             for version in first..=api.max_version() {
                 let header = RequestHeader { api, version, correlation_id: 7, client_id: None, client_host: None };
-                let response = request.refusal(version, ErrorCode::RequestTimedOut);
+                let response = request.error_response(version, ErrorCode::RequestTimedOut);
                 let frame = encode_response(&header, &response).unwrap_or_else(|error| panic!("{error}"));
                 decode_response(api, version, frame.to_bytes().slice(4..)).expect("decodes");
             }
@@ -310,11 +310,11 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_elections_are_refused_one_by_one() {
+    fn elect_leaders_version_zero_has_only_partition_errors() {
         let elect = m::elect_leaders_request::TopicPartitions::default().with_partitions(vec![1]);
         let elect = m::ElectLeadersRequest::default().with_topic_partitions(Some(vec![elect]));
         for version in 0..=2 {
-            let Response::ElectLeaders(response) = elect.refusal(version, ErrorCode::RequestTimedOut) else {
+            let Response::ElectLeaders(response) = elect.error_response(version, ErrorCode::RequestTimedOut) else {
                 panic!("another API's")
             };
             let code = ErrorCode::RequestTimedOut.code();

@@ -22,7 +22,7 @@ pub enum BrokerRequest {
 
 impl BrokerRequest {
     /// The response with only this error.
-    pub fn refusal(&self, error: ErrorCode) -> PeerResponse {
+    pub fn error_response(&self, error: ErrorCode) -> PeerResponse {
         match self {
             BrokerRequest::Register(_) => {
                 PeerResponse::RegisterBroker(RegisterBrokerResponse { error, broker_epoch: -1 })

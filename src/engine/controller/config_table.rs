@@ -30,7 +30,7 @@ pub enum ConfigType {
 
 /// What a configuration belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Scope {
+pub enum ConfigScope {
     Topic,
     /// A broker, or all of them.
     Broker,
@@ -41,7 +41,7 @@ pub enum Scope {
 
 /// Whether a value may change while brokers run (KIP-226).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Update {
+pub enum UpdateMode {
     /// Only at a broker's start.
     ReadOnly,
     /// For one broker or for all.
@@ -52,7 +52,7 @@ pub enum Update {
 
 /// Which values are allowed, beyond what the type allows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Check {
+pub enum ConfigValidator {
     Any,
     /// Numbers from this one up.
     AtLeast(i64),
@@ -80,7 +80,7 @@ pub enum Check {
 
 /// A broker configuration that a topic configuration falls back on, and the factor between their units.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Synonym {
+pub struct ConfigSynonym {
     /// The broker's configuration.
     pub name: &'static str,
     /// 3,600,000 for `log.retention.hours` and `retention.ms`.
@@ -97,86 +97,110 @@ pub struct ConfigDef {
     /// Kafka's default; `None` for null.
     pub default: Option<&'static str>,
     /// What it belongs to.
-    pub scope: Scope,
+    pub scope: ConfigScope,
     /// Whether it may change while brokers run.
-    pub update: Update,
+    pub update: UpdateMode,
     /// Which values are allowed.
-    pub check: Check,
+    pub validator: ConfigValidator,
     /// For topics and groups: the configurations that they fall back on. The first that is set applies.
-    pub synonyms: &'static [Synonym],
+    pub synonyms: &'static [ConfigSynonym],
     pub doc: &'static str,
 }
 
-use crate::engine::controller::config_idle::IDLE;
-use Check::{Any, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas};
+use crate::engine::controller::config_ignored::IGNORED_CONFIGS;
 use ConfigType::{Boolean, Double, Int, List, Long, Password, Short};
-use Update::{ClusterWide, PerBroker, ReadOnly};
+use ConfigValidator::{Any, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas};
+use UpdateMode::{ClusterWide, PerBroker, ReadOnly};
 
-const fn same(name: &'static str) -> Synonym {
-    Synonym { name, factor: 1 }
+const fn alias(name: &'static str) -> ConfigSynonym {
+    ConfigSynonym { name, factor: 1 }
 }
 
-const fn times(name: &'static str, factor: i64) -> Synonym {
-    Synonym { name, factor }
+const fn scaled(name: &'static str, factor: i64) -> ConfigSynonym {
+    ConfigSynonym { name, factor }
 }
 
 const fn topic(
     name: &'static str,
     kind: ConfigType,
     default: &'static str,
-    check: Check,
-    synonyms: &'static [Synonym],
+    validator: ConfigValidator,
+    synonyms: &'static [ConfigSynonym],
     doc: &'static str,
 ) -> ConfigDef {
     let default = Some(default);
-    ConfigDef { name, kind, default, scope: Scope::Topic, update: ClusterWide, check, synonyms, doc }
+    ConfigDef { name, kind, default, scope: ConfigScope::Topic, update: ClusterWide, validator, synonyms, doc }
 }
 
 const fn broker(
     name: &'static str,
     kind: ConfigType,
     default: &'static str,
-    check: Check,
-    update: Update,
+    validator: ConfigValidator,
+    update: UpdateMode,
     doc: &'static str,
 ) -> ConfigDef {
-    ConfigDef { name, kind, default: Some(default), scope: Scope::Broker, update, check, synonyms: &[], doc }
+    ConfigDef { name, kind, default: Some(default), scope: ConfigScope::Broker, update, validator, synonyms: &[], doc }
 }
 
 const fn group(
     name: &'static str,
     default: &'static str,
-    synonyms: &'static [Synonym],
+    synonyms: &'static [ConfigSynonym],
     doc: &'static str,
 ) -> ConfigDef {
     let (kind, default) = (Int, Some(default));
-    ConfigDef { name, kind, default, scope: Scope::Group, update: ClusterWide, check: AtLeast(1), synonyms, doc }
+    ConfigDef {
+        name,
+        kind,
+        default,
+        scope: ConfigScope::Group,
+        update: ClusterWide,
+        validator: AtLeast(1),
+        synonyms,
+        doc,
+    }
 }
 
 /// How long Kafka waits before it assigns.
-const fn interval(name: &'static str, default: &'static str, synonyms: &'static [Synonym]) -> ConfigDef {
+const fn assignment_interval(
+    name: &'static str,
+    default: &'static str,
+    synonyms: &'static [ConfigSynonym],
+) -> ConfigDef {
     let doc = "How long Kafka gathers changes before it assigns; without effect here: kafkarium assigns at once.";
-    ConfigDef { check: AtLeast(0), ..group(name, default, synonyms, doc) }
+    ConfigDef { validator: AtLeast(0), ..group(name, default, synonyms, doc) }
 }
 
 const fn client_metrics(
     name: &'static str,
     kind: ConfigType,
     default: &'static str,
-    check: Check,
+    validator: ConfigValidator,
     doc: &'static str,
 ) -> ConfigDef {
-    let (scope, update, default) = (Scope::ClientMetrics, ClusterWide, Some(default));
-    ConfigDef { name, kind, default, scope, update, check, synonyms: &[], doc }
+    let (scope, update, default) = (ConfigScope::ClientMetrics, ClusterWide, Some(default));
+    ConfigDef { name, kind, default, scope, update, validator, synonyms: &[], doc }
 }
 
-const fn words(name: &'static str, default: &'static str, check: Check, doc: &'static str) -> ConfigDef {
+const fn group_string(
+    name: &'static str,
+    default: &'static str,
+    validator: ConfigValidator,
+    doc: &'static str,
+) -> ConfigDef {
     let (kind, default) = (ConfigType::String, Some(default));
-    ConfigDef { name, kind, default, scope: Scope::Group, update: ClusterWide, check, synonyms: &[], doc }
+    ConfigDef { name, kind, default, scope: ConfigScope::Group, update: ClusterWide, validator, synonyms: &[], doc }
 }
 
-const fn unset(name: &'static str, kind: ConfigType, check: Check, update: Update, doc: &'static str) -> ConfigDef {
-    ConfigDef { name, kind, default: None, scope: Scope::Broker, update, check, synonyms: &[], doc }
+const fn no_default(
+    name: &'static str,
+    kind: ConfigType,
+    validator: ConfigValidator,
+    update: UpdateMode,
+    doc: &'static str,
+) -> ConfigDef {
+    ConfigDef { name, kind, default: None, scope: ConfigScope::Broker, update, validator, synonyms: &[], doc }
 }
 
 const HOUR_MS: i64 = 3_600_000;
@@ -196,54 +220,54 @@ const MIGRATIONS: &[&str] = &crate::engine::config::MigrationPolicy::NAMES;
 
 /// The configurations of topics, by name.
 #[rustfmt::skip]
-pub static TOPIC: &[ConfigDef] = &[
-    topic("cleanup.policy", List, "delete", AnyOf(POLICIES), &[same("log.cleanup.policy")],
+pub static TOPIC_CONFIGS: &[ConfigDef] = &[
+    topic("cleanup.policy", List, "delete", AnyOf(POLICIES), &[alias("log.cleanup.policy")],
         "What happens to old records: deleted by age and size, or compacted to the last one of each key."),
-    topic("compression.gzip.level", Int, "-1", Level(9), &[same("compression.gzip.level")],
+    topic("compression.gzip.level", Int, "-1", Level(9), &[alias("compression.gzip.level")],
         "The gzip level, if the topic is kept as gzip; -1 is the default level."),
-    topic("compression.lz4.level", Int, "9", Between(1, 17), &[same("compression.lz4.level")],
+    topic("compression.lz4.level", Int, "9", Between(1, 17), &[alias("compression.lz4.level")],
         "The lz4 level, if the topic is kept as lz4."),
-    topic("compression.type", ConfigType::String, "producer", OneOf(CODECS), &[same("compression.type")],
+    topic("compression.type", ConfigType::String, "producer", OneOf(CODECS), &[alias("compression.type")],
         "How the topic is compressed; kafkarium keeps batches as the producer made them."),
-    topic("compression.zstd.level", Int, "3", Between(-131_072, 22), &[same("compression.zstd.level")],
+    topic("compression.zstd.level", Int, "3", Between(-131_072, 22), &[alias("compression.zstd.level")],
         "The zstd level, if the topic is kept as zstd."),
-    topic("delete.retention.ms", Long, "86400000", AtLeast(0), &[same("log.cleaner.delete.retention.ms")],
+    topic("delete.retention.ms", Long, "86400000", AtLeast(0), &[alias("log.cleaner.delete.retention.ms")],
         "How long tombstones stay in a compacted topic."),
-    topic("file.delete.delay.ms", Long, "60000", AtLeast(0), &[same("log.segment.delete.delay.ms")],
+    topic("file.delete.delay.ms", Long, "60000", AtLeast(0), &[alias("log.segment.delete.delay.ms")],
         "How long Kafka waits before it removes a file; kafkarium does not wait."),
-    topic("flush.messages", Long, I64_MAX, AtLeast(1), &[same("log.flush.interval.messages")],
+    topic("flush.messages", Long, I64_MAX, AtLeast(1), &[alias("log.flush.interval.messages")],
         "After how many records Kafka syncs; kafkarium's durability mode decides instead."),
     topic("flush.ms", Long, I64_MAX, AtLeast(0),
-        &[same("log.flush.interval.ms"), same("log.flush.scheduler.interval.ms")],
+        &[alias("log.flush.interval.ms"), alias("log.flush.scheduler.interval.ms")],
         "After how long Kafka syncs; kafkarium's durability mode decides instead."),
     topic("follower.replication.throttled.replicas", List, "", Replicas, &[],
         "Followers whose replication is throttled; without effect here: their leaders are throttled."),
-    topic("index.interval.bytes", Int, "4096", AtLeast(0), &[same("log.index.interval.bytes")],
+    topic("index.interval.bytes", Int, "4096", AtLeast(0), &[alias("log.index.interval.bytes")],
         "How often Kafka adds an entry to its offset index; without effect here."),
     topic("leader.replication.throttled.replicas", List, "", Replicas, &[],
         "Leaders that are throttled towards replicas that are not in sync: partition:broker, or * for all."),
-    topic("local.retention.bytes", Long, "-2", AtLeast(-2), &[same("log.local.retention.bytes")],
+    topic("local.retention.bytes", Long, "-2", AtLeast(-2), &[alias("log.local.retention.bytes")],
         "Tiered storage's local size; without effect here."),
-    topic("local.retention.ms", Long, "-2", AtLeast(-2), &[same("log.local.retention.ms")],
+    topic("local.retention.ms", Long, "-2", AtLeast(-2), &[alias("log.local.retention.ms")],
         "Tiered storage's local age; without effect here."),
-    topic("max.compaction.lag.ms", Long, I64_MAX, AtLeast(1), &[same("log.cleaner.max.compaction.lag.ms")],
+    topic("max.compaction.lag.ms", Long, I64_MAX, AtLeast(1), &[alias("log.cleaner.max.compaction.lag.ms")],
         "The longest time a record stays uncompacted."),
-    topic("max.message.bytes", Int, "1048588", AtLeast(0), &[same("message.max.bytes")],
+    topic("max.message.bytes", Int, "1048588", AtLeast(0), &[alias("message.max.bytes")],
         "The largest record batch, compressed."),
-    topic("message.timestamp.after.max.ms", Long, "3600000", AtLeast(0), &[same("log.message.timestamp.after.max.ms")],
+    topic("message.timestamp.after.max.ms", Long, "3600000", AtLeast(0), &[alias("log.message.timestamp.after.max.ms")],
         "How far a record's time may lie in the future."),
-    topic("message.timestamp.before.max.ms", Long, I64_MAX, AtLeast(0), &[same("log.message.timestamp.before.max.ms")],
+    topic("message.timestamp.before.max.ms", Long, I64_MAX, AtLeast(0), &[alias("log.message.timestamp.before.max.ms")],
         "How far a record's time may lie in the past."),
     topic("message.timestamp.type", ConfigType::String, "CreateTime", OneOf(TIMESTAMPS),
-        &[same("log.message.timestamp.type")],
+        &[alias("log.message.timestamp.type")],
         "The timestamp of a record: the producer's time, or the leader's at the append."),
-    topic("min.cleanable.dirty.ratio", Double, "0.5", Ratio, &[same("log.cleaner.min.cleanable.ratio")],
+    topic("min.cleanable.dirty.ratio", Double, "0.5", Ratio, &[alias("log.cleaner.min.cleanable.ratio")],
         "How much of a log must be uncompacted before it is compacted."),
-    topic("min.compaction.lag.ms", Long, "0", AtLeast(0), &[same("log.cleaner.min.compaction.lag.ms")],
+    topic("min.compaction.lag.ms", Long, "0", AtLeast(0), &[alias("log.cleaner.min.compaction.lag.ms")],
         "The shortest time a record stays uncompacted."),
-    topic("min.insync.replicas", Int, "1", AtLeast(1), &[same("min.insync.replicas")],
+    topic("min.insync.replicas", Int, "1", AtLeast(1), &[alias("min.insync.replicas")],
         "How many replicas must have a record before acks=all is answered."),
-    topic("preallocate", Boolean, "false", Any, &[same("log.preallocate")],
+    topic("preallocate", Boolean, "false", Any, &[alias("log.preallocate")],
         "Whether Kafka reserves a segment's file; without effect here."),
     topic("remote.log.copy.disable", Boolean, "false", Any, &[],
         "Tiered storage's switch for copies; without effect here."),
@@ -251,28 +275,28 @@ pub static TOPIC: &[ConfigDef] = &[
         "Tiered storage's clean-up; without effect here."),
     topic("remote.storage.enable", Boolean, "false", OneOf(&["false"]), &[],
         "Tiered storage; there is none here."),
-    topic("retention.bytes", Long, "-1", Any, &[same("log.retention.bytes")],
+    topic("retention.bytes", Long, "-1", Any, &[alias("log.retention.bytes")],
         "The size a partition may grow to before its oldest segments go; -1 for no limit."),
     topic("retention.ms", Long, "604800000", AtLeast(-1),
-        &[same("log.retention.ms"), times("log.retention.minutes", MINUTE_MS), times("log.retention.hours", HOUR_MS)],
+        &[alias("log.retention.ms"), scaled("log.retention.minutes", MINUTE_MS), scaled("log.retention.hours", HOUR_MS)],
         "The age at which segments go; -1 for never."),
-    topic("segment.bytes", Int, "1073741824", AtLeast(14), &[same("log.segment.bytes")],
+    topic("segment.bytes", Int, "1073741824", AtLeast(14), &[alias("log.segment.bytes")],
         "The size of a segment: retention and compaction work on whole ones."),
-    topic("segment.index.bytes", Int, "10485760", AtLeast(4), &[same("log.index.size.max.bytes")],
+    topic("segment.index.bytes", Int, "10485760", AtLeast(4), &[alias("log.index.size.max.bytes")],
         "The size of Kafka's index files; without effect here."),
     topic("segment.jitter.ms", Long, "0", AtLeast(0),
-        &[same("log.roll.jitter.ms"), times("log.roll.jitter.hours", HOUR_MS)],
+        &[alias("log.roll.jitter.ms"), scaled("log.roll.jitter.hours", HOUR_MS)],
         "Spreads the rolling of segments; without effect here."),
-    topic("segment.ms", Long, "604800000", AtLeast(1), &[same("log.roll.ms"), times("log.roll.hours", HOUR_MS)],
+    topic("segment.ms", Long, "604800000", AtLeast(1), &[alias("log.roll.ms"), scaled("log.roll.hours", HOUR_MS)],
         "The age at which a segment is closed and the next begun."),
-    topic("unclean.leader.election.enable", Boolean, "false", Any, &[same("unclean.leader.election.enable")],
+    topic("unclean.leader.election.enable", Boolean, "false", Any, &[alias("unclean.leader.election.enable")],
         "Whether a replica that lacks acknowledged records may lead when no other can."),
 ];
 
 /// The configurations of brokers, by name.
 #[rustfmt::skip]
-pub static BROKER: &[ConfigDef] = &[
-    unset("advertised.listeners", List, Any, ReadOnly,
+pub static BROKER_CONFIGS: &[ConfigDef] = &[
+    no_default("advertised.listeners", List, Any, ReadOnly,
         "The address that clients connect to."),
     broker("allow.everyone.if.no.acl.found", Boolean, "false", Any, ReadOnly,
         "Whether a resource that no ACL covers is open to everybody; else only to super users."),
@@ -288,7 +312,7 @@ pub static BROKER: &[ConfigDef] = &[
         "How often a broker sends a heartbeat to the controller."),
     broker("broker.id", Int, "-1", Any, ReadOnly,
         "The broker's id."),
-    unset("broker.rack", ConfigType::String, Any, ReadOnly,
+    no_default("broker.rack", ConfigType::String, Any, ReadOnly,
         "The broker's rack: replicas are spread over racks."),
     broker("broker.session.timeout.ms", Int, "9000", AtLeast(1), ReadOnly,
         "After this long, a silent broker is fenced."),
@@ -332,7 +356,7 @@ pub static BROKER: &[ConfigDef] = &[
         "After this long a delegation token has to be renewed."),
     broker("delegation.token.max.lifetime.ms", Long, "604800000", AtLeast(1), ReadOnly,
         "After this long a delegation token cannot be renewed."),
-    unset("delegation.token.secret.key", Password, Any, ReadOnly,
+    no_default("delegation.token.secret.key", Password, Any, ReadOnly,
         "What delegation tokens are signed with; without it there are none. --secure makes one."),
     broker("delete.topic.enable", Boolean, "true", Any, ReadOnly,
         "Whether topics can be deleted."),
@@ -434,11 +458,11 @@ pub static BROKER: &[ConfigDef] = &[
         "Default of cleanup.policy."),
     broker("log.dir", List, "/tmp/kafka-logs", Any, ReadOnly,
         "Where Kafka keeps its logs; kafkarium has its data folder."),
-    unset("log.dirs", List, Any, ReadOnly,
+    no_default("log.dirs", List, Any, ReadOnly,
         "The log directories of a broker, as AlterReplicaLogDirs names them; --log-dirs sets their number."),
     broker("log.flush.interval.messages", Long, I64_MAX, AtLeast(1), ClusterWide,
         "Default of flush.messages."),
-    unset("log.flush.interval.ms", Long, AtLeast(0), ClusterWide,
+    no_default("log.flush.interval.ms", Long, AtLeast(0), ClusterWide,
         "Default of flush.ms."),
     broker("log.flush.scheduler.interval.ms", Long, I64_MAX, AtLeast(0), ReadOnly,
         "Default of flush.ms where log.flush.interval.ms is not set."),
@@ -464,17 +488,17 @@ pub static BROKER: &[ConfigDef] = &[
         "How often old segments are looked for."),
     broker("log.retention.hours", Int, "168", Any, ReadOnly,
         "Default of retention.ms, in hours, where nothing finer is set."),
-    unset("log.retention.minutes", Int, Any, ReadOnly,
+    no_default("log.retention.minutes", Int, Any, ReadOnly,
         "Default of retention.ms, in minutes, where log.retention.ms is not set."),
-    unset("log.retention.ms", Long, AtLeast(-1), ClusterWide,
+    no_default("log.retention.ms", Long, AtLeast(-1), ClusterWide,
         "Default of retention.ms."),
     broker("log.roll.hours", Int, "168", AtLeast(1), ReadOnly,
         "Default of segment.ms, in hours, where log.roll.ms is not set."),
     broker("log.roll.jitter.hours", Int, "0", AtLeast(0), ReadOnly,
         "Default of segment.jitter.ms, in hours, where log.roll.jitter.ms is not set."),
-    unset("log.roll.jitter.ms", Long, AtLeast(0), ClusterWide,
+    no_default("log.roll.jitter.ms", Long, AtLeast(0), ClusterWide,
         "Default of segment.jitter.ms."),
-    unset("log.roll.ms", Long, AtLeast(1), ClusterWide,
+    no_default("log.roll.ms", Long, AtLeast(1), ClusterWide,
         "Default of segment.ms."),
     broker("log.segment.bytes", Int, "1073741824", AtLeast(14), ClusterWide,
         "Default of segment.bytes."),
@@ -550,7 +574,7 @@ pub static BROKER: &[ConfigDef] = &[
         "How long a leader holds a follower's Fetch when there is nothing new."),
     broker("replica.lag.time.max.ms", Long, "30000", AtLeast(1), ReadOnly,
         "After this long behind, a follower leaves the ISR."),
-    unset("replica.selector.class", ConfigType::String, OneOf(&["", RACK_SELECTOR]), ReadOnly,
+    no_default("replica.selector.class", ConfigType::String, OneOf(&["", RACK_SELECTOR]), ReadOnly,
         "Which replica a consumer reads from: the one in its rack, or without a class the leader; --racks sets it."),
     broker("replica.socket.timeout.ms", Int, "30000", AtLeast(1), ReadOnly,
         "After this long an unanswered request between brokers counts as lost."),
@@ -558,15 +582,15 @@ pub static BROKER: &[ConfigDef] = &[
         "After this long a broker gives up on the controller's answer."),
     broker("sasl.oauthbearer.clock.skew.seconds", Int, "30", AtLeast(0), ReadOnly,
         "The tolerance for the times of a signed token."),
-    unset("sasl.oauthbearer.expected.audience", List, Any, ReadOnly,
+    no_default("sasl.oauthbearer.expected.audience", List, Any, ReadOnly,
         "A signed token has to name one of these audiences; without the setting it must name none."),
-    unset("sasl.oauthbearer.expected.issuer", ConfigType::String, Any, ReadOnly,
+    no_default("sasl.oauthbearer.expected.issuer", ConfigType::String, Any, ReadOnly,
         "A signed token has to name this issuer."),
     broker("sasl.oauthbearer.jwks.endpoint.refresh.ms", Long, "3600000", AtLeast(1), ReadOnly,
         "How often the keys of the identity provider are fetched again."),
-    unset("sasl.oauthbearer.jwks.endpoint.url", ConfigType::String, Any, ReadOnly,
+    no_default("sasl.oauthbearer.jwks.endpoint.url", ConfigType::String, Any, ReadOnly,
         "The public keys of the identity provider (JWKS); without them tokens are unsecured."),
-    unset("sasl.oauthbearer.sub.claim.name", ConfigType::String, Any, ReadOnly,
+    no_default("sasl.oauthbearer.sub.claim.name", ConfigType::String, Any, ReadOnly,
         "The claim with the user's name, instead of sub."),
     broker("sasl.server.max.receive.size", Int, "524288", AtLeast(1), ReadOnly,
         "The largest request before a client has logged in."),
@@ -614,45 +638,45 @@ pub static BROKER: &[ConfigDef] = &[
 
 /// Every group configuration (KIP-848, KIP-932; `GroupConfig`), by name.
 #[rustfmt::skip]
-pub static GROUP: &[ConfigDef] = &[
-    interval("consumer.assignment.interval.ms", "1000", &[same("group.consumer.assignment.interval.ms")]),
-    group("consumer.heartbeat.interval.ms", "5000", &[same("group.consumer.heartbeat.interval.ms")],
+pub static GROUP_CONFIGS: &[ConfigDef] = &[
+    assignment_interval("consumer.assignment.interval.ms", "1000", &[alias("group.consumer.assignment.interval.ms")]),
+    group("consumer.heartbeat.interval.ms", "5000", &[alias("group.consumer.heartbeat.interval.ms")],
         "How often members of the group send heartbeats."),
-    group("consumer.session.timeout.ms", "45000", &[same("group.consumer.session.timeout.ms")],
+    group("consumer.session.timeout.ms", "45000", &[alias("group.consumer.session.timeout.ms")],
         "After this long, a silent member is removed from the group."),
-    interval("share.assignment.interval.ms", "1000", &[same("group.share.assignment.interval.ms")]),
-    words("share.auto.offset.reset", "latest", Check::ShareReset,
+    assignment_interval("share.assignment.interval.ms", "1000", &[alias("group.share.assignment.interval.ms")]),
+    group_string("share.auto.offset.reset", "latest", ConfigValidator::ShareReset,
         "Where a share group begins in a partition: earliest, latest, or by_duration:PT1H for the last hour."),
-    group("share.delivery.count.limit", "5", &[same("group.share.delivery.count.limit")],
+    group("share.delivery.count.limit", "5", &[alias("group.share.delivery.count.limit")],
         "How often a record is delivered before the share group gives it up."),
-    group("share.heartbeat.interval.ms", "5000", &[same("group.share.heartbeat.interval.ms")],
+    group("share.heartbeat.interval.ms", "5000", &[alias("group.share.heartbeat.interval.ms")],
         "How often members of the share group send heartbeats."),
-    words("share.isolation.level", "read_uncommitted", OneOf(ISOLATIONS),
+    group_string("share.isolation.level", "read_uncommitted", OneOf(ISOLATIONS),
         "Whether a share group reads records of aborted transactions."),
-    group("share.partition.max.record.locks", "2000", &[same("group.share.partition.max.record.locks")],
+    group("share.partition.max.record.locks", "2000", &[alias("group.share.partition.max.record.locks")],
         "How many records of a partition members may have at a time."),
-    group("share.record.lock.duration.ms", "30000", &[same("group.share.record.lock.duration.ms")],
+    group("share.record.lock.duration.ms", "30000", &[alias("group.share.record.lock.duration.ms")],
         "How long a member has a record before another may get it."),
     ConfigDef { kind: Boolean,
-        ..words("share.renew.acknowledge.enable", "true", Any, "Whether members may have a record for longer.") },
-    group("share.session.timeout.ms", "45000", &[same("group.share.session.timeout.ms")],
+        ..group_string("share.renew.acknowledge.enable", "true", Any, "Whether members may have a record for longer.") },
+    group("share.session.timeout.ms", "45000", &[alias("group.share.session.timeout.ms")],
         "After this long, a silent member is removed from the share group."),
-    interval("streams.assignment.interval.ms", "1000", &[same("group.streams.assignment.interval.ms")]),
-    group("streams.heartbeat.interval.ms", "5000", &[same("group.streams.heartbeat.interval.ms")],
+    assignment_interval("streams.assignment.interval.ms", "1000", &[alias("group.streams.assignment.interval.ms")]),
+    group("streams.heartbeat.interval.ms", "5000", &[alias("group.streams.heartbeat.interval.ms")],
         "How often members of the Streams group send heartbeats."),
-    ConfigDef { check: AtLeast(0),
-        ..group("streams.initial.rebalance.delay.ms", "3000", &[same("group.streams.initial.rebalance.delay.ms")],
+    ConfigDef { validator: AtLeast(0),
+        ..group("streams.initial.rebalance.delay.ms", "3000", &[alias("group.streams.initial.rebalance.delay.ms")],
         "How long the Streams group waits for more members before it assigns tasks.") },
-    ConfigDef { check: AtLeast(0),
-        ..group("streams.num.standby.replicas", "0", &[same("group.streams.num.standby.replicas")],
+    ConfigDef { validator: AtLeast(0),
+        ..group("streams.num.standby.replicas", "0", &[alias("group.streams.num.standby.replicas")],
         "Standbys of each task with state.") },
-    group("streams.session.timeout.ms", "45000", &[same("group.streams.session.timeout.ms")],
+    group("streams.session.timeout.ms", "45000", &[alias("group.streams.session.timeout.ms")],
         "After this long, a silent member is removed from the Streams group."),
 ];
 
 /// Every configuration of a subscription of clients' metrics (KIP-714; `ClientMetricsConfigs`), by name.
 #[rustfmt::skip]
-pub static CLIENT_METRICS: &[ConfigDef] = &[
+pub static CLIENT_METRICS_CONFIGS: &[ConfigDef] = &[
     client_metrics("interval.ms", Int, "300000", Between(100, HOUR_MS),
         "How often clients push their metrics."),
     client_metrics("match", List, "", Any,
@@ -662,21 +686,21 @@ pub static CLIENT_METRICS: &[ConfigDef] = &[
 ];
 
 /// A configuration by name.
-pub fn find(scope: Scope, name: &str) -> Option<&'static ConfigDef> {
+pub fn find(scope: ConfigScope, name: &str) -> Option<&'static ConfigDef> {
     let table = match scope {
-        Scope::Topic => TOPIC,
-        Scope::Broker => BROKER,
-        Scope::Group => GROUP,
-        Scope::ClientMetrics => CLIENT_METRICS,
+        ConfigScope::Topic => TOPIC_CONFIGS,
+        ConfigScope::Broker => BROKER_CONFIGS,
+        ConfigScope::Group => GROUP_CONFIGS,
+        ConfigScope::ClientMetrics => CLIENT_METRICS_CONFIGS,
     };
     let found =
         |table: &'static [ConfigDef]| table.binary_search_by(|def| def.name.cmp(name)).ok().map(|index| &table[index]);
-    found(table).or_else(|| found(IDLE).filter(|_| scope == Scope::Broker))
+    found(table).or_else(|| found(IGNORED_CONFIGS).filter(|_| scope == ConfigScope::Broker))
 }
 
 /// The elements of a list value.
-pub fn list(value: &str) -> impl Iterator<Item = &str> {
-    value.split(',').map(str::trim).filter(|word| !word.is_empty())
+pub fn split_list(value: &str) -> impl Iterator<Item = &str> {
+    value.split(',').map(str::trim).filter(|element| !element.is_empty())
 }
 
 #[cfg(test)]
@@ -685,7 +709,7 @@ mod tests {
 
     #[test]
     fn names_are_sorted_and_unique_and_every_default_is_valid() {
-        for table in [TOPIC, BROKER, GROUP, CLIENT_METRICS] {
+        for table in [TOPIC_CONFIGS, BROKER_CONFIGS, GROUP_CONFIGS, CLIENT_METRICS_CONFIGS] {
             assert!(table.windows(2).all(|pair| pair[0].name < pair[1].name), "sorted");
             for def in table {
                 if let Some(default) = def.default {
@@ -698,15 +722,15 @@ mod tests {
 
     #[test]
     fn every_synonym_of_a_topics_configuration_is_a_brokers_and_yields_its_default() {
-        for def in TOPIC {
+        for def in TOPIC_CONFIGS {
             for synonym in def.synonyms {
-                let broker = find(Scope::Broker, synonym.name).expect(synonym.name);
+                let broker = find(ConfigScope::Broker, synonym.name).expect(synonym.name);
                 assert!(synonym.factor > 1 || broker.kind == def.kind, "{}", def.name);
             }
             let defaults = def.synonyms.iter().filter_map(|synonym| {
-                let default = find(Scope::Broker, synonym.name)?.default?;
-                let scaled = || default.parse::<i64>().ok().map(|number| (number * synonym.factor).to_string());
-                if synonym.factor == 1 { Some(default.to_owned()) } else { scaled() }
+                let default = find(ConfigScope::Broker, synonym.name)?.default?;
+                let converted = || default.parse::<i64>().ok().map(|number| (number * synonym.factor).to_string());
+                if synonym.factor == 1 { Some(default.to_owned()) } else { converted() }
             });
             if let Some(first) = defaults.into_iter().next() {
                 assert_eq!(Some(first.as_str()), def.default, "{}", def.name);

@@ -6,16 +6,16 @@
 //!
 //! Not here: which changes are allowed ([`super::alter_configs`]), and responses ([`super::describe`]).
 
-use crate::engine::config::{ClusterConfig, GroupBounds, LeaderThrottle, TimestampType, TopicConfig};
-use crate::engine::controller::config_table::{self, ConfigDef, Scope, Synonym};
+use crate::engine::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig};
+use crate::engine::controller::config_table::{self, ConfigDef, ConfigScope, ConfigSynonym};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::ConfigResource;
-use crate::engine::controller::statics;
+use crate::engine::controller::static_config;
 use crate::protocol::ids::BrokerId;
 use crate::sorted::SortedMap;
 
 /// The dynamic configurations: [`MetadataImage::configs`], or its next state.
-pub(super) type Dynamic = SortedMap<ConfigResource, SortedMap<String, String>>;
+pub(super) type DynamicConfigs = SortedMap<ConfigResource, SortedMap<String, String>>;
 
 const GROUP_HEARTBEAT: &str = "consumer.heartbeat.interval.ms";
 const GROUP_SESSION: &str = "consumer.session.timeout.ms";
@@ -55,7 +55,7 @@ pub enum ConfigSource {
 
 /// A value of the topic's configuration, or of a broker's that it falls back on.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
+pub struct ConfigValue {
     /// The configuration that has it.
     pub name: &'static str,
     /// The value, in that configuration's own unit; `None` for null.
@@ -66,9 +66,9 @@ pub struct Found {
     pub factor: i64,
 }
 
-impl Found {
+impl ConfigValue {
     /// The value in the unit of the requested configuration.
-    pub fn scaled(&self) -> Option<String> {
+    pub fn scaled_value(&self) -> Option<String> {
         let value = self.value.clone()?;
         match (self.factor, value.trim().parse::<i64>()) {
             (2.., Ok(number)) if number >= 0 => Some(number.saturating_mul(self.factor).to_string()),
@@ -79,26 +79,26 @@ impl Found {
 
 /// All values of a configuration, the effective one first. That of a topic or group falls back on its synonyms, all of
 /// a layer before the next layer; that of a broker on itself.
-pub(super) fn layers(
-    dynamic: &Dynamic,
+pub(super) fn resolve_layers(
+    dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
     broker: Option<BrokerId>,
     own: Option<&str>,
     def: &'static ConfigDef,
-) -> Vec<Found> {
+) -> Vec<ConfigValue> {
     let mut found = Vec::new();
     if let Some(value) = own {
         let value = Some(value.to_owned());
-        let source = if def.scope == Scope::Group { ConfigSource::Group } else { ConfigSource::Topic };
-        found.push(Found { name: def.name, value, source, factor: 1 });
+        let source = if def.scope == ConfigScope::Group { ConfigSource::Group } else { ConfigSource::Topic };
+        found.push(ConfigValue { name: def.name, value, source, factor: 1 });
     }
-    let itself = [Synonym { name: def.name, factor: 1 }];
-    let synonyms = if def.scope == Scope::Broker { &itself[..] } else { def.synonyms };
+    let itself = [ConfigSynonym { name: def.name, factor: 1 }];
+    let synonyms = if def.scope == ConfigScope::Broker { &itself[..] } else { def.synonyms };
     let dynamic_of = |resource: &ConfigResource, name: &str| dynamic.get(resource)?.get(name).cloned();
     let mut layer = |source, value_of: &dyn Fn(&str) -> Option<String>| {
         for synonym in synonyms {
             if let Some(value) = value_of(synonym.name) {
-                found.push(Found { name: synonym.name, value: Some(value), source, factor: synonym.factor });
+                found.push(ConfigValue { name: synonym.name, value: Some(value), source, factor: synonym.factor });
             }
         }
     };
@@ -107,28 +107,28 @@ pub(super) fn layers(
         layer(ConfigSource::Broker, &|name| dynamic_of(&resource, name));
     }
     layer(ConfigSource::Cluster, &|name| dynamic_of(&ConfigResource::Cluster, name));
-    layer(ConfigSource::Static, &|name| statics::static_value(cluster, name));
-    layer(ConfigSource::Default, &|name| config_table::find(Scope::Broker, name)?.default.map(str::to_owned));
-    if def.scope != Scope::Broker && def.synonyms.is_empty() {
+    layer(ConfigSource::Static, &|name| static_config::static_value(cluster, name));
+    layer(ConfigSource::Default, &|name| config_table::find(ConfigScope::Broker, name)?.default.map(str::to_owned));
+    if def.scope != ConfigScope::Broker && def.synonyms.is_empty() {
         let value = def.default.map(str::to_owned);
-        found.push(Found { name: def.name, value, source: ConfigSource::Default, factor: 1 });
+        found.push(ConfigValue { name: def.name, value, source: ConfigSource::Default, factor: 1 });
     }
     found
 }
 
 fn topic_layers(
-    dynamic: &Dynamic,
+    dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
     broker: Option<BrokerId>,
     own: Option<&SortedMap<String, String>>,
     name: &str,
-) -> Vec<Found> {
-    let def = config_table::find(Scope::Topic, name).expect("the configurations asked for are in the table");
-    layers(dynamic, cluster, broker, own.and_then(|own| own.get(name)).map(String::as_str), def)
+) -> Vec<ConfigValue> {
+    let def = config_table::find(ConfigScope::Topic, name).expect("the configurations asked for are in the table");
+    resolve_layers(dynamic, cluster, broker, own.and_then(|own| own.get(name)).map(String::as_str), def)
 }
 
 fn topic_value(
-    dynamic: &Dynamic,
+    dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
     broker: Option<BrokerId>,
     own: Option<&SortedMap<String, String>>,
@@ -136,15 +136,15 @@ fn topic_value(
 ) -> String {
     let found = topic_layers(dynamic, cluster, broker, own, name);
     // Spaces around a value do not count (`ConfigDef.parseType`).
-    found.first().and_then(Found::scaled).map(|value| value.trim().to_owned()).unwrap_or_default()
+    found.first().and_then(ConfigValue::scaled_value).map(|value| value.trim().to_owned()).unwrap_or_default()
 }
 
 /// Whether `min.compaction.lag.ms` is at most `max.compaction.lag.ms` (`LogConfig.validateTopicLogConfigValues`).
 ///
 /// # Errors
 /// Kafka's message.
-pub(super) fn check_lags(
-    dynamic: &Dynamic,
+pub(super) fn validate_compaction_lags(
+    dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
     own: &SortedMap<String, String>,
 ) -> Result<(), String> {
@@ -164,7 +164,7 @@ pub fn min_insync_replicas(image: &MetadataImage, cluster: &ClusterConfig, topic
     min_insync_replicas_in(&image.configs, cluster, topic)
 }
 
-pub(super) fn min_insync_replicas_in(dynamic: &Dynamic, cluster: &ClusterConfig, topic: &str) -> i32 {
+pub(super) fn min_insync_replicas_in(dynamic: &DynamicConfigs, cluster: &ClusterConfig, topic: &str) -> i32 {
     let own = dynamic.get(&ConfigResource::Topic(topic.to_owned()));
     let value = topic_value(dynamic, cluster, None, own, "min.insync.replicas");
     value.parse().unwrap_or(cluster.min_insync_replicas)
@@ -178,17 +178,22 @@ pub fn allows_unclean_election(image: &MetadataImage, cluster: &ClusterConfig, t
 
 /// A topic's configuration on brokers without a dynamic configuration of their own.
 pub fn topic_config(image: &MetadataImage, cluster: &ClusterConfig, topic: &str) -> TopicConfig {
-    resolve_topic(image, cluster, None, topic)
+    resolve_topic_config(image, cluster, None, topic)
 }
 
 /// A topic's configuration on one broker.
-pub fn topic_config_on(image: &MetadataImage, cluster: &ClusterConfig, broker: BrokerId, topic: &str) -> TopicConfig {
-    resolve_topic(image, cluster, Some(broker), topic)
+pub fn topic_config_for_broker(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    broker: BrokerId,
+    topic: &str,
+) -> TopicConfig {
+    resolve_topic_config(image, cluster, Some(broker), topic)
 }
 
 /// How often members of a consumer group send heartbeats, and how long a silent one stays, in milliseconds: the group's own configuration, else the brokers'
 /// (`GroupMetadataManager.consumerGroupSessionTimeoutMs`).
-pub fn consumer_group_timeouts_ms(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> GroupTimeouts {
+pub fn consumer_group_timeouts(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> GroupTimeouts {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse().ok());
     GroupTimeouts {
@@ -199,7 +204,7 @@ pub fn consumer_group_timeouts_ms(image: &MetadataImage, cluster: &ClusterConfig
 
 /// The settings of a Streams group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StreamsSettings {
+pub struct StreamsGroupSettings {
     /// The timeouts of its members.
     pub timeouts: GroupTimeouts,
     /// How many standby replicas each stateful task has.
@@ -209,7 +214,7 @@ pub struct StreamsSettings {
 }
 
 /// The settings of a Streams group: its own configuration, else the brokers'.
-pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> StreamsSettings {
+pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> StreamsGroupSettings {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse::<u64>().ok());
     let timeouts = GroupTimeouts {
@@ -217,7 +222,7 @@ pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, gr
         session_timeout_ms: value(STREAMS_SESSION).unwrap_or(cluster.streams.session_timeout_ms),
     };
     let standbys = value(STREAMS_STANDBYS).and_then(|count| usize::try_from(count).ok());
-    StreamsSettings {
+    StreamsGroupSettings {
         timeouts,
         standbys: standbys.unwrap_or(cluster.streams.num_standby_replicas),
         initial_delay_ms: value("streams.initial.rebalance.delay.ms")
@@ -229,21 +234,25 @@ pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, gr
 ///
 /// # Errors
 /// Kafka's message.
-pub(super) fn check_group(cluster: &ClusterConfig, values: &SortedMap<String, String>) -> Result<(), String> {
+pub(super) fn validate_group_configs(
+    cluster: &ClusterConfig,
+    values: &SortedMap<String, String>,
+) -> Result<(), String> {
     for (name, value) in values {
-        let Some(def) = config_table::find(Scope::Group, name) else {
+        let Some(def) = config_table::find(ConfigScope::Group, name) else {
             return Err(format!("Unknown group config name: {name}"));
         };
         def.validate(value)?;
         // A share group has the same limits as the brokers.
         for synonym in def.synonyms.iter().filter(|_| name.starts_with("share.")) {
-            config_table::find(Scope::Broker, synonym.name).map_or(Ok(()), |of_brokers| of_brokers.validate(value))?;
+            config_table::find(ConfigScope::Broker, synonym.name)
+                .map_or(Ok(()), |of_brokers| of_brokers.validate(value))?;
         }
     }
-    check_times("consumer", consumer_times(cluster), values)?;
+    validate_timeouts("consumer", consumer_timeout_defaults(cluster), values)?;
     let (share, streams) = (&cluster.share, &cluster.streams);
-    check_times("share", (share.heartbeat_interval_ms, share.session_timeout_ms, share.bounds), values)?;
-    check_times("streams", (streams.heartbeat_interval_ms, streams.session_timeout_ms, streams.bounds), values)?;
+    validate_timeouts("share", (share.heartbeat_interval_ms, share.session_timeout_ms, share.bounds), values)?;
+    validate_timeouts("streams", (streams.heartbeat_interval_ms, streams.session_timeout_ms, streams.bounds), values)?;
     let standbys = values.get(STREAMS_STANDBYS).and_then(|value| value.trim().parse::<usize>().ok());
     if standbys.is_some_and(|standbys| standbys > streams.max_standby_replicas) {
         return Err(format!("{STREAMS_STANDBYS} must be less than or equal to group.streams.max.standby.replicas"));
@@ -251,8 +260,8 @@ pub(super) fn check_group(cluster: &ClusterConfig, values: &SortedMap<String, St
     Ok(())
 }
 
-fn consumer_times(cluster: &ClusterConfig) -> (u64, u64, GroupBounds) {
-    let bounds = GroupBounds {
+fn consumer_timeout_defaults(cluster: &ClusterConfig) -> (u64, u64, GroupTimeoutBounds) {
+    let bounds = GroupTimeoutBounds {
         max_heartbeat_interval_ms: cluster.group_consumer_max_heartbeat_interval_ms,
         max_session_timeout_ms: cluster.group_consumer_max_session_timeout_ms,
         min_heartbeat_interval_ms: cluster.group_consumer_min_heartbeat_interval_ms,
@@ -262,9 +271,9 @@ fn consumer_times(cluster: &ClusterConfig) -> (u64, u64, GroupBounds) {
 }
 
 /// Whether a group's session timeout and heartbeat interval are within the brokers' bounds, and the timeout is longer. Unset values come from the brokers.
-fn check_times(
+fn validate_timeouts(
     kind: &str,
-    (heartbeat_ms, session_ms, bounds): (u64, u64, GroupBounds),
+    (heartbeat_ms, session_ms, bounds): (u64, u64, GroupTimeoutBounds),
     values: &SortedMap<String, String>,
 ) -> Result<(), String> {
     let own = |what: &str| values.get(&format!("{kind}.{what}")).and_then(|value| value.trim().parse::<u64>().ok());
@@ -287,7 +296,12 @@ fn check_times(
     Ok(())
 }
 
-fn resolve_topic(image: &MetadataImage, cluster: &ClusterConfig, broker: Option<BrokerId>, topic: &str) -> TopicConfig {
+fn resolve_topic_config(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    broker: Option<BrokerId>,
+    topic: &str,
+) -> TopicConfig {
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
     let value = |name: &str| topic_value(&image.configs, cluster, broker, own, name);
     let unsigned = |name: &str| value(name).parse::<u64>().ok();
@@ -297,7 +311,7 @@ fn resolve_topic(image: &MetadataImage, cluster: &ClusterConfig, broker: Option<
     };
     let defaults = TopicConfig::default();
     let policies = value("cleanup.policy");
-    let has_policy = |policy: &str| config_table::list(&policies).any(|word| word == policy);
+    let has_policy = |policy: &str| config_table::split_list(&policies).any(|element| element == policy);
     TopicConfig {
         min_insync_replicas: min_insync_replicas(image, cluster, topic),
         unclean_leader_election_enable: is_true(&value("unclean.leader.election.enable")),
@@ -320,10 +334,10 @@ fn resolve_topic(image: &MetadataImage, cluster: &ClusterConfig, broker: Option<
         delete_retention_ms: unsigned("delete.retention.ms").unwrap_or(defaults.delete_retention_ms),
         min_compaction_lag_ms: unsigned("min.compaction.lag.ms").unwrap_or(defaults.min_compaction_lag_ms),
         max_compaction_lag_ms: unsigned("max.compaction.lag.ms").unwrap_or(defaults.max_compaction_lag_ms),
-        min_cleanable_dirty_millionths: millionths(&value("min.cleanable.dirty.ratio"))
+        min_cleanable_dirty_millionths: parse_millionths(&value("min.cleanable.dirty.ratio"))
             .unwrap_or(defaults.min_cleanable_dirty_millionths),
         compression_type: value("compression.type"),
-        validates_compressed_records: layer_value(image, cluster, broker, "compressed.records.validation.enable")
+        validates_compressed_records: effective_value(image, cluster, broker, "compressed.records.validation.enable")
             .is_none_or(|value| is_true(&value)),
         leader_throttle: leader_throttle(image, cluster, broker, &value("leader.replication.throttled.replicas")),
     }
@@ -337,34 +351,41 @@ fn leader_throttle(
     replicas: &str,
 ) -> Option<LeaderThrottle> {
     let broker = broker.filter(|_| !replicas.is_empty())?;
-    let rate = layer_value(image, cluster, Some(broker), "leader.replication.throttled.rate")?.trim().parse().ok()?;
+    let rate =
+        effective_value(image, cluster, Some(broker), "leader.replication.throttled.rate")?.trim().parse().ok()?;
     let own = |replica: &str| {
         let (partition, on) = replica.split_once(':')?;
         (on.trim().parse() == Ok(broker.0)).then(|| partition.trim().parse().ok())?
     };
-    let partitions = (replicas != "*").then(|| config_table::list(replicas).filter_map(own).collect::<Vec<i32>>());
-    let is_meant = partitions.as_ref().is_none_or(|partitions| !partitions.is_empty());
-    (is_meant && rate < i64::MAX.unsigned_abs()).then_some(LeaderThrottle { partitions, rate })
+    let partitions =
+        (replicas != "*").then(|| config_table::split_list(replicas).filter_map(own).collect::<Vec<i32>>());
+    let has_partitions = partitions.as_ref().is_none_or(|partitions| !partitions.is_empty());
+    (has_partitions && rate < i64::MAX.unsigned_abs()).then_some(LeaderThrottle { partitions, rate })
 }
 
 /// A broker configuration's value on a broker: dynamic, static or default; `None` for null and for names the table does
 /// not have.
 pub fn broker_value(image: &MetadataImage, cluster: &ClusterConfig, broker: BrokerId, name: &str) -> Option<String> {
-    layer_value(image, cluster, Some(broker), name)
+    effective_value(image, cluster, Some(broker), name)
 }
 
-fn layer_value(image: &MetadataImage, cluster: &ClusterConfig, broker: Option<BrokerId>, name: &str) -> Option<String> {
-    let def = config_table::find(Scope::Broker, name)?;
-    layers(&image.configs, cluster, broker, None, def).first()?.value.clone()
+fn effective_value(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    broker: Option<BrokerId>,
+    name: &str,
+) -> Option<String> {
+    let def = config_table::find(ConfigScope::Broker, name)?;
+    resolve_layers(&image.configs, cluster, broker, None, def).first()?.value.clone()
 }
 
 /// A decimal fraction in millionths, without further digits.
-fn millionths(text: &str) -> Option<u64> {
-    let (whole, fraction) = text.trim().split_once('.').unwrap_or((text.trim(), ""));
-    let whole = if whole.is_empty() { 0 } else { whole.parse::<u64>().ok()? };
+fn parse_millionths(text: &str) -> Option<u64> {
+    let (integer, fraction) = text.trim().split_once('.').unwrap_or((text.trim(), ""));
+    let integer = if integer.is_empty() { 0 } else { integer.parse::<u64>().ok()? };
     let digits = fraction.bytes().chain(std::iter::repeat(b'0')).take(6);
     let part = digits.map(|digit| char::from(digit).to_digit(10)).try_fold(0, |sum, digit| Some(sum * 10 + digit?))?;
-    whole.checked_mul(1_000_000)?.checked_add(u64::from(part))
+    integer.checked_mul(1_000_000)?.checked_add(u64::from(part))
 }
 
 /// Reads a boolean, whatever its case.
@@ -391,15 +412,15 @@ mod tests {
     }
 
     #[test]
-    fn the_topic_comes_before_the_broker_before_the_cluster_before_what_is_static() {
+    fn precedence_is_topic_then_broker_then_cluster_then_static() {
         let mut cluster = ClusterConfig::preset(Timing::Kafka, "test", 3);
         let mut image = MetadataImage::default();
         let retention = |image: &MetadataImage, cluster: &ClusterConfig| {
-            topic_config_on(image, cluster, BrokerId(1), "orders").retention_ms
+            topic_config_for_broker(image, cluster, BrokerId(1), "orders").retention_ms
         };
-        statics::set_static(&mut cluster, "log.retention.hours", "2").expect("valid");
+        static_config::set_static(&mut cluster, "log.retention.hours", "2").expect("valid");
         assert_eq!(retention(&image, &cluster), Some(7_200_000));
-        statics::set_static(&mut cluster, "log.retention.minutes", "3").expect("valid");
+        static_config::set_static(&mut cluster, "log.retention.minutes", "3").expect("valid");
         assert_eq!(retention(&image, &cluster), Some(180_000), "the finer unit wins");
         set(&mut image, ConfigResource::Cluster, "log.retention.ms", "4");
         assert_eq!(retention(&image, &cluster), Some(4));
@@ -426,7 +447,7 @@ mod tests {
         let cluster = ClusterConfig::preset(Timing::Kafka, "test", 3);
         let mut image = MetadataImage::default();
         let timeouts = |image: &MetadataImage| {
-            let timeouts = consumer_group_timeouts_ms(image, &cluster, "billing");
+            let timeouts = consumer_group_timeouts(image, &cluster, "billing");
             (timeouts.heartbeat_interval_ms, timeouts.session_timeout_ms)
         };
         assert_eq!(timeouts(&image), (5_000, 45_000));
@@ -435,41 +456,44 @@ mod tests {
         set(&mut image, ConfigResource::Group("billing".to_owned()), GROUP_SESSION, "50000");
         assert_eq!(timeouts(&image), (5_000, 50_000));
 
-        let refusal = |values: &[(&str, &str)]| {
+        let error_message = |values: &[(&str, &str)]| {
             let values = values.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-            check_group(&cluster, &values).err().unwrap_or_default()
+            validate_group_configs(&cluster, &values).err().unwrap_or_default()
         };
-        assert_eq!(refusal(&[(GROUP_SESSION, "50000"), (GROUP_HEARTBEAT, "15000")]), "");
+        assert_eq!(error_message(&[(GROUP_SESSION, "50000"), (GROUP_HEARTBEAT, "15000")]), "");
         assert_eq!(
-            refusal(&[(GROUP_SESSION, "44999")]),
+            error_message(&[(GROUP_SESSION, "44999")]),
             "consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms"
         );
         assert_eq!(
-            refusal(&[(GROUP_HEARTBEAT, "15001")]),
+            error_message(&[(GROUP_HEARTBEAT, "15001")]),
             "consumer.heartbeat.interval.ms must be less than or equal to group.consumer.max.heartbeat.interval.ms"
         );
-        assert_eq!(refusal(&[("session", "1")]), "Unknown group config name: session");
-        assert!(refusal(&[(GROUP_SESSION, "soon")]).contains("Not a number"));
+        assert_eq!(error_message(&[("session", "1")]), "Unknown group config name: session");
+        assert!(error_message(&[(GROUP_SESSION, "soon")]).contains("Not a number"));
         for kind in ["share", "streams"] {
             let [heartbeat, session] =
                 ["heartbeat.interval.ms", "session.timeout.ms"].map(|what| format!("{kind}.{what}"));
-            assert_eq!(refusal(&[(&session, "50000"), (&heartbeat, "15000")]), "");
-            assert!(refusal(&[(&session, "1")]).ends_with(&format!("or equal to group.{kind}.min.session.timeout.ms")));
-            assert!(refusal(&[(&heartbeat, "15001")]).contains("must be less than or equal to"));
+            assert_eq!(error_message(&[(&session, "50000"), (&heartbeat, "15000")]), "");
+            assert!(
+                error_message(&[(&session, "1")])
+                    .ends_with(&format!("or equal to group.{kind}.min.session.timeout.ms"))
+            );
+            assert!(error_message(&[(&heartbeat, "15001")]).contains("must be less than or equal to"));
         }
-        assert_eq!(refusal(&[(STREAMS_STANDBYS, "2")]), "");
-        assert!(refusal(&[(STREAMS_STANDBYS, "3")]).ends_with("group.streams.max.standby.replicas"));
+        assert_eq!(error_message(&[(STREAMS_STANDBYS, "2")]), "");
+        assert!(error_message(&[(STREAMS_STANDBYS, "3")]).ends_with("group.streams.max.standby.replicas"));
         let mut odd = cluster.clone();
         odd.group_consumer_min_session_timeout_ms = 1;
         let values = SortedMap::from([(GROUP_SESSION.to_owned(), "5000".to_owned())]);
-        let why = check_group(&odd, &values).expect_err("as long as a heartbeat's interval");
-        assert_eq!(why, "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms");
+        let message = validate_group_configs(&odd, &values).expect_err("as long as a heartbeat's interval");
+        assert_eq!(message, "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms");
     }
 
     #[test]
     fn a_negative_number_of_hours_means_without_limit() {
         let mut cluster = ClusterConfig::preset(Timing::Kafka, "test", 1);
-        statics::set_static(&mut cluster, "log.retention.hours", "-1").expect("valid");
+        static_config::set_static(&mut cluster, "log.retention.hours", "-1").expect("valid");
         assert_eq!(topic_config(&MetadataImage::default(), &cluster, "orders").retention_ms, None);
     }
 }

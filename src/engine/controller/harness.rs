@@ -3,10 +3,10 @@
 use crate::engine::api::ControllerApi;
 use crate::engine::config::{ClusterConfig, Timing};
 use crate::engine::controller::admin::Requester;
-use crate::engine::controller::damaged::FoundLog;
+use crate::engine::controller::damaged::OrphanLog;
 use crate::engine::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
 use crate::engine::controller::record::{MetadataRecord, PartitionState, decode, encode};
-use crate::engine::controller::{BrokerRequest, Controller, ControllerEnv, ControllerReply, Decision};
+use crate::engine::controller::{BrokerRequest, Controller, ControllerDecision, ControllerEnv, ControllerReply};
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::api::ApiKey;
@@ -21,7 +21,7 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 /// A registration in the image.
-pub fn registered(id: i32) -> BrokerImage {
+pub fn broker_image(id: i32) -> BrokerImage {
     BrokerImage {
         broker_epoch: i64::from(id),
         incarnation: Uuid::from_u128(1),
@@ -43,46 +43,55 @@ pub fn ids(numbers: &[i32]) -> Vec<BrokerId> {
     numbers.iter().copied().map(BrokerId).collect()
 }
 
-/// See the module.
-pub struct Harness {
+/// A controller for tests, with its log and clock. Its records are committed at once.
+pub struct ControllerHarness {
     pub controller: Controller,
     pub config: ClusterConfig,
     pub now: Instant,
     pub rng: Prng,
     /// Every record, in order.
     pub log: Vec<MetadataRecord>,
-    pub last: Decision,
+    pub last_decision: ControllerDecision,
     /// The sender of requests.
     pub principal: String,
     incarnations: u128,
 }
 
-impl Harness {
+impl ControllerHarness {
     /// A new cluster without brokers.
-    pub fn new(brokers: usize) -> Harness {
+    pub fn new(brokers: usize) -> ControllerHarness {
         let config = ClusterConfig::preset(Timing::Lab, "test", brokers);
         let (mut rng, now) = (Prng::new(7), Instant::from_millis(1));
         let mut env =
             ControllerEnv { now, wall_ms: 0, next_offset: 0, epoch: 1, rng: &mut rng, config: &config, committed: 0 };
         let (controller, decision) = Controller::activate(MetadataImage::default(), &mut env);
-        let last = Decision::default();
+        let last_decision = ControllerDecision::default();
         let principal = "User:app".to_owned();
-        let mut harness = Harness { controller, config, now, rng, log: Vec::new(), last, principal, incarnations: 0 };
+        let mut harness = ControllerHarness {
+            controller,
+            config,
+            now,
+            rng,
+            log: Vec::new(),
+            last_decision,
+            principal,
+            incarnations: 0,
+        };
         harness.append(decision);
         harness
     }
 
     /// A cluster of this many unfenced brokers, from 1 up.
-    pub fn with_brokers(brokers: i32) -> Harness {
-        let mut harness = Harness::new(usize::try_from(brokers).expect("a positive number"));
+    pub fn with_brokers(brokers: i32) -> ControllerHarness {
+        let mut harness = ControllerHarness::new(usize::try_from(brokers).expect("a positive number"));
         for id in 1..=brokers {
             harness.start(id, -1);
         }
         harness
     }
 
-    fn decide(&mut self, decide: impl FnOnce(&mut Controller, &mut ControllerEnv) -> Decision) {
-        let next_offset = self.end();
+    fn decide(&mut self, decide: impl FnOnce(&mut Controller, &mut ControllerEnv) -> ControllerDecision) {
+        let next_offset = self.end_offset();
         let mut env = ControllerEnv {
             now: self.now,
             wall_ms: i64::try_from(self.now.as_millis()).expect("a short time"),
@@ -96,14 +105,14 @@ impl Harness {
         self.append(decision);
     }
 
-    fn append(&mut self, decision: Decision) {
-        let base = self.end();
-        self.controller.applied(base, 1, &decision.records);
+    fn append(&mut self, decision: ControllerDecision) {
+        let base = self.end_offset();
+        self.controller.apply_records(base, 1, &decision.records);
         self.log.extend(decision.records.iter().cloned());
-        self.last = decision;
+        self.last_decision = decision;
     }
 
-    pub fn end(&self) -> i64 {
+    pub fn end_offset(&self) -> i64 {
         i64::try_from(self.log.len()).expect("a short log")
     }
 
@@ -112,7 +121,7 @@ impl Harness {
     }
 
     /// The image of a broker that reads the log.
-    pub fn replayed(&self) -> MetadataImage {
+    pub fn replayed_image(&self) -> MetadataImage {
         let mut image = MetadataImage::default();
         for (offset, record) in (0..).zip(&self.log) {
             let record = decode(&encode(record)).expect("it was just written");
@@ -121,25 +130,25 @@ impl Harness {
         image
     }
 
-    pub fn peer(&mut self, request: &BrokerRequest) -> PeerResponse {
-        self.decide(|controller, env| controller.handle(env, request));
-        let reply = self.last.reply.clone().expect("a request is answered");
+    pub fn broker_request(&mut self, request: &BrokerRequest) -> PeerResponse {
+        self.decide(|controller, env| controller.handle_broker_request(env, request));
+        let reply = self.last_decision.reply.clone().expect("a request is answered");
         reply.into_peer().expect("a broker is answered")
     }
 
-    pub fn ask(&mut self, api: ApiKey, request: &dyn ControllerApi) -> Response {
+    pub fn admin_request(&mut self, api: ApiKey, request: &dyn ControllerApi) -> Response {
         let header =
             RequestHeader { api, version: api.max_version(), correlation_id: 1, client_id: None, client_host: None };
-        self.ask_at(&header, request)
+        self.admin_request_with(&header, request)
     }
 
-    pub fn ask_at(&mut self, header: &RequestHeader, request: &dyn ControllerApi) -> Response {
+    pub fn admin_request_with(&mut self, header: &RequestHeader, request: &dyn ControllerApi) -> Response {
         let principal = self.principal.clone();
         let user = principal.trim_start_matches("User:");
         let client_id = header.client_id.as_deref().unwrap_or_default();
-        let by = Requester { version: header.version, principal: &principal, user, client_id };
-        self.decide(|controller, env| controller.admin(env, by, request));
-        match self.last.reply.clone() {
+        let requester = Requester { version: header.version, principal: &principal, user, client_id };
+        self.decide(|controller, env| controller.handle_admin_request(env, requester, request));
+        match self.last_decision.reply.clone() {
             Some(ControllerReply::Client(response)) => response,
             other => panic!("a client is answered, not {other:?}"),
         }
@@ -160,13 +169,13 @@ impl Harness {
     }
 
     /// Advances the time, and does what is due.
-    pub fn pass(&mut self, milliseconds: u64) {
+    pub fn advance(&mut self, milliseconds: u64) {
         self.now = self.now.plus_millis(milliseconds);
         self.tick();
     }
 
     pub fn register_as(&mut self, id: i32, disk: DirectoryId, previous_broker_epoch: i64) -> RegisterBrokerResponse {
-        self.register_with(id, disk, previous_broker_epoch, Damage::default())
+        self.register_with(id, disk, previous_broker_epoch, DamagedReplicas::default())
     }
 
     pub fn register_with(
@@ -174,7 +183,7 @@ impl Harness {
         id: i32,
         disk: DirectoryId,
         previous_broker_epoch: i64,
-        damage: Damage,
+        damage: DamagedReplicas,
     ) -> RegisterBrokerResponse {
         self.incarnations += 1;
         let request = RegisterBrokerRequest {
@@ -188,7 +197,7 @@ impl Harness {
             is_controller: true,
             damage,
         };
-        match self.peer(&BrokerRequest::Register(request)) {
+        match self.broker_request(&BrokerRequest::Register(request)) {
             PeerResponse::RegisterBroker(response) => response,
             other => panic!("a registration is answered, not {other:?}"),
         }
@@ -202,17 +211,23 @@ impl Harness {
         self.image().brokers.get(&BrokerId(id)).map_or(-1, |broker| broker.broker_epoch)
     }
 
-    pub fn beat(&mut self, id: i32, applied: i64, want_fence: bool, want_shut_down: bool) -> BrokerHeartbeatResponse {
-        self.beat_with(id, applied, (want_fence, want_shut_down), SortedMap::new())
+    pub fn heartbeat(
+        &mut self,
+        id: i32,
+        applied: i64,
+        want_fence: bool,
+        want_shut_down: bool,
+    ) -> BrokerHeartbeatResponse {
+        self.heartbeat_with(id, applied, (want_fence, want_shut_down), SortedMap::new())
     }
 
     /// A healthy broker reports damaged replicas.
-    pub fn find_damage(&mut self, id: i32, damaged: SortedMap<PartitionId, i64>) {
-        let applied = self.end() - 1;
-        self.beat_with(id, applied, (false, false), damaged);
+    pub fn report_damage(&mut self, id: i32, damaged: SortedMap<PartitionId, i64>) {
+        let applied = self.end_offset() - 1;
+        self.heartbeat_with(id, applied, (false, false), damaged);
     }
 
-    fn beat_with(
+    fn heartbeat_with(
         &mut self,
         id: i32,
         applied: i64,
@@ -227,16 +242,16 @@ impl Harness {
             want_shut_down,
             damaged,
         };
-        match self.peer(&BrokerRequest::Heartbeat(request)) {
+        match self.broker_request(&BrokerRequest::Heartbeat(request)) {
             PeerResponse::BrokerHeartbeat(response) => response,
             other => panic!("a heartbeat is answered, not {other:?}"),
         }
     }
 
     /// A heartbeat of a healthy broker that has applied everything.
-    pub fn alive(&mut self, id: i32) -> BrokerHeartbeatResponse {
-        let applied = self.end() - 1;
-        self.beat(id, applied, false, false)
+    pub fn healthy_heartbeat(&mut self, id: i32) -> BrokerHeartbeatResponse {
+        let applied = self.end_offset() - 1;
+        self.heartbeat(id, applied, false, false)
     }
 
     /// All sessions have expired, and no broker is fenced yet, as when all brokers were killed and return.
@@ -245,18 +260,18 @@ impl Harness {
     }
 
     /// Recreates topics from a broker's logs.
-    pub fn restore(&mut self, broker: i32, found: &[FoundLog]) {
-        self.decide(|controller, env| controller.restore(env, BrokerId(broker), found));
+    pub fn restore(&mut self, broker: i32, found: &[OrphanLog]) {
+        self.decide(|controller, env| controller.restore_topics(env, BrokerId(broker), found));
     }
 
     /// A broker registers and is unfenced.
     pub fn start(&mut self, id: i32, previous_broker_epoch: i64) {
         assert_eq!(self.register(id, previous_broker_epoch).error, ErrorCode::None);
-        assert!(!self.alive(id).is_fenced);
+        assert!(!self.healthy_heartbeat(id).is_fenced);
     }
 
     /// A broker sends no heartbeats for a session, the others do.
-    pub fn lose(&mut self, id: i32) {
+    pub fn expire_broker(&mut self, id: i32) {
         let half = self.config.broker_session_timeout_ms / 2 + 1;
         for _ in 0..2 {
             self.now = self.now.plus_millis(half);
@@ -264,7 +279,7 @@ impl Harness {
             for other in others {
                 let is_fenced = self.image().brokers[&BrokerId(other)].fenced;
                 if !is_fenced {
-                    self.alive(other);
+                    self.healthy_heartbeat(other);
                 }
             }
             self.tick();
@@ -272,7 +287,7 @@ impl Harness {
     }
 
     /// A topic with these replicas, one list per partition.
-    pub fn topic(&mut self, name: &str, replicas: &[&[i32]]) -> PartitionId {
+    pub fn create_topic(&mut self, name: &str, replicas: &[&[i32]]) -> PartitionId {
         let assignments = (0..).zip(replicas).map(|(number, replicas)| {
             let replicas = replicas.iter().map(|id| kafka_protocol::messages::BrokerId(*id)).collect();
             CreatableReplicaAssignment::default().with_partition_index(number).with_broker_ids(replicas)
@@ -283,7 +298,7 @@ impl Harness {
             .with_replication_factor(-1)
             .with_assignments(assignments.collect());
         let request = CreateTopicsRequest::default().with_topics(vec![topic]);
-        match self.ask(ApiKey::CreateTopics, &request) {
+        match self.admin_request(ApiKey::CreateTopics, &request) {
             Response::CreateTopics(response) => assert_eq!(response.topics[0].error_code, 0, "{response:?}"),
             other => panic!("CreateTopics is answered, not {other:?}"),
         }
@@ -295,7 +310,7 @@ impl Harness {
     }
 
     /// The leader requests this ISR, with the right epochs.
-    pub fn want_isr(&mut self, partition: PartitionId, isr: &[i32]) -> AlterPartitionAnswer {
+    pub fn request_isr(&mut self, partition: PartitionId, isr: &[i32]) -> AlterPartitionResult {
         let state = self.state(partition).clone();
         let leader = state.leader.expect("somebody leads");
         let item = AlterPartitionItem {
@@ -308,10 +323,10 @@ impl Harness {
         self.alter_partition(leader.0, item)
     }
 
-    pub fn alter_partition(&mut self, from: i32, item: AlterPartitionItem) -> AlterPartitionAnswer {
+    pub fn alter_partition(&mut self, from: i32, item: AlterPartitionItem) -> AlterPartitionResult {
         let broker_epoch = self.epoch_of(from);
         let request = AlterPartitionRequest { broker: BrokerId(from), broker_epoch, partitions: vec![item] };
-        match self.peer(&BrokerRequest::AlterPartition(request)) {
+        match self.broker_request(&BrokerRequest::AlterPartition(request)) {
             PeerResponse::AlterPartition(mut response) if response.error.is_none() => response.partitions.remove(0),
             other => panic!("AlterPartition is answered, not {other:?}"),
         }

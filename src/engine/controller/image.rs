@@ -156,8 +156,8 @@ impl MetadataImage {
             }
             MetadataRecord::UnregisterBroker { broker, broker_epoch } => {
                 delta.brokers.insert(*broker);
-                let gone = self.brokers.remove(broker).expect("an unregistered broker was registered");
-                assert_eq!(gone.broker_epoch, *broker_epoch, "the registration that ends is the current one");
+                let removed = self.brokers.remove(broker).expect("an unregistered broker was registered");
+                assert_eq!(removed.broker_epoch, *broker_epoch, "the registration that ends is the current one");
             }
             MetadataRecord::BrokerRegistrationChange { broker, broker_epoch, fenced, in_controlled_shutdown } => {
                 delta.brokers.insert(*broker);
@@ -271,7 +271,7 @@ impl MetadataImage {
     /// What changes when a snapshot replaces the image.
     pub fn diff(before: &MetadataImage, after: &MetadataImage) -> MetadataDelta {
         let mut delta = MetadataDelta {
-            is_whole: true,
+            is_snapshot: true,
             has_new_voters: before.voters != after.voters,
             has_new_features: before.features != after.features,
             brokers: differing_keys(&before.brokers, &after.brokers),
@@ -306,9 +306,9 @@ pub struct ImageError(#[from] serde_json::Error);
 
 /// The keys whose values are not the same in both maps.
 fn differing_keys<K: Ord + Clone, V: PartialEq>(a: &SortedMap<K, V>, b: &SortedMap<K, V>) -> SortedSet<K> {
-    let gone = a.keys().filter(|key| !b.contains_key(*key));
+    let removed = a.keys().filter(|key| !b.contains_key(*key));
     let new = b.iter().filter(|(key, value)| a.get(*key) != Some(*value)).map(|(key, _)| key);
-    gone.chain(new).cloned().collect()
+    removed.chain(new).cloned().collect()
 }
 
 /// What records changed, so that readers of the image need not compare all of it.
@@ -327,7 +327,7 @@ pub struct MetadataDelta {
     /// The level of a feature changed.
     pub has_new_features: bool,
     /// A snapshot replaced the image: everything may have changed.
-    pub is_whole: bool,
+    pub is_snapshot: bool,
 }
 
 /// A map whose keys are not strings, as a list of pairs, because of JSON.
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn applying_the_same_records_gives_the_same_image_and_tells_what_changed() {
+    fn applying_the_same_records_gives_the_same_image_and_a_delta() {
         let (image, records) = sample();
         let mut again = MetadataImage::default();
         let mut delta = MetadataDelta::default();
@@ -449,11 +449,11 @@ mod tests {
     fn the_difference_of_two_images_names_what_changed_and_nothing_else() {
         let (image, _) = sample();
         assert!(MetadataImage::diff(&image, &image).partitions.is_empty());
-        let whole = MetadataImage::diff(&MetadataImage::default(), &image);
-        assert!(whole.is_whole && whole.partitions.len() == 1 && whole.configs.len() == 1);
-        let gone = MetadataImage::diff(&image, &MetadataImage::default());
-        assert_eq!(gone.removed_topics.len(), 1);
-        assert_eq!(gone.brokers, SortedSet::from([broker(1)]));
+        let delta = MetadataImage::diff(&MetadataImage::default(), &image);
+        assert!(delta.is_snapshot && delta.partitions.len() == 1 && delta.configs.len() == 1);
+        let removed = MetadataImage::diff(&image, &MetadataImage::default());
+        assert_eq!(removed.removed_topics.len(), 1);
+        assert_eq!(removed.brokers, SortedSet::from([broker(1)]));
     }
 
     #[test]

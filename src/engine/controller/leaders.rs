@@ -2,76 +2,76 @@
 //! removes the broker from ISRs and elects other leaders, or lets it lead partitions without a leader.
 //!
 //! This can concern thousands of partitions, and heartbeats must not wait. So each step changes a part of them, and the
-//! rest is a [`Sweep`].
+//! rest is a [`PartitionSweep`].
 //!
-//! Invariants: after a sweep with any cause except [`SweepCause::Back`] and [`SweepCause::Leaderless`] the brokers lead
+//! Invariants: after a sweep with any cause except [`SweepCause::BrokerUnfenced`] and [`SweepCause::Leaderless`] the brokers lead
 //! nothing and are in no ISR (without ELR they stay in an ISR that would be empty). A broker is fenced when it has left
 //! the last ISR, and counts as absent from the start. The next controller repeats an unfinished sweep, with the same
 //! cause or as [`SweepCause::Leaderless`].
 //!
 //! Not here: elections on request ([`super::elections`]).
 
-use crate::engine::controller::draft::Draft;
-use crate::engine::controller::partition_change::{Election, TopicRules};
+use crate::engine::controller::decision_builder::DecisionBuilder;
+use crate::engine::controller::partition_change::{ElectionKind, TopicRules};
 use crate::engine::controller::record::{MetadataRecord, PartitionState};
 use crate::engine::mutant::Mutant;
 use crate::protocol::ids::{BrokerId, PartitionId};
 
-/// What has happened.
+/// The event that requires a change of many partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum SweepCause {
     /// The broker is fenced, stops or leaves: it keeps its place among the eligible replicas, because it keeps its records.
-    Gone(BrokerId),
+    BrokerLeft(BrokerId),
     /// The sessions of these brokers expired at the same time. They leave one by one, the leader last. If they are the complete ISR, no other replica leads
     /// without them, and they are remembered as complete.
-    Silent {
+    SessionsExpired {
         brokers: Vec<BrokerId>,
         /// Those that have returned and may have lost the end of their logs: they do not become eligible.
         unclean: Vec<BrokerId>,
     },
     /// The broker returned and may have lost the end of its logs (KIP-966): it is no longer eligible. With a new disk it has lost everything and is not even
     /// the leader of last resort.
-    Unclean {
+    UncleanRestart {
         broker: BrokerId,
         /// With a new disk.
         is_wiped: bool,
     },
     /// The broker may lead again: a leaderless partition may wait for it.
-    Back(BrokerId),
+    BrokerUnfenced(BrokerId),
     /// A partition may be leaderless although a replica can lead it cleanly: the last controller did not finish its decision.
     Leaderless,
     /// Leaderless partitions get a leader that may lack records, if `unclean.leader.election.enable` allows it.
-    Uncleanly,
+    UncleanElection,
 }
 
-/// The rest of a decision about many partitions.
+/// A change of many partitions that is spread over several steps, with the position at which it continues.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Sweep {
-    kind: SweepCause,
+pub(super) struct PartitionSweep {
+    cause: SweepCause,
     /// The brokers are fenced at its end.
     fences: bool,
     /// The partition to continue with.
-    from: Option<PartitionId>,
+    resume_at: Option<PartitionId>,
 }
 
-impl Sweep {
+impl PartitionSweep {
     /// A sweep from the first partition on.
-    pub fn new(kind: SweepCause) -> Sweep {
-        Sweep { kind, fences: false, from: None }
+    pub fn new(cause: SweepCause) -> PartitionSweep {
+        PartitionSweep { cause, fences: false, resume_at: None }
     }
 
     /// The same, for brokers that are fenced at its end.
-    pub fn fencing(kind: SweepCause) -> Sweep {
-        Sweep { fences: true, ..Sweep::new(kind) }
+    pub fn with_fencing(cause: SweepCause) -> PartitionSweep {
+        PartitionSweep { fences: true, ..PartitionSweep::new(cause) }
     }
 
     pub fn brokers(&self) -> &[BrokerId] {
-        match &self.kind {
-            SweepCause::Gone(broker) | SweepCause::Unclean { broker, .. } | SweepCause::Back(broker) => {
-                std::slice::from_ref(broker)
-            }
-            SweepCause::Silent { brokers, .. } => brokers,
-            SweepCause::Leaderless | SweepCause::Uncleanly => &[],
+        match &self.cause {
+            SweepCause::BrokerLeft(broker)
+            | SweepCause::UncleanRestart { broker, .. }
+            | SweepCause::BrokerUnfenced(broker) => std::slice::from_ref(broker),
+            SweepCause::SessionsExpired { brokers, .. } => brokers,
+            SweepCause::Leaderless | SweepCause::UncleanElection => &[],
         }
     }
 
@@ -81,97 +81,107 @@ impl Sweep {
     }
 
     /// The brokers that count as absent until it is complete.
-    pub fn leaving(&self) -> &[BrokerId] {
-        if matches!(self.kind, SweepCause::Back(_)) { &[] } else { self.brokers() }
+    pub fn leaving_brokers(&self) -> &[BrokerId] {
+        if matches!(self.cause, SweepCause::BrokerUnfenced(_)) { &[] } else { self.brokers() }
     }
 
-    /// Decides a portion. Returns whether that was all; if not, the draft keeps the rest for a later step.
-    pub fn begin(mut self, draft: &mut Draft) -> bool {
-        let is_done = self.decide_some(draft);
-        if self.fences && (is_done || draft.config.has(Mutant::FencedBeforeItHasLeft)) {
-            self.brokers().iter().for_each(|broker| note_fenced(draft, *broker));
+    /// Changes the next batch of partitions. Returns whether that was the last one; if not, a later step continues.
+    pub fn run(mut self, draft: &mut DecisionBuilder) -> bool {
+        let is_done = self.advance(draft);
+        if self.fences && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft)) {
+            self.brokers().iter().for_each(|broker| record_fencing(draft, *broker));
         }
         if !is_done {
-            draft.leave_for_later(self);
+            draft.defer_sweep(self);
         }
         is_done
     }
 
     /// The same for a broker that registers. If that was all, the same decision registers it as fenced. If not, its old registration is fenced at the end.
-    pub fn begin_before_registration(mut self, draft: &mut Draft, is_unfenced: bool) -> bool {
-        let is_done = self.decide_some(draft);
+    pub fn run_before_registration(mut self, draft: &mut DecisionBuilder, is_unfenced: bool) -> bool {
+        let is_done = self.advance(draft);
         if !is_done {
             self.fences = is_unfenced;
-            draft.leave_for_later(self);
+            draft.defer_sweep(self);
         }
         is_done
     }
 
-    fn decide_some(&mut self, draft: &mut Draft) -> bool {
-        let is_back = matches!(self.kind, SweepCause::Back(_));
+    fn advance(&mut self, draft: &mut DecisionBuilder) -> bool {
+        let is_unfenced = matches!(self.cause, SweepCause::BrokerUnfenced(_));
         // A broker that was back when the sweep began may have left since.
-        for broker in self.brokers().iter().filter(|_| !is_back || self.from.is_none()) {
-            draft.set_active(*broker, is_back);
+        for broker in self.brokers().iter().filter(|_| !is_unfenced || self.resume_at.is_none()) {
+            draft.set_active(*broker, is_unfenced);
         }
-        self.from = self.decide(draft);
-        self.from.is_none()
+        self.resume_at = self.change_partitions(draft);
+        self.resume_at.is_none()
     }
 
-    fn decide(&self, draft: &mut Draft) -> Option<PartitionId> {
-        match &self.kind {
-            SweepCause::Gone(broker) => draft.change_some(
-                self.from,
+    fn change_partitions(&self, draft: &mut DecisionBuilder) -> Option<PartitionId> {
+        match &self.cause {
+            SweepCause::BrokerLeft(broker) => draft.change_next_batch(
+                self.resume_at,
                 |partition| partition.isr.contains(broker),
                 |draft, id, rules| {
-                    draft.change(id, rules, |change| change.isr.retain(|member| member != broker));
+                    draft.change_partition(id, rules, |change| change.isr.retain(|member| member != broker));
                 },
             ),
-            SweepCause::Silent { brokers, unclean } => draft.change_some(
-                self.from,
+            SweepCause::SessionsExpired { brokers, unclean } => draft.change_next_batch(
+                self.resume_at,
                 |partition| brokers.iter().any(|broker| partition.isr.contains(broker)),
-                |draft, id, rules| leave_one_by_one(draft, id, rules, brokers, unclean),
+                |draft, id, rules| remove_expired_from_isr(draft, id, rules, brokers, unclean),
             ),
-            SweepCause::Unclean { broker, is_wiped } => leave_uncleanly(draft, self.from, *broker, *is_wiped),
-            SweepCause::Back(broker) => draft.change_some(
-                self.from,
+            SweepCause::UncleanRestart { broker, is_wiped } => {
+                remove_unclean_replica(draft, self.resume_at, *broker, *is_wiped)
+            }
+            SweepCause::BrokerUnfenced(broker) => draft.change_next_batch(
+                self.resume_at,
                 |partition| partition.leader.is_none() && partition.replicas.contains(broker),
-                |draft, id, rules| _ = draft.change(id, rules, |_| ()),
+                |draft, id, rules| _ = draft.change_partition(id, rules, |_| ()),
             ),
-            SweepCause::Leaderless => draft.change_some(
-                self.from,
+            SweepCause::Leaderless => draft.change_next_batch(
+                self.resume_at,
                 |partition| partition.leader.is_none(),
-                |draft, id, rules| _ = draft.change(id, rules, |change| change.election = Election::InSync),
+                |draft, id, rules| {
+                    _ = draft.change_partition(id, rules, |change| change.election = ElectionKind::InSync)
+                },
             ),
             // A change starts with the election that the topic's rules allow.
-            SweepCause::Uncleanly => draft.change_some(
-                self.from,
+            SweepCause::UncleanElection => draft.change_next_batch(
+                self.resume_at,
                 |partition| partition.leader.is_none(),
-                |draft, id, rules| _ = draft.change(id, rules, |_| ()),
+                |draft, id, rules| _ = draft.change_partition(id, rules, |_| ()),
             ),
         }
     }
 }
 
 /// Removes silent brokers from an ISR. The states in between are never visible.
-fn leave_one_by_one(draft: &mut Draft, id: PartitionId, rules: TopicRules, silent: &[BrokerId], unclean: &[BrokerId]) {
-    draft.change_at_once(id, |draft| {
-        let silent = draft.partition(id).map_or_else(Vec::new, |partition| order_of_leaving(partition, silent));
-        for (turn, broker) in silent.iter().enumerate() {
-            for (other, silent) in silent.iter().enumerate() {
-                draft.set_active(*silent, other > turn);
+fn remove_expired_from_isr(
+    draft: &mut DecisionBuilder,
+    id: PartitionId,
+    rules: TopicRules,
+    expired: &[BrokerId],
+    unclean: &[BrokerId],
+) {
+    draft.change_combined(id, |draft| {
+        let expired = draft.partition(id).map_or_else(Vec::new, |partition| isr_removal_order(partition, expired));
+        for (position, broker) in expired.iter().enumerate() {
+            for (other, expired) in expired.iter().enumerate() {
+                draft.set_active(*expired, other > position);
             }
             let Some(before) = draft.partition(id).filter(|before| before.isr.contains(broker)).cloned() else {
                 continue;
             };
-            draft.change(id, rules, |change| {
+            draft.change_partition(id, rules, |change| {
                 change.isr.retain(|member| member != broker);
                 if unclean.contains(broker) {
                     change.unclean.push(*broker);
                 }
-                if before.isr.iter().all(|member| silent.contains(member)) {
-                    change.gone_with_all.push(*broker);
+                if before.isr.iter().all(|member| expired.contains(member)) {
+                    change.left_together.push(*broker);
                 } else {
-                    change.is_led_on = before.leader.is_some_and(|leader| !silent.contains(&leader));
+                    change.leader_continues = before.leader.is_some_and(|leader| !expired.contains(&leader));
                 }
             });
         }
@@ -179,25 +189,25 @@ fn leave_one_by_one(draft: &mut Draft, id: PartitionId, rules: TopicRules, silen
 }
 
 /// The leader has at least the records of the others: it leaves last, and is the first to lead again. Preferred ones leave just before it.
-fn order_of_leaving(partition: &PartitionState, silent: &[BrokerId]) -> Vec<BrokerId> {
+fn isr_removal_order(partition: &PartitionState, expired: &[BrokerId]) -> Vec<BrokerId> {
     let followers = partition.replicas.iter().rev().filter(|replica| partition.leader != Some(**replica));
-    followers.chain(&partition.leader).copied().filter(|replica| silent.contains(replica)).collect()
+    followers.chain(&partition.leader).copied().filter(|replica| expired.contains(replica)).collect()
 }
 
-fn leave_uncleanly(
-    draft: &mut Draft,
+fn remove_unclean_replica(
+    draft: &mut DecisionBuilder,
     from: Option<PartitionId>,
     broker: BrokerId,
     is_wiped: bool,
 ) -> Option<PartitionId> {
-    let keeps_elr = draft.config.has(Mutant::UncleanReplicaStaysEligible);
-    let has_a_place = |partition: &PartitionState| {
+    let keeps_elr = draft.config.has_mutant(Mutant::UncleanReplicaStaysEligible);
+    let is_affected = |partition: &PartitionState| {
         partition.isr.contains(&broker)
             || (partition.elr.contains(&broker) && !keeps_elr)
             || (is_wiped && partition.last_known_elr.contains(&broker))
     };
-    draft.change_some(from, has_a_place, |draft, id, rules| {
-        draft.change(id, rules, |change| {
+    draft.change_next_batch(from, is_affected, |draft, id, rules| {
+        draft.change_partition(id, rules, |change| {
             change.isr.retain(|member| *member != broker);
             if !keeps_elr {
                 change.unclean.push(broker);
@@ -210,7 +220,7 @@ fn leave_uncleanly(
 }
 
 /// Fences a broker that has left the ISRs.
-fn note_fenced(draft: &mut Draft, broker: BrokerId) {
+fn record_fencing(draft: &mut DecisionBuilder, broker: BrokerId) {
     let Some(registration) = draft.image.brokers.get(&broker).filter(|registration| !registration.fenced) else {
         return;
     };
@@ -223,7 +233,7 @@ fn note_fenced(draft: &mut Draft, broker: BrokerId) {
 }
 
 /// The broker is no longer part of the cluster.
-pub(super) fn on_broker_unregistered(draft: &mut Draft, broker: BrokerId) {
+pub(super) fn on_broker_unregistered(draft: &mut DecisionBuilder, broker: BrokerId) {
     draft.set_active(broker, false);
     draft.change_all(
         |partition| [&partition.isr, &partition.elr, &partition.last_in_sync].iter().any(|list| list.contains(&broker)),

@@ -11,24 +11,24 @@ pub(in crate::engine) mod access;
 pub(in crate::engine) mod admin;
 pub(in crate::engine) mod broker_request;
 pub mod brokers;
-pub mod condition;
-mod config_check;
-pub mod config_idle;
+pub mod config_entries;
+pub mod config_ignored;
 pub mod config_table;
+mod config_validation;
 pub mod configs;
-pub mod describe;
 pub mod elections;
 pub mod features;
 pub mod image;
+pub mod partition_health;
 pub mod placement;
 pub mod record;
 pub mod secrets;
-pub mod statics;
+pub mod static_config;
 pub mod topics;
 
 mod alter_configs;
 pub(in crate::engine) mod damaged;
-mod draft;
+mod decision_builder;
 mod isr;
 mod leaders;
 mod partition_change;
@@ -43,17 +43,17 @@ mod model_tests;
 
 use crate::engine::api::ControllerApi;
 use crate::engine::config::ClusterConfig;
-use crate::engine::controller::admin::{AdminTurn, Requester};
+use crate::engine::controller::admin::{AdminContext, Requester};
 pub(in crate::engine) use crate::engine::controller::broker_request::BrokerRequest;
-use crate::engine::controller::brokers::Sessions;
-use crate::engine::controller::draft::Draft;
+use crate::engine::controller::brokers::BrokerSessions;
+use crate::engine::controller::decision_builder::DecisionBuilder;
 use crate::engine::controller::image::{MetadataDelta, MetadataImage};
-use crate::engine::controller::leaders::{Sweep, SweepCause};
+use crate::engine::controller::leaders::{PartitionSweep, SweepCause};
 use crate::engine::controller::record::{ConfigResource, MetadataRecord};
 use crate::engine::io::Wake;
 use crate::engine::observe::EventKind;
 use crate::engine::prng::Prng;
-use crate::engine::quota::mutations::Mutations;
+use crate::engine::quota::mutations::MutationQuotas;
 use crate::engine::time::Instant;
 use crate::protocol::codec::Response;
 use crate::protocol::ids::BrokerId;
@@ -99,7 +99,7 @@ impl ControllerReply {
 
 /// What the controller has decided.
 #[derive(Debug, Clone, Default)]
-pub struct Decision {
+pub struct ControllerDecision {
     /// Records to append, all or none, in this order.
     pub records: Vec<MetadataRecord>,
     /// The response, sent once everything appended up to here is committed.
@@ -107,44 +107,44 @@ pub struct Decision {
     /// Events to report.
     pub events: Vec<EventKind>,
     /// The response depends on nothing uncommitted, so it need not wait (heartbeats that change nothing).
-    pub answers_at_once: bool,
+    pub responds_at_once: bool,
 }
 
 /// The active controller's state.
 #[derive(Debug, Clone)]
 pub struct Controller {
     image: MetadataImage,
-    sessions: Sessions,
+    sessions: BrokerSessions,
     next_balance: Option<Instant>,
     next_unclean_election: Instant,
     /// When to look for expired delegation tokens, if there are any.
     next_token_check: Instant,
     /// Unfinished sweeps, the oldest first.
-    sweeps: VecDeque<Sweep>,
+    sweeps: VecDeque<PartitionSweep>,
     /// When the next one continues.
-    sweeps_at: Instant,
+    next_sweep_at: Instant,
     /// Partitions that clients created and deleted, for their quotas.
-    mutations: Mutations,
+    mutations: MutationQuotas,
 }
 
 impl Controller {
     /// Starts a controller with an image of the complete log. The first controller of a new cluster writes its features
     /// and initial configuration.
-    pub fn activate(image: MetadataImage, env: &mut ControllerEnv) -> (Controller, Decision) {
-        let nothing = VecDeque::new();
-        let mut draft = Draft::new(&image, &nothing, env.config, env.next_offset);
+    pub fn activate(image: MetadataImage, env: &mut ControllerEnv) -> (Controller, ControllerDecision) {
+        let no_sweeps = VecDeque::new();
+        let mut draft = DecisionBuilder::new(&image, &no_sweeps, env.config, env.next_offset);
         if image.features.is_empty() {
             features::bootstrap(&mut draft);
         }
         let (decision, _) = draft.finish(None);
-        let sessions = Sessions::of_all(&image, env.now, env.config.broker_session_timeout_ms);
-        let next_balance = balance_at(env);
+        let sessions = BrokerSessions::from_image(&image, env.now, env.config.broker_session_timeout_ms);
+        let next_balance = next_balance_at(env);
         let next_unclean_election = env.now.plus_millis(elections::unclean_interval_ms(env.config));
         // The previous controller may have ended in the middle of one.
-        let sweeps = VecDeque::from([Sweep::new(SweepCause::Leaderless)]);
-        let sweeps_at = env.now.soon();
+        let sweeps = VecDeque::from([PartitionSweep::new(SweepCause::Leaderless)]);
+        let next_sweep_at = env.now.just_after();
         let next_token_check = env.now.plus_millis(env.config.clients.tokens.expiry_check_interval_ms);
-        let mutations = Mutations::default();
+        let mutations = MutationQuotas::default();
         let controller = Controller {
             image,
             sessions,
@@ -152,7 +152,7 @@ impl Controller {
             next_unclean_election,
             next_token_check,
             sweeps,
-            sweeps_at,
+            next_sweep_at,
             mutations,
         };
         (controller, decision)
@@ -165,12 +165,16 @@ impl Controller {
 
     /// The unfenced brokers, each with the end of its session.
     pub fn sessions(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
-        self.sessions.open()
+        self.sessions.unfenced()
     }
 
     /// Decides a broker's request.
-    pub(in crate::engine) fn handle(&mut self, env: &mut ControllerEnv, request: &BrokerRequest) -> Decision {
-        let mut draft = Draft::new(&self.image, &self.sweeps, env.config, env.next_offset);
+    pub(in crate::engine) fn handle_broker_request(
+        &mut self,
+        env: &mut ControllerEnv,
+        request: &BrokerRequest,
+    ) -> ControllerDecision {
+        let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let is_heartbeat = matches!(request, BrokerRequest::Heartbeat(_));
         let response = match request {
             BrokerRequest::Register(request) => {
@@ -179,50 +183,54 @@ impl Controller {
             BrokerRequest::Heartbeat(request) => {
                 PeerResponse::BrokerHeartbeat(brokers::heartbeat(&mut self.sessions, &mut draft, env.now, request))
             }
-            BrokerRequest::AlterPartition(request) => PeerResponse::AlterPartition(isr::alter(&mut draft, request)),
+            BrokerRequest::AlterPartition(request) => {
+                PeerResponse::AlterPartition(isr::alter_partitions(&mut draft, request))
+            }
             BrokerRequest::AllocateProducerIds(request) => {
                 PeerResponse::AllocateProducerIds(producer_ids::allocate(&mut draft, request))
             }
         };
         let finished = draft.finish(Some(ControllerReply::Peer(response)));
-        let mut decision = self.keep_rest(env.now, finished);
-        decision.answers_at_once = is_heartbeat && decision.records.is_empty();
+        let mut decision = self.queue_sweeps(env.now, finished);
+        decision.responds_at_once = is_heartbeat && decision.records.is_empty();
         decision
     }
 
     /// Recreates the topics of logs that the metadata has lost.
-    pub(in crate::engine) fn restore(
+    pub(in crate::engine) fn restore_topics(
         &mut self,
         env: &mut ControllerEnv,
         broker: BrokerId,
-        found: &[damaged::FoundLog],
-    ) -> Decision {
-        let mut draft = Draft::new(&self.image, &self.sweeps, env.config, env.next_offset);
-        damaged::restore(&mut draft, broker, found);
+        found: &[damaged::OrphanLog],
+    ) -> ControllerDecision {
+        let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
+        damaged::restore_topics(&mut draft, broker, found);
         let finished = draft.finish(None);
-        self.keep_rest(env.now, finished)
+        self.queue_sweeps(env.now, finished)
     }
 
     /// Decides a client's admin request.
-    pub(in crate::engine) fn admin(
+    pub(in crate::engine) fn handle_admin_request(
         &mut self,
         env: &mut ControllerEnv,
-        by: Requester,
+        requester: Requester,
         request: &dyn ControllerApi,
-    ) -> Decision {
-        let mut draft = Draft::new(&self.image, &self.sweeps, env.config, env.next_offset);
+    ) -> ControllerDecision {
+        let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let sessions = &mut self.sessions;
         let (windows, wall_ms) = (env.config.clients.controller_quota, env.wall_ms);
-        let permits = self.mutations.permits(&self.image.quotas, (by.user, by.client_id), windows, env.now);
-        let Requester { version, principal, .. } = by;
-        let mut turn = AdminTurn { draft: &mut draft, sessions, rng: env.rng, permits, version, principal, wall_ms };
-        let mut response = request.decide(&mut turn);
-        let throttle_ms = i32::try_from(turn.permits.throttle_ms).unwrap_or(i32::MAX);
-        if let Some(told) = response.throttle_ms().filter(|_| throttle_ms > 0) {
-            *told = throttle_ms;
+        let permits =
+            self.mutations.permits(&self.image.quotas, (requester.user, requester.client_id), windows, env.now);
+        let Requester { version, principal, .. } = requester;
+        let mut context =
+            AdminContext { draft: &mut draft, sessions, rng: env.rng, permits, version, principal, wall_ms };
+        let mut response = request.decide(&mut context);
+        let throttle_ms = i32::try_from(context.permits.throttle_ms).unwrap_or(i32::MAX);
+        if let Some(field) = response.throttle_ms().filter(|_| throttle_ms > 0) {
+            *field = throttle_ms;
         }
         let finished = draft.finish(Some(ControllerReply::Client(response)));
-        let decision = self.keep_rest(env.now, finished);
+        let decision = self.queue_sweeps(env.now, finished);
         if decision.records.iter().any(may_allow_unclean_elections) {
             // Kafka waits up to five minutes, but the client expects the election at once.
             self.next_unclean_election = env.now;
@@ -230,30 +238,34 @@ impl Controller {
         decision
     }
 
-    fn keep_rest(&mut self, now: Instant, (decision, rest): (Decision, Vec<Sweep>)) -> Decision {
+    fn queue_sweeps(
+        &mut self,
+        now: Instant,
+        (decision, rest): (ControllerDecision, Vec<PartitionSweep>),
+    ) -> ControllerDecision {
         if !rest.is_empty() {
             self.sweeps.extend(rest);
-            self.sweeps_at = now.soon();
+            self.next_sweep_at = now.just_after();
         }
         decision
     }
 
     /// Decides what is due: continues a sweep, fences brokers with expired sessions, restores preferred leaders, elects unclean leaders where allowed, and
     /// removes expired tokens.
-    pub fn tick(&mut self, env: &mut ControllerEnv) -> Decision {
-        let goes_on = self.sweeps_at <= env.now;
-        let sweep = if goes_on { self.sweeps.pop_front() } else { None };
-        let mut draft = Draft::new(&self.image, &self.sweeps, env.config, env.next_offset);
+    pub fn tick(&mut self, env: &mut ControllerEnv) -> ControllerDecision {
+        let is_sweep_due = self.next_sweep_at <= env.now;
+        let sweep = if is_sweep_due { self.sweeps.pop_front() } else { None };
+        let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         if let Some(sweep) = sweep {
-            sweep.begin(&mut draft);
+            sweep.run(&mut draft);
         }
         brokers::fence_expired(&mut self.sessions, &mut draft, env.now);
         if self.next_balance.is_some_and(|at| at <= env.now) {
-            let is_done = elections::balance(&mut draft);
-            self.next_balance = if is_done { balance_at(env) } else { Some(env.now) };
+            let is_done = elections::balance_leaders(&mut draft);
+            self.next_balance = if is_done { next_balance_at(env) } else { Some(env.now) };
         }
         if self.next_unclean_election <= env.now {
-            Sweep::new(SweepCause::Uncleanly).begin(&mut draft);
+            PartitionSweep::new(SweepCause::UncleanElection).run(&mut draft);
             self.next_unclean_election = env.now.plus_millis(elections::unclean_interval_ms(env.config));
         }
         if self.has_tokens() && self.next_token_check <= env.now {
@@ -261,10 +273,10 @@ impl Controller {
             self.next_token_check = env.now.plus_millis(env.config.clients.tokens.expiry_check_interval_ms);
         }
         let finished = draft.finish(None);
-        if goes_on {
-            self.sweeps_at = env.now.soon();
+        if is_sweep_due {
+            self.next_sweep_at = env.now.just_after();
         }
-        self.keep_rest(env.now, finished)
+        self.queue_sweeps(env.now, finished)
     }
 
     fn has_tokens(&self) -> bool {
@@ -273,30 +285,30 @@ impl Controller {
 
     /// When [`Controller::tick`] has something to do.
     pub fn next_wake(&self) -> Option<Wake> {
-        let session = self.sessions.next_expiry().map(|at| Wake { at, why: "a broker's session runs out" });
-        let balance = self.next_balance.map(|at| Wake { at, why: "preferred leaders are put back" });
-        let unclean = Wake { at: self.next_unclean_election, why: "leaderless partitions are looked at" };
+        let session = self.sessions.next_expiry().map(|at| Wake { at, reason: "a broker's session runs out" });
+        let balance = self.next_balance.map(|at| Wake { at, reason: "preferred leaders are put back" });
+        let unclean = Wake { at: self.next_unclean_election, reason: "leaderless partitions are looked at" };
         let sweeps =
-            (!self.sweeps.is_empty()).then_some(Wake { at: self.sweeps_at, why: "more partitions are decided" });
-        let tokens = Wake { at: self.next_token_check, why: "delegation tokens are looked at" };
+            (!self.sweeps.is_empty()).then_some(Wake { at: self.next_sweep_at, reason: "more partitions are decided" });
+        let tokens = Wake { at: self.next_token_check, reason: "delegation tokens are looked at" };
         let tokens = self.has_tokens().then_some(tokens);
         [session, balance, sweeps, tokens].into_iter().fold(Some(unclean), Wake::earlier)
     }
 
     /// Applies appended records, the first at `base_offset`. The next decision builds on them.
-    pub fn applied(&mut self, base_offset: i64, epoch: i32, records: &[MetadataRecord]) {
+    pub fn apply_records(&mut self, base_offset: i64, epoch: i32, records: &[MetadataRecord]) {
         let mut delta = MetadataDelta::default();
         for (offset, record) in (base_offset..).zip(records) {
             self.image.apply(offset, epoch, record, &mut delta);
         }
         for broker in delta.brokers {
             let is_fenced = self.image.brokers.get(&broker).is_none_or(|registration| registration.fenced);
-            self.sessions.note_fencing(broker, is_fenced);
+            self.sessions.set_fenced(broker, is_fenced);
         }
     }
 }
 
-fn balance_at(env: &ControllerEnv) -> Option<Instant> {
+fn next_balance_at(env: &ControllerEnv) -> Option<Instant> {
     let is_on = env.config.auto_leader_rebalance_enable;
     is_on.then(|| env.now.plus_millis(env.config.leader_imbalance_check_interval_ms))
 }

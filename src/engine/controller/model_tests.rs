@@ -3,10 +3,10 @@
 
 use crate::engine::api::ControllerApi;
 use crate::engine::controller::configs;
-use crate::engine::controller::harness::{Harness, directory};
+use crate::engine::controller::harness::{ControllerHarness, directory};
 use crate::engine::controller::image::{MetadataDelta, MetadataImage};
 use crate::engine::controller::record::{MetadataRecord, PartitionState};
-use crate::engine::testing::tried;
+use crate::engine::testing::proptest_cases;
 use crate::protocol::api::ApiKey;
 use crate::protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use crate::protocol::peer::AlterPartitionItem;
@@ -27,7 +27,7 @@ const BROKERS: i32 = 4;
 
 /// How a broker's last process ended.
 #[derive(Debug, Clone, Copy)]
-enum Ending {
+enum ShutdownKind {
     Clean,
     Unclean,
     Wiped(u8),
@@ -35,55 +35,55 @@ enum Ending {
 
 #[derive(Debug, Clone)]
 enum Step {
-    Register(i32, Ending),
+    Register(i32, ShutdownKind),
     Heartbeat { broker: i32, is_caught_up: bool, want_fence: bool, want_shut_down: bool },
-    Pass(u64),
+    Advance(u64),
     AlterPartition { pick: usize, members: u8, leader_epoch: i32, partition_epoch: i32 },
     CreateTopic { name: u8, partitions: i32, factor: i16 },
     DeleteTopic(u8),
-    Grow(u8, i32),
+    AddPartitions(u8, i32),
     Elect(i8),
     Reassign { pick: usize, to: Vec<i32> },
     CancelReassignment(usize),
-    SetTopic { name: u8, key: &'static str, value: &'static str },
-    SetMinimum(&'static str),
+    SetTopicConfig { name: u8, key: &'static str, value: &'static str },
+    SetMinIsr(&'static str),
     Unregister(i32),
 }
 
 fn step() -> impl Strategy<Value = Step> {
     let broker = 1..=BROKERS;
-    let ending = prop_oneof![
-        4 => Just(Ending::Clean),
-        2 => Just(Ending::Unclean),
-        1 => any::<u8>().prop_map(Ending::Wiped),
+    let shutdown = prop_oneof![
+        4 => Just(ShutdownKind::Clean),
+        2 => Just(ShutdownKind::Unclean),
+        1 => any::<u8>().prop_map(ShutdownKind::Wiped),
     ];
     let heartbeat = (broker.clone(), prop::bool::weighted(0.9), prop::bool::weighted(0.1), prop::bool::weighted(0.15));
     let alter =
         (any::<usize>(), any::<u8>(), prop_oneof![8 => Just(0), 1 => -1..=1], prop_oneof![8 => Just(0), 1 => -1..=1]);
     let min_isr = prop_oneof![Just("1"), Just("2"), Just("3")];
     prop_oneof![
-        4 => (broker.clone(), ending).prop_map(|(broker, ending)| Step::Register(broker, ending)),
+        4 => (broker.clone(), shutdown).prop_map(|(broker, shutdown)| Step::Register(broker, shutdown)),
         12 => heartbeat.prop_map(|(broker, is_caught_up, want_fence, want_shut_down)| {
             Step::Heartbeat { broker, is_caught_up, want_fence, want_shut_down }
         }),
-        6 => prop_oneof![4 => 1_u64..400, 1 => Just(700), 1 => Just(301_000)].prop_map(Step::Pass),
+        6 => prop_oneof![4 => 1_u64..400, 1 => Just(700), 1 => Just(301_000)].prop_map(Step::Advance),
         10 => alter.prop_map(|(pick, members, leader_epoch, partition_epoch)| {
             Step::AlterPartition { pick, members, leader_epoch, partition_epoch }
         }),
         4 => (0..3_u8, 1..4_i32, 1..5_i16)
             .prop_map(|(name, partitions, factor)| Step::CreateTopic { name, partitions, factor }),
         1 => (0..3_u8).prop_map(Step::DeleteTopic),
-        1 => (0..3_u8, 1..6_i32).prop_map(|(name, count)| Step::Grow(name, count)),
+        1 => (0..3_u8, 1..6_i32).prop_map(|(name, count)| Step::AddPartitions(name, count)),
         2 => (0..2_i8).prop_map(Step::Elect),
         4 => (any::<usize>(), Just((1..=BROKERS).collect::<Vec<_>>()).prop_shuffle(), 1..=4_usize).prop_map(
             |(pick, mut to, length)| { to.truncate(length); Step::Reassign { pick, to } }
         ),
         1 => any::<usize>().prop_map(Step::CancelReassignment),
         2 => (0..3_u8, min_isr.clone())
-            .prop_map(|(name, value)| Step::SetTopic { name, key: "min.insync.replicas", value }),
+            .prop_map(|(name, value)| Step::SetTopicConfig { name, key: "min.insync.replicas", value }),
         1 => (0..3_u8, prop_oneof![Just("true"), Just("false")])
-            .prop_map(|(name, value)| Step::SetTopic { name, key: "unclean.leader.election.enable", value }),
-        1 => min_isr.prop_map(Step::SetMinimum),
+            .prop_map(|(name, value)| Step::SetTopicConfig { name, key: "unclean.leader.election.enable", value }),
+        1 => min_isr.prop_map(Step::SetMinIsr),
         1 => broker.prop_map(Step::Unregister),
     ]
 }
@@ -96,7 +96,7 @@ fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }
 
-fn set(kind: i8, name: StrBytes, key: &str, value: &str) -> IncrementalAlterConfigsRequest {
+fn set_config_request(kind: i8, name: StrBytes, key: &str, value: &str) -> IncrementalAlterConfigsRequest {
     let config = AlterableConfig::default().with_name(text(key)).with_value(Some(text(value)));
     let resource =
         AlterConfigsResource::default().with_resource_type(kind).with_resource_name(name).with_configs(vec![config]);
@@ -104,18 +104,18 @@ fn set(kind: i8, name: StrBytes, key: &str, value: &str) -> IncrementalAlterConf
 }
 
 struct Model {
-    cluster: Harness,
+    cluster: ControllerHarness,
     disks: Vec<DirectoryId>,
     /// The image after each record, and what was true before it.
     checked: MetadataImage,
-    seen: usize,
+    checked_records: usize,
 }
 
 impl Model {
     fn new() -> Model {
-        let cluster = Harness::new(3);
+        let cluster = ControllerHarness::new(3);
         let disks = (0..=BROKERS).map(directory).collect();
-        Model { cluster, disks, checked: MetadataImage::default(), seen: 0 }
+        Model { cluster, disks, checked: MetadataImage::default(), checked_records: 0 }
     }
 
     fn partition(&self, pick: usize) -> Option<(PartitionId, String, PartitionState)> {
@@ -125,14 +125,14 @@ impl Model {
         (!all.is_empty()).then(|| all[pick % all.len()].clone())
     }
 
-    fn take(&mut self, step: &Step) {
+    fn apply(&mut self, step: &Step) {
         match step {
-            Step::Register(broker, ending) => self.register(*broker, *ending),
+            Step::Register(broker, shutdown) => self.register(*broker, *shutdown),
             Step::Heartbeat { broker, is_caught_up, want_fence, want_shut_down } => {
-                let applied = if *is_caught_up { self.cluster.end() - 1 } else { 0 };
-                self.cluster.beat(*broker, applied, *want_fence, *want_shut_down);
+                let applied = if *is_caught_up { self.cluster.end_offset() - 1 } else { 0 };
+                self.cluster.heartbeat(*broker, applied, *want_fence, *want_shut_down);
             }
-            Step::Pass(milliseconds) => self.cluster.pass(*milliseconds),
+            Step::Advance(milliseconds) => self.cluster.advance(*milliseconds),
             Step::AlterPartition { pick, members, leader_epoch, partition_epoch } => {
                 self.alter_partition(*pick, *members, *leader_epoch, *partition_epoch);
             }
@@ -145,12 +145,12 @@ impl Model {
         }
     }
 
-    fn register(&mut self, broker: i32, ending: Ending) {
+    fn register(&mut self, broker: i32, shutdown: ShutdownKind) {
         let index = usize::try_from(broker).expect("a positive id");
-        let previous = match ending {
-            Ending::Clean => self.cluster.epoch_of(broker),
-            Ending::Unclean => -1,
-            Ending::Wiped(salt) => {
+        let previous = match shutdown {
+            ShutdownKind::Clean => self.cluster.epoch_of(broker),
+            ShutdownKind::Unclean => -1,
+            ShutdownKind::Wiped(salt) => {
                 self.disks[index] = DirectoryId(Uuid::from_u128(u128::from(salt) << 32 | u128::from(index as u32)));
                 -1
             }
@@ -161,11 +161,11 @@ impl Model {
     fn alter_partition(&mut self, pick: usize, members: u8, leader_epoch: i32, partition_epoch: i32) {
         let Some((partition, _, state)) = self.partition(pick) else { return };
         let Some(leader) = state.leader else { return };
-        let wanted = |replica: &BrokerId| *replica == leader || members & (1 << replica.0) != 0;
+        let is_in_isr = |replica: &BrokerId| *replica == leader || members & (1 << replica.0) != 0;
         let new_isr: Vec<(BrokerId, i64)> = state
             .replicas
             .iter()
-            .filter(|replica| wanted(replica))
+            .filter(|replica| is_in_isr(replica))
             .map(|id| (*id, self.cluster.epoch_of(id.0)))
             .collect();
         let item = AlterPartitionItem {
@@ -180,10 +180,10 @@ impl Model {
 
     fn reassign(&mut self, pick: usize, to: Option<Vec<WireBrokerId>>) {
         let Some((partition, name, _)) = self.partition(pick) else { return };
-        let asked = ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(to);
-        let topic = ReassignableTopic::default().with_name(TopicName(text(&name))).with_partitions(vec![asked]);
+        let requested = ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(to);
+        let topic = ReassignableTopic::default().with_name(TopicName(text(&name))).with_partitions(vec![requested]);
         let request = AlterPartitionReassignmentsRequest::default().with_topics(vec![topic]);
-        self.cluster.ask(ApiKey::AlterPartitionReassignments, &request);
+        self.cluster.admin_request(ApiKey::AlterPartitionReassignments, &request);
     }
 
     fn admin(&mut self, step: &Step) {
@@ -202,7 +202,7 @@ impl Model {
                 let request = DeleteTopicsRequest::default().with_topics(vec![topic]);
                 (ApiKey::DeleteTopics, Box::new(request))
             }
-            Step::Grow(name, count) => {
+            Step::AddPartitions(name, count) => {
                 let topic = CreatePartitionsTopic::default()
                     .with_name(topic_name(*name))
                     .with_count(*count)
@@ -214,24 +214,25 @@ impl Model {
                 let request = ElectLeadersRequest::default().with_election_type(*kind).with_topic_partitions(None);
                 (ApiKey::ElectLeaders, Box::new(request))
             }
-            Step::SetTopic { name, key, value } => {
-                (ApiKey::IncrementalAlterConfigs, Box::new(set(2, topic_name(*name).0, key, value)))
+            Step::SetTopicConfig { name, key, value } => {
+                (ApiKey::IncrementalAlterConfigs, Box::new(set_config_request(2, topic_name(*name).0, key, value)))
             }
-            Step::SetMinimum(value) => {
-                (ApiKey::IncrementalAlterConfigs, Box::new(set(4, text(""), "min.insync.replicas", value)))
-            }
+            Step::SetMinIsr(value) => (
+                ApiKey::IncrementalAlterConfigs,
+                Box::new(set_config_request(4, text(""), "min.insync.replicas", value)),
+            ),
             Step::Unregister(broker) => {
                 let request = UnregisterBrokerRequest::default().with_broker_id(WireBrokerId(*broker));
                 (ApiKey::UnregisterBroker, Box::new(request))
             }
             other => unreachable!("{other:?} is no admin's"),
         };
-        self.cluster.ask(api, &*request);
+        self.cluster.admin_request(api, &*request);
     }
 
     /// Applies the new records one by one, and checks each state.
     fn check(&mut self) {
-        for (offset, record) in (0_i64..).zip(self.cluster.log.clone()).skip(self.seen) {
+        for (offset, record) in (0_i64..).zip(self.cluster.log.clone()).skip(self.checked_records) {
             if let MetadataRecord::PartitionChange { topic, partition, state } = &record {
                 let before = self.checked.partition(PartitionId::new(*topic, *partition)).expect("it was there");
                 assert_epochs(before, state);
@@ -250,18 +251,18 @@ impl Model {
                 assert_partitions(&self.checked, &self.cluster);
             }
         }
-        self.seen = self.cluster.log.len();
+        self.checked_records = self.cluster.log.len();
         assert_eq!(&self.checked, self.cluster.image(), "ReplayEqualsLive");
     }
 
     /// Lets the controller finish its sweeps, as far as no time has to pass.
-    fn settle(&mut self) {
-        while self.cluster.controller.next_wake().is_some_and(|wake| wake.at <= self.cluster.now.soon()) {
-            self.cluster.now = self.cluster.now.soon();
+    fn finish_sweeps(&mut self) {
+        while self.cluster.controller.next_wake().is_some_and(|wake| wake.at <= self.cluster.now.just_after()) {
+            self.cluster.now = self.cluster.now.just_after();
             self.cluster.tick();
             self.check();
         }
-        assert_nobody_waits_in_vain(&self.checked);
+        assert_no_electable_leader(&self.checked);
     }
 }
 
@@ -272,7 +273,7 @@ fn assert_epochs(before: &PartitionState, after: &PartitionState) {
     assert_eq!(after.leader_epoch, before.leader_epoch + raise, "{before:?} -> {after:?}");
 }
 
-fn assert_partitions(image: &MetadataImage, cluster: &Harness) {
+fn assert_partitions(image: &MetadataImage, cluster: &ControllerHarness) {
     for (id, topic, state) in image.partitions() {
         let context = format!("{id}: {state:?}");
         let distinct = |list: &[BrokerId]| list.iter().enumerate().all(|(i, id)| !list[..i].contains(id));
@@ -292,7 +293,7 @@ fn assert_partitions(image: &MetadataImage, cluster: &Harness) {
 }
 
 /// Once everything is decided, a partition is leaderless only if no active replica may lead it cleanly.
-fn assert_nobody_waits_in_vain(image: &MetadataImage) {
+fn assert_no_electable_leader(image: &MetadataImage) {
     for (id, _, state) in image.partitions().filter(|(_, _, state)| state.leader.is_none()) {
         let candidates = if state.isr.is_empty() { &state.elr } else { &state.isr };
         let candidate = candidates.iter().find(|candidate| image.is_active(**candidate));
@@ -301,7 +302,7 @@ fn assert_nobody_waits_in_vain(image: &MetadataImage) {
 }
 
 proptest! {
-    #![proptest_config(tried(400))]
+    #![proptest_config(proptest_cases(400))]
 
     #[test]
     fn whatever_happens_the_invariants_hold_after_every_record(
@@ -310,45 +311,45 @@ proptest! {
         settles in prop::bool::weighted(0.7),
     ) {
         let mut model = Model::new();
-        model.cluster.config.portion = portion;
+        model.cluster.config.partitions_per_step = portion;
         for broker in 1..=3 {
             model.cluster.start(broker, -1);
         }
         model.check();
         for step in &steps {
-            model.take(step);
+            model.apply(step);
             model.check();
             if settles {
-                model.settle();
+                model.finish_sweeps();
             }
         }
-        model.settle();
+        model.finish_sweeps();
     }
 }
 
 /// A late heartbeat of its old process let a broker lead while it was still leaving its partitions.
 #[test]
-fn a_broker_that_leaves_for_a_new_life_stays_fenced() {
+fn a_broker_that_registers_again_stays_fenced_while_it_leaves_the_isrs() {
     let mut model = Model::new();
-    model.cluster.config.portion = 1;
+    model.cluster.config.partitions_per_step = 1;
     for broker in 1..=3 {
         model.cluster.start(broker, -1);
     }
-    let beat = |want_fence| Step::Heartbeat { broker: 2, is_caught_up: true, want_fence, want_shut_down: false };
+    let heartbeat = |want_fence| Step::Heartbeat { broker: 2, is_caught_up: true, want_fence, want_shut_down: false };
     let steps = [
-        Step::Pass(700),
-        beat(false),
+        Step::Advance(700),
+        heartbeat(false),
         Step::CreateTopic { name: 0, partitions: 2, factor: 1 },
-        beat(true),
-        Step::Pass(1),
-        Step::Register(2, Ending::Unclean),
-        beat(false),
+        heartbeat(true),
+        Step::Advance(1),
+        Step::Register(2, ShutdownKind::Unclean),
+        heartbeat(false),
     ];
     for step in &steps {
-        model.take(step);
+        model.apply(step);
         model.check();
     }
     assert!(model.cluster.image().brokers[&BrokerId(2)].fenced);
-    model.take(&Step::Reassign { pick: 0, to: vec![1] });
-    model.settle();
+    model.apply(&Step::Reassign { pick: 0, to: vec![1] });
+    model.finish_sweeps();
 }

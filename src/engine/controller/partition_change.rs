@@ -8,7 +8,7 @@
 //! It does not decide what to change, and has no access to brokers and topics: the caller passes a predicate for
 //! possible leaders.
 
-use crate::engine::controller::damaged::{leader_of_last_resort, leader_without_what_is_lost};
+use crate::engine::controller::damaged::{leader_after_total_loss, leader_of_last_resort};
 use crate::engine::controller::record::{DamagedReplica, PartitionState};
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::ElectionReason;
@@ -17,12 +17,12 @@ use crate::sorted::Sorting;
 
 /// How a leader may be chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Election {
+pub(super) enum ElectionKind {
     /// The current leader, else the first in-sync replica.
     InSync,
     /// The preferred leader before the current one.
     Preferred,
-    /// As [`Election::InSync`], but rather a replica that is not in sync than none.
+    /// As [`ElectionKind::InSync`], but rather a replica that is not in sync than none.
     Unclean,
 }
 
@@ -40,7 +40,7 @@ pub(super) struct TopicRules {
 
 /// A partition's next state, with the reasons.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Changed {
+pub(super) struct PartitionChangeResult {
     /// The state, with raised epochs.
     pub state: PartitionState,
     /// Why the leader has changed; `None` if it has not.
@@ -50,12 +50,12 @@ pub(super) struct Changed {
 }
 
 /// A change in progress. Fields that are not set stay as they are.
-pub(super) struct PartitionChange<'a> {
+pub(super) struct PartitionChangeBuilder<'a> {
     before: &'a PartitionState,
     rules: TopicRules,
     may_lead: &'a dyn Fn(BrokerId) -> bool,
     /// How a leader may be chosen.
-    pub election: Election,
+    pub election: ElectionKind,
     /// The requested ISR.
     pub isr: Vec<BrokerId>,
     /// The requested replicas.
@@ -71,35 +71,35 @@ pub(super) struct PartitionChange<'a> {
     /// Replicas of unregistered brokers: the partition does not wait for their records.
     pub unregistered: Vec<BrokerId>,
     /// Replicas that leave the ISR together with all other members: no leader continues without them.
-    pub gone_with_all: Vec<BrokerId>,
+    pub left_together: Vec<BrokerId>,
     /// The leader is alive, and continues with this ISR.
-    pub is_led_on: bool,
+    pub leader_continues: bool,
     /// Replicas that lack records which they once had.
     pub damaged: Vec<DamagedReplica>,
     /// One of them has to restart: what it reported to its leader in this epoch no longer counts.
-    pub begins_anew: bool,
+    pub bumps_leader_epoch: bool,
     /// The leader requests this: it is alive, and continues with this ISR.
-    pub is_asked_by_leader: bool,
+    pub is_leader_request: bool,
     /// The rule for eligible replicas is about to change.
-    pub forgets_elr: bool,
+    pub clears_elr: bool,
     /// The leader has not confirmed an ISR of its own since an unclean election.
     pub is_recovering: bool,
     elr: Vec<BrokerId>,
     last_in_sync: Vec<BrokerId>,
 }
 
-impl<'a> PartitionChange<'a> {
+impl<'a> PartitionChangeBuilder<'a> {
     /// No change yet.
     pub fn new(
         before: &'a PartitionState,
         rules: TopicRules,
         may_lead: &'a dyn Fn(BrokerId) -> bool,
-    ) -> PartitionChange<'a> {
-        PartitionChange {
+    ) -> PartitionChangeBuilder<'a> {
+        PartitionChangeBuilder {
             before,
             rules,
             may_lead,
-            election: if rules.unclean_election { Election::Unclean } else { Election::InSync },
+            election: if rules.unclean_election { ElectionKind::Unclean } else { ElectionKind::InSync },
             isr: before.isr.clone(),
             replicas: before.replicas.clone(),
             adding: before.adding.clone(),
@@ -107,12 +107,12 @@ impl<'a> PartitionChange<'a> {
             unclean: Vec::new(),
             wiped: Vec::new(),
             unregistered: Vec::new(),
-            gone_with_all: Vec::new(),
-            is_led_on: false,
+            left_together: Vec::new(),
+            leader_continues: false,
             damaged: before.damaged.clone(),
-            begins_anew: false,
-            is_asked_by_leader: false,
-            forgets_elr: false,
+            bumps_leader_epoch: false,
+            is_leader_request: false,
+            clears_elr: false,
             is_recovering: before.is_recovering,
             elr: before.elr.clone(),
             last_in_sync: before.last_in_sync.clone(),
@@ -120,12 +120,12 @@ impl<'a> PartitionChange<'a> {
     }
 
     /// The next state; `None` if nothing changes.
-    pub fn build(mut self) -> Option<Changed> {
+    pub fn build(mut self) -> Option<PartitionChangeResult> {
         let is_reassigned = self.complete_reassignment();
         let min_isr = usize::try_from(self.rules.min_insync_replicas).unwrap_or(0).clamp(1, self.replicas.len().max(1));
-        self.fill_elr(min_isr);
-        self.note_last_in_sync(min_isr);
-        let (leader, reason) = self.elect();
+        self.update_elr(min_isr);
+        self.update_last_in_sync(min_isr);
+        let (leader, reason) = self.elect_leader();
         let is_from_isr = matches!(reason, ElectionReason::InSync | ElectionReason::Preferred);
         let has_new_leader = leader != self.before.leader || (leader.is_some() && !is_from_isr);
         let mut is_recovering = self.is_recovering;
@@ -158,8 +158,8 @@ impl<'a> PartitionChange<'a> {
         }
         let last_known_elr = self.last_known_elr(leader);
         let lost_replica = self.before.replicas.iter().any(|replica| !self.replicas.contains(replica));
-        let raise = i32::from(has_new_leader || lost_replica || self.begins_anew);
-        let damaged = self.still_damaged(leader);
+        let raise = i32::from(has_new_leader || lost_replica || self.bumps_leader_epoch);
+        let damaged = self.remaining_damage(leader);
         let mut last_in_sync = self.last_in_sync;
         last_in_sync.retain(|replica| !self.isr.contains(replica) && !self.elr.contains(replica));
         let state = PartitionState {
@@ -182,7 +182,7 @@ impl<'a> PartitionChange<'a> {
         let reason =
             if is_reassigned && reason == ElectionReason::InSync { ElectionReason::Reassignment } else { reason };
         let state = PartitionState { partition_epoch: state.partition_epoch + 1, ..state };
-        Some(Changed { state, election: has_new_leader.then_some(reason), is_reassigned })
+        Some(PartitionChangeResult { state, election: has_new_leader.then_some(reason), is_reassigned })
     }
 
     /// Completes a reassignment when all remaining replicas are in sync, and removes the others.
@@ -205,9 +205,9 @@ impl<'a> PartitionChange<'a> {
 
     /// A replica that leaves an ISR below the minimum stays eligible: the high watermark does not rise until the ISR is
     /// large enough again, so the replica has every committed record.
-    fn fill_elr(&mut self, min_isr: usize) {
+    fn update_elr(&mut self, min_isr: usize) {
         let keeps_elr = self.rules.mutant == Some(Mutant::EligibleReplicasNotCleared);
-        if !self.rules.has_elr || self.forgets_elr || (self.isr.len() >= min_isr && !keeps_elr) {
+        if !self.rules.has_elr || self.clears_elr || (self.isr.len() >= min_isr && !keeps_elr) {
             self.elr.clear();
             return;
         }
@@ -226,10 +226,10 @@ impl<'a> PartitionChange<'a> {
         is_complete && (self.may_lead)(replica)
     }
 
-    fn elect(&self) -> (Option<BrokerId>, ElectionReason) {
+    fn elect_leader(&self) -> (Option<BrokerId>, ElectionReason) {
         let from_elr = self.isr.is_empty();
         let clean = if from_elr { ElectionReason::EligibleLeaderReplica } else { ElectionReason::InSync };
-        if self.election == Election::Preferred
+        if self.election == ElectionKind::Preferred
             && let Some(preferred) = self.replicas.first().copied().filter(|replica| self.is_valid_leader(*replica))
         {
             return (Some(preferred), if from_elr { clean } else { ElectionReason::Preferred });
@@ -244,42 +244,43 @@ impl<'a> PartitionChange<'a> {
             if let Some(last_known) = self.last_known_leader() {
                 return (Some(last_known), ElectionReason::LastKnownLeader);
             }
-            let lost = leader_without_what_is_lost(self.complete(), &self.replicas, &self.damaged, self.may_lead);
+            let lost = leader_after_total_loss(self.complete_replicas(), &self.replicas, &self.damaged, self.may_lead);
             if lost.is_some() {
                 return (lost, ElectionReason::Unclean);
             }
         }
         let is_unclean_allowed =
-            self.election == Election::Unclean || self.rules.mutant == Some(Mutant::LeaderOutsideIsr);
+            self.election == ElectionKind::Unclean || self.rules.mutant == Some(Mutant::LeaderOutsideIsr);
         let is_last_copy = self.replicas.iter().all(|replica| self.is_damaged(*replica));
-        let may_have_to =
+        let is_unclean_candidate =
             |replica: &BrokerId| (self.may_lead)(*replica) && (is_last_copy || !self.is_damaged(*replica));
-        if is_unclean_allowed && let Some(any) = self.replicas.iter().copied().find(may_have_to) {
+        if is_unclean_allowed && let Some(any) = self.replicas.iter().copied().find(is_unclean_candidate) {
             return (Some(any), ElectionReason::Unclean);
         }
         (None, ElectionReason::NoneEligible)
     }
 
     /// The replicas that count as damaged in an election.
-    fn lost(&self) -> &[DamagedReplica] {
+    fn effective_damage(&self) -> &[DamagedReplica] {
         if self.rules.mutant == Some(Mutant::DamagedLeaderFirst) { &[] } else { &self.damaged }
     }
 
     /// Whether no replica is in sync or eligible, and the last leader is absent or damaged.
     fn needs_last_resort(&self) -> bool {
-        let is_lost = |broker: BrokerId| self.lost().iter().any(|damaged| damaged.broker == broker);
+        let is_lost = |broker: BrokerId| self.effective_damage().iter().any(|damaged| damaged.broker == broker);
         self.has_last_resort() && self.isr.is_empty() && self.elr.is_empty() && self.before.leader.is_none_or(is_lost)
     }
 
     /// The replicas last known to be complete: the last leader, then those that left last.
-    fn complete(&self) -> impl Iterator<Item = BrokerId> {
+    fn complete_replicas(&self) -> impl Iterator<Item = BrokerId> {
         let led_last = self.before.last_known_elr.first().filter(|last| !self.wiped.contains(last));
         led_last.into_iter().chain(self.last_in_sync.iter().rev()).copied()
     }
 
     /// The leader of last resort, if it may lead now.
     fn last_known_leader(&self) -> Option<BrokerId> {
-        leader_of_last_resort(self.complete(), &self.replicas, self.lost()).filter(|last| (self.may_lead)(*last))
+        leader_of_last_resort(self.complete_replicas(), &self.replicas, self.effective_damage())
+            .filter(|last| (self.may_lead)(*last))
     }
 
     /// Without ELR, there is one only if a replica is damaged.
@@ -302,13 +303,13 @@ impl<'a> PartitionChange<'a> {
     }
 
     /// Notes the replicas that left ISR or ELR without known damage, including those that leave now, until a leader continues without them.
-    fn note_last_in_sync(&mut self, min_isr: usize) {
+    fn update_last_in_sync(&mut self, min_isr: usize) {
         let mut last = std::mem::take(&mut self.last_in_sync);
-        if (self.is_asked_by_leader || self.is_led_on) && self.isr.len() >= min_isr {
+        if (self.is_leader_request || self.leader_continues) && self.isr.len() >= min_isr {
             return;
         }
         let was_complete = |replica: &&BrokerId| self.before.isr.contains(replica) || self.before.elr.contains(replica);
-        for replica in self.unclean.iter().chain(&self.gone_with_all).filter(was_complete) {
+        for replica in self.unclean.iter().chain(&self.left_together).filter(was_complete) {
             last.retain(|known| known != replica);
             last.push(*replica);
         }
@@ -320,12 +321,12 @@ impl<'a> PartitionChange<'a> {
     }
 
     /// The replicas that stay damaged: those not in sync, and a leader that is alone in its ISR, until it requests an ISR.
-    fn still_damaged(&self, leader: Option<BrokerId>) -> Vec<DamagedReplica> {
-        let leads_with_what_it_has =
-            |replica: BrokerId| leader == Some(replica) && self.isr == [replica] && !self.is_asked_by_leader;
+    fn remaining_damage(&self, leader: Option<BrokerId>) -> Vec<DamagedReplica> {
+        let is_sole_leader =
+            |replica: BrokerId| leader == Some(replica) && self.isr == [replica] && !self.is_leader_request;
         let mut damaged = self.damaged.clone();
         damaged.retain(|DamagedReplica { broker, .. }| {
-            self.replicas.contains(broker) && (!self.isr.contains(broker) || leads_with_what_it_has(*broker))
+            self.replicas.contains(broker) && (!self.isr.contains(broker) || is_sole_leader(*broker))
         });
         damaged
     }
@@ -342,26 +343,26 @@ mod tests {
         numbers.iter().copied().map(BrokerId).collect()
     }
 
-    fn three() -> PartitionState {
+    fn three_replicas() -> PartitionState {
         PartitionState::new(ids(&[1, 2, 3]), ids(&[1, 2, 3]))
     }
 
-    fn change(before: &PartitionState, rules: TopicRules, alive: &[i32], isr: &[i32]) -> Option<Changed> {
+    fn change(before: &PartitionState, rules: TopicRules, alive: &[i32], isr: &[i32]) -> Option<PartitionChangeResult> {
         let alive = ids(alive);
         let may_lead = |replica: BrokerId| alive.contains(&replica);
-        let mut change = PartitionChange::new(before, rules, &may_lead);
+        let mut change = PartitionChangeBuilder::new(before, rules, &may_lead);
         change.isr = ids(isr);
         change.build()
     }
 
     #[test]
     fn a_change_that_changes_nothing_is_none() {
-        assert_eq!(change(&three(), RULES, &[1, 2, 3], &[1, 2, 3]), None);
+        assert_eq!(change(&three_replicas(), RULES, &[1, 2, 3], &[1, 2, 3]), None);
     }
 
     #[test]
     fn an_isr_that_shrinks_raises_the_partition_epoch_only() {
-        let changed = change(&three(), RULES, &[1, 2, 3], &[1, 3]).expect("it shrank");
+        let changed = change(&three_replicas(), RULES, &[1, 2, 3], &[1, 3]).expect("it shrank");
         assert_eq!((changed.state.leader_epoch, changed.state.partition_epoch), (0, 1));
         assert_eq!((changed.state.isr, changed.state.elr), (ids(&[1, 3]), vec![]));
         assert_eq!(changed.election, None);
@@ -369,7 +370,7 @@ mod tests {
 
     #[test]
     fn the_first_in_sync_replica_in_replica_order_takes_over() {
-        let mut before = three();
+        let mut before = three_replicas();
         before.isr = ids(&[3, 2, 1]);
         let changed = change(&before, RULES, &[2, 3], &[3, 2]).expect("the leader is gone");
         assert_eq!(changed.state.leader, Some(BrokerId(2)));
@@ -378,19 +379,19 @@ mod tests {
     }
 
     #[test]
-    fn who_leaves_an_isr_below_the_minimum_stays_eligible() {
-        let one_gone = change(&three(), RULES, &[1, 2], &[1, 2]).expect("3 left").state;
-        assert!(one_gone.elr.is_empty(), "two are enough");
-        let two_gone = change(&one_gone, RULES, &[1], &[1]).expect("2 left").state;
-        assert_eq!((&two_gone.isr, &two_gone.elr), (&ids(&[1]), &ids(&[2])));
-        let all_gone = change(&two_gone, RULES, &[], &[]).expect("1 left").state;
-        assert_eq!((&all_gone.isr, &all_gone.elr), (&vec![], &ids(&[1, 2])));
-        assert_eq!((all_gone.leader, &all_gone.last_known_elr), (None, &ids(&[1])));
+    fn a_replica_that_leaves_an_isr_below_the_minimum_stays_eligible() {
+        let one_left = change(&three_replicas(), RULES, &[1, 2], &[1, 2]).expect("3 left").state;
+        assert!(one_left.elr.is_empty(), "two are enough");
+        let two_left = change(&one_left, RULES, &[1], &[1]).expect("2 left").state;
+        assert_eq!((&two_left.isr, &two_left.elr), (&ids(&[1]), &ids(&[2])));
+        let all_left = change(&two_left, RULES, &[], &[]).expect("1 left").state;
+        assert_eq!((&all_left.isr, &all_left.elr), (&vec![], &ids(&[1, 2])));
+        assert_eq!((all_left.leader, &all_left.last_known_elr), (None, &ids(&[1])));
     }
 
     #[test]
     fn an_eligible_replica_leads_only_when_the_isr_is_empty() {
-        let before = PartitionState { isr: ids(&[1]), elr: ids(&[2]), ..three() };
+        let before = PartitionState { isr: ids(&[1]), elr: ids(&[2]), ..three_replicas() };
         let changed = change(&before, RULES, &[2, 3], &[]).expect("the leader is gone");
         assert_eq!(changed.state.leader, Some(BrokerId(2)));
         assert_eq!((changed.state.isr, changed.state.elr), (ids(&[2]), ids(&[1])));
@@ -403,24 +404,24 @@ mod tests {
 
     #[test]
     fn the_elr_is_cleared_as_soon_as_the_isr_is_large_enough() {
-        let before = PartitionState { isr: ids(&[1]), elr: ids(&[2]), ..three() };
+        let before = PartitionState { isr: ids(&[1]), elr: ids(&[2]), ..three_replicas() };
         let changed = change(&before, RULES, &[1, 2, 3], &[1, 3]).expect("3 joined");
         assert!(changed.state.elr.is_empty());
     }
 
     #[test]
     fn a_replica_that_stopped_uncleanly_leaves_isr_and_elr() {
-        let before = PartitionState { isr: vec![], elr: ids(&[1, 2]), leader: None, ..three() };
+        let before = PartitionState { isr: vec![], elr: ids(&[1, 2]), leader: None, ..three_replicas() };
         let may_lead = |_| false;
-        let mut change = PartitionChange::new(&before, RULES, &may_lead);
+        let mut change = PartitionChangeBuilder::new(&before, RULES, &may_lead);
         change.unclean = ids(&[1]);
         let changed = change.build().expect("1 lost its place");
         assert_eq!(changed.state.elr, ids(&[2]));
     }
 
     #[test]
-    fn with_nobody_eligible_the_last_known_leader_returns_and_recovers() {
-        let before = PartitionState { isr: vec![], leader: None, last_known_elr: ids(&[1]), ..three() };
+    fn without_eligible_replicas_the_last_known_leader_returns_and_recovers() {
+        let before = PartitionState { isr: vec![], leader: None, last_known_elr: ids(&[1]), ..three_replicas() };
         assert_eq!(change(&before, RULES, &[2, 3], &[]), None, "others do not");
         let changed = change(&before, RULES, &[1, 2], &[]).expect("it is back");
         assert_eq!(changed.state.leader, Some(BrokerId(1)));
@@ -431,7 +432,7 @@ mod tests {
 
     #[test]
     fn an_unclean_election_needs_to_be_allowed_and_empties_the_elr() {
-        let before = PartitionState { isr: vec![], elr: ids(&[1]), leader: None, ..three() };
+        let before = PartitionState { isr: vec![], elr: ids(&[1]), leader: None, ..three_replicas() };
         assert_eq!(change(&before, RULES, &[3], &[]), None);
         let changed = change(&before, TopicRules { unclean_election: true, ..RULES }, &[3], &[]).expect("3 may");
         assert_eq!(changed.state.leader, Some(BrokerId(3)));
@@ -442,7 +443,7 @@ mod tests {
 
     #[test]
     fn without_elr_the_last_member_of_the_isr_stays_in_it() {
-        let before = PartitionState { isr: ids(&[1]), ..three() };
+        let before = PartitionState { isr: ids(&[1]), ..three_replicas() };
         let changed = change(&before, TopicRules { has_elr: false, ..RULES }, &[2, 3], &[]).expect("nobody leads");
         assert_eq!((changed.state.isr, changed.state.leader), (ids(&[1]), None));
         assert!(changed.state.elr.is_empty());
@@ -457,11 +458,11 @@ mod tests {
     }
 
     #[test]
-    fn the_preferred_leader_returns_when_asked_for_and_in_sync() {
-        let before = PartitionState { leader: Some(BrokerId(2)), ..three() };
+    fn a_preferred_election_picks_the_in_sync_preferred_leader() {
+        let before = PartitionState { leader: Some(BrokerId(2)), ..three_replicas() };
         let may_lead = |_| true;
-        let mut change = PartitionChange::new(&before, RULES, &may_lead);
-        change.election = Election::Preferred;
+        let mut change = PartitionChangeBuilder::new(&before, RULES, &may_lead);
+        change.election = ElectionKind::Preferred;
         let changed = change.build().expect("1 is in sync");
         assert_eq!(changed.state.leader, Some(BrokerId(1)));
         assert_eq!(changed.election, Some(ElectionReason::Preferred));
@@ -469,7 +470,8 @@ mod tests {
 
     #[test]
     fn a_reassignment_ends_when_every_target_is_in_sync_and_moves_the_leader_if_it_goes() {
-        let before = PartitionState { replicas: ids(&[2, 3, 4, 1]), adding: ids(&[4]), removing: ids(&[1]), ..three() };
+        let before =
+            PartitionState { replicas: ids(&[2, 3, 4, 1]), adding: ids(&[4]), removing: ids(&[1]), ..three_replicas() };
         let waiting = change(&before, RULES, &[1, 2, 3, 4], &[1, 2]).expect("the ISR shrank");
         assert!(!waiting.is_reassigned);
         let done = change(&before, RULES, &[1, 2, 3, 4], &[1, 2, 3, 4]).expect("4 is in sync");
@@ -482,7 +484,7 @@ mod tests {
 
     #[test]
     fn a_replica_that_is_taken_away_raises_the_leader_epoch_though_the_leader_stays() {
-        let before = PartitionState { removing: ids(&[3]), ..three() };
+        let before = PartitionState { removing: ids(&[3]), ..three_replicas() };
         let done = change(&before, RULES, &[1, 2, 3], &[1, 2]).expect("3 goes");
         assert_eq!((done.state.leader, done.state.leader_epoch), (Some(BrokerId(1)), 1));
         assert_eq!(done.election, None);

@@ -20,10 +20,10 @@ struct Rack {
 }
 
 impl Rack {
-    /// The brokers for partition `turn`: each time another one comes first, and fenced ones last.
-    fn in_turn(&self, turn: usize) -> impl Iterator<Item = BrokerId> {
+    /// The brokers for partition `rotation`: each time another one comes first, and fenced ones last.
+    fn rotated_brokers(&self, rotation: usize) -> impl Iterator<Item = BrokerId> {
         let rotate = move |brokers: &[BrokerId]| {
-            let start = if brokers.is_empty() { 0 } else { turn % brokers.len() };
+            let start = if brokers.is_empty() { 0 } else { rotation % brokers.len() };
             let mut rotated = brokers.to_vec();
             rotated.rotate_left(start);
             rotated
@@ -34,18 +34,18 @@ impl Rack {
 
 /// Places new partitions, one after the other.
 #[derive(Debug)]
-pub struct Placer<'r> {
+pub struct ReplicaPlacer<'r> {
     rng: &'r mut Prng,
     racks: Vec<Rack>,
     brokers: usize,
     unfenced: usize,
-    turn: usize,
+    rotation: usize,
     first_rack: usize,
 }
 
-impl<'r> Placer<'r> {
+impl<'r> ReplicaPlacer<'r> {
     /// For the brokers of an image.
-    pub fn new(image: &MetadataImage, rng: &'r mut Prng) -> Placer<'r> {
+    pub fn new(image: &MetadataImage, rng: &'r mut Prng) -> ReplicaPlacer<'r> {
         let mut racks: SortedMap<Option<&str>, Rack> = SortedMap::new();
         for (id, broker) in image.brokers.iter().filter(|(_, broker)| !broker.in_controlled_shutdown) {
             let rack = racks.entry(broker.rack.as_deref()).or_default();
@@ -59,15 +59,15 @@ impl<'r> Placer<'r> {
             usize::try_from(rng.below(bound)).expect("few brokers")
         };
         let first_rack = below(rng, racks.len());
-        let turn = below(rng, unfenced);
-        Placer { rng, racks, brokers, unfenced, turn, first_rack }
+        let rotation = below(rng, unfenced);
+        ReplicaPlacer { rng, racks, brokers, unfenced, rotation, first_rack }
     }
 
     /// Whether partitions with this many replicas can be placed.
     ///
     /// # Errors
     /// Kafka's message.
-    pub fn check(&self, replication_factor: usize) -> Result<(), String> {
+    pub fn validate_replication_factor(&self, replication_factor: usize) -> Result<(), String> {
         if self.unfenced == 0 {
             return Err("All brokers are currently fenced.".to_owned());
         }
@@ -84,13 +84,13 @@ impl<'r> Placer<'r> {
     /// The replicas of the next partition.
     ///
     /// # Panics
-    /// If [`Placer::check`] refuses the number.
+    /// If [`ReplicaPlacer::validate_replication_factor`] refuses the number.
     pub fn place(&mut self, replication_factor: usize) -> Vec<BrokerId> {
-        assert!(self.check(replication_factor).is_ok(), "the number of replicas was checked");
+        assert!(self.validate_replication_factor(replication_factor).is_ok(), "the number of replicas was checked");
         let racks = self.racks.len();
         let order = (0..racks).map(|step| (self.first_rack + step) % racks);
-        let turns: Vec<Vec<BrokerId>> =
-            order.map(|rack| self.racks[rack].in_turn(self.turn / racks).collect()).collect();
+        let by_rack: Vec<Vec<BrokerId>> =
+            order.map(|rack| self.racks[rack].rotated_brokers(self.rotation / racks).collect()).collect();
         // The leader must not be fenced: starts with the next rack that has an unfenced broker.
         let leads = |rack: &usize| {
             let index = (self.first_rack + rack) % racks;
@@ -101,21 +101,21 @@ impl<'r> Placer<'r> {
         let mut taken = vec![0; racks];
         let mut rack = start;
         while replicas.len() < replication_factor {
-            if let Some(broker) = turns[rack].get(taken[rack]) {
+            if let Some(broker) = by_rack[rack].get(taken[rack]) {
                 replicas.push(*broker);
                 taken[rack] += 1;
             }
             rack = (rack + 1) % racks;
         }
-        self.next_turn();
+        self.advance_rotation();
         replicas
     }
 
     /// Shuffles the brokers after each round, so that the same ones do not always follow each other.
-    fn next_turn(&mut self) {
-        self.turn += 1;
+    fn advance_rotation(&mut self) {
+        self.rotation += 1;
         self.first_rack = (self.first_rack + 1) % self.racks.len();
-        if self.unfenced > 1 && self.turn.is_multiple_of(self.unfenced) {
+        if self.unfenced > 1 && self.rotation.is_multiple_of(self.unfenced) {
             self.rng.shuffle(&mut self.racks);
             for rack in &mut self.racks {
                 self.rng.shuffle(&mut rack.unfenced);
@@ -128,13 +128,13 @@ impl<'r> Placer<'r> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::controller::harness::registered;
+    use crate::engine::controller::harness::broker_image;
     use crate::sorted::LargeSet;
 
     fn image(brokers: &[(i32, Option<&str>, bool)]) -> MetadataImage {
         let mut image = MetadataImage::default();
         for (id, rack, fenced) in brokers {
-            let mut broker = registered(*id);
+            let mut broker = broker_image(*id);
             broker.rack = rack.map(str::to_owned);
             broker.fenced = *fenced;
             image.brokers.insert(BrokerId(*id), broker);
@@ -144,7 +144,7 @@ mod tests {
 
     fn place(image: &MetadataImage, seed: u64, partitions: usize, factor: usize) -> Vec<Vec<BrokerId>> {
         let mut rng = Prng::new(seed);
-        let mut placer = Placer::new(image, &mut rng);
+        let mut placer = ReplicaPlacer::new(image, &mut rng);
         (0..partitions).map(|_| placer.place(factor)).collect()
     }
 
@@ -196,11 +196,11 @@ mod tests {
     }
 
     #[test]
-    fn too_few_brokers_are_told_in_kafkas_words() {
+    fn too_few_brokers_give_kafkas_message() {
         let mut rng = Prng::new(1);
         let image = image(&[(1, None, false)]);
-        let message = Placer::new(&image, &mut rng).check(3).expect_err("one is too few");
+        let message = ReplicaPlacer::new(&image, &mut rng).validate_replication_factor(3).expect_err("one is too few");
         assert!(message.ends_with("cannot be reached because only 1 broker(s) are registered."), "{message}");
-        assert!(Placer::new(&MetadataImage::default(), &mut rng).check(1).is_err());
+        assert!(ReplicaPlacer::new(&MetadataImage::default(), &mut rng).validate_replication_factor(1).is_err());
     }
 }

@@ -5,10 +5,10 @@
 //! Deviation: an address has to be literal. Kafka resolves host names.
 
 use crate::engine::api::{AdminApi, ControllerApi};
-use crate::engine::controller::admin::AdminTurn;
-use crate::engine::controller::alter_configs::Refusal;
+use crate::engine::controller::admin::AdminContext;
+use crate::engine::controller::alter_configs::ApiError;
 use crate::engine::controller::record::MetadataRecord;
-use crate::engine::quota::image::{Limit, QuotaEntity, QuotaImage, QuotaKey};
+use crate::engine::quota::image::{QuotaEntity, QuotaImage, QuotaKey, QuotaLimit};
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::sorted::{SortedMap, SortedSet};
@@ -19,106 +19,115 @@ use kafka_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasRespon
 use kafka_protocol::protocol::StrBytes;
 
 impl AdminApi for AlterClientQuotasRequest {
-    fn refusal(&self, _version: i16, error: ErrorCode) -> Response {
-        answered(self.entries.iter().map(|entry| (entry, Err((error, error.name().to_owned())))))
+    fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
+        build_response(self.entries.iter().map(|entry| (entry, Err((error, error.name().to_owned())))))
     }
 }
 
 impl ControllerApi for AlterClientQuotasRequest {
-    fn decide(&self, turn: &mut AdminTurn) -> Response {
+    fn decide(&self, context: &mut AdminContext) -> Response {
         let mut seen = SortedSet::new();
         let mut records = Vec::new();
-        let response = answered(self.entries.iter().map(|entry| {
-            let changed = entity(entry).and_then(|entity| {
+        let response = build_response(self.entries.iter().map(|entry| {
+            let changed = parse_entity(entry).and_then(|entity| {
                 if !seen.insert(entity.clone()) {
-                    return invalid(format!("Ignoring duplicate entity {entity}"));
+                    return invalid_request(format!("Ignoring duplicate entity {entity}"));
                 }
-                changes(&turn.draft.image.quotas, &entity, &entry.ops)
+                quota_records(&context.draft.image.quotas, &entity, &entry.ops)
             });
             (entry, changed.map(|new| records.extend(new)))
         }));
         if !self.validate_only {
-            records.into_iter().for_each(|record| turn.draft.push(record));
+            records.into_iter().for_each(|record| context.draft.push(record));
         }
         response
     }
 }
 
-fn invalid<T>(message: impl Into<String>) -> Result<T, Refusal> {
+fn invalid_request<T>(message: impl Into<String>) -> Result<T, ApiError> {
     Err((ErrorCode::InvalidRequest, message.into()))
 }
 
-fn answered<'a>(results: impl Iterator<Item = (&'a Asked, Result<(), Refusal>)>) -> Response {
-    let told = |part: &AskedPart| {
+fn build_response<'a>(results: impl Iterator<Item = (&'a Asked, Result<(), ApiError>)>) -> Response {
+    let to_wire = |part: &AskedPart| {
         EntityData::default().with_entity_type(part.entity_type.clone()).with_entity_name(part.entity_name.clone())
     };
-    let entry = |(entry, result): (&Asked, Result<(), Refusal>)| {
+    let entry = |(entry, result): (&Asked, Result<(), ApiError>)| {
         let (error, message) = match result {
             Ok(()) => (ErrorCode::None, None),
             Err((error, message)) => (error, Some(StrBytes::from_string(message))),
         };
-        let answer = EntryData::default().with_error_code(error.code()).with_error_message(message);
-        answer.with_entity(entry.entity.iter().map(told).collect())
+        let data = EntryData::default().with_error_code(error.code()).with_error_message(message);
+        data.with_entity(entry.entity.iter().map(to_wire).collect())
     };
     AlterClientQuotasResponse::default().with_entries(results.map(entry).collect()).into()
 }
 
-fn entity(entry: &Asked) -> Result<QuotaEntity, Refusal> {
+fn parse_entity(entry: &Asked) -> Result<QuotaEntity, ApiError> {
     let mut entity = QuotaEntity::default();
     for part in &entry.entity {
         let kind = part.entity_type.as_str();
-        let place = match kind {
+        let field = match kind {
             "user" => &mut entity.user,
             "client-id" => &mut entity.client_id,
             "ip" => &mut entity.ip,
-            _ => return invalid(format!("Unhandled client quota entity type: {kind}")),
+            _ => return invalid_request(format!("Unhandled client quota entity type: {kind}")),
         };
-        if place.is_some() {
-            return invalid(format!("Invalid client quota entity, duplicate entity entry {kind}"));
+        if field.is_some() {
+            return invalid_request(format!("Invalid client quota entity, duplicate entity entry {kind}"));
         }
         // No name means the default; an empty name is invalid.
-        *place = match part.entity_name.as_deref() {
-            Some("") => return invalid(format!("Empty {kind} not supported")),
+        *field = match part.entity_name.as_deref() {
+            Some("") => return invalid_request(format!("Empty {kind} not supported")),
             name => Some(name.unwrap_or_default().to_owned()),
         };
     }
     match &mut entity {
-        QuotaEntity { user: None, client_id: None, ip: None } => invalid("Invalid empty client quota entity"),
+        QuotaEntity { user: None, client_id: None, ip: None } => invalid_request("Invalid empty client quota entity"),
         QuotaEntity { ip: None, .. } => Ok(entity),
         QuotaEntity { user: None, client_id: None, ip: Some(ip) } => {
             if !ip.is_empty() {
                 let Ok(address) = ip.parse::<IpAddr>() else {
-                    return invalid(format!("{ip} is not a valid IP or resolvable host."));
+                    return invalid_request(format!("{ip} is not a valid IP or resolvable host."));
                 };
                 *ip = address.to_canonical().to_string();
             }
             Ok(entity)
         }
-        _ => invalid("Invalid quota entity combination, IP entity should not be combined with User or ClientId"),
+        _ => {
+            invalid_request("Invalid quota entity combination, IP entity should not be combined with User or ClientId")
+        }
     }
 }
 
 /// The records that set an entity's quotas as requested.
-fn changes(quotas: &QuotaImage, entity: &QuotaEntity, ops: &[OpData]) -> Result<Vec<MetadataRecord>, Refusal> {
-    let mut wanted: SortedMap<QuotaKey, Option<Limit>> = SortedMap::new();
+fn quota_records(quotas: &QuotaImage, entity: &QuotaEntity, ops: &[OpData]) -> Result<Vec<MetadataRecord>, ApiError> {
+    let mut requested: SortedMap<QuotaKey, Option<QuotaLimit>> = SortedMap::new();
     for op in ops {
-        let key = QuotaKey::by_name(&op.key).filter(|key| key.is_of_address() == entity.ip.is_some());
-        let Some(key) = key else { return invalid(format!("Invalid configuration key {}", op.key)) };
-        let value = if op.remove { None } else { Some(limit(key, op.value)?) };
-        if wanted.insert(key, value).is_some() {
-            return invalid(format!("Duplicate quota key {} not updating quota for this entity {entity}", op.key));
+        let key = QuotaKey::by_name(&op.key).filter(|key| key.is_ip_quota() == entity.ip.is_some());
+        let Some(key) = key else { return invalid_request(format!("Invalid configuration key {}", op.key)) };
+        let value = if op.remove { None } else { Some(parse_limit(key, op.value)?) };
+        if requested.insert(key, value).is_some() {
+            return invalid_request(format!(
+                "Duplicate quota key {} not updating quota for this entity {entity}",
+                op.key
+            ));
         }
     }
-    let news = wanted.into_iter().filter(|(key, value)| quotas.get(entity, *key) != *value);
-    Ok(news.map(|(key, value)| MetadataRecord::ClientQuota { entity: entity.clone(), key, value }).collect())
+    let changed = requested.into_iter().filter(|(key, value)| quotas.get(entity, *key) != *value);
+    Ok(changed.map(|(key, value)| MetadataRecord::ClientQuota { entity: entity.clone(), key, value }).collect())
 }
 
-fn limit(key: QuotaKey, value: f64) -> Result<Limit, Refusal> {
+fn parse_limit(key: QuotaKey, value: f64) -> Result<QuotaLimit, ApiError> {
     let name = key.name();
-    let Some(limit) = Limit::from_wire(value) else { return invalid(format!("Quota {name} must be greater than 0")) };
-    match key.whole_max() {
-        Some(max) if limit > Limit::whole(max) => invalid(format!("Proposed value for {name} is too large.")),
-        Some(_) if !limit.is_whole() => invalid(format!("{name} cannot be a fractional value.")),
+    let Some(limit) = QuotaLimit::from_wire(value) else {
+        return invalid_request(format!("Quota {name} must be greater than 0"));
+    };
+    match key.integer_max() {
+        Some(max) if limit > QuotaLimit::from_integer(max) => {
+            invalid_request(format!("Proposed value for {name} is too large."))
+        }
+        Some(_) if !limit.is_integer() => invalid_request(format!("{name} cannot be a fractional value.")),
         _ => Ok(limit),
     }
 }
@@ -126,7 +135,7 @@ fn limit(key: QuotaKey, value: f64) -> Result<Limit, Refusal> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::controller::harness::Harness;
+    use crate::engine::controller::harness::ControllerHarness;
     use crate::engine::controller::image::MetadataImage;
     use crate::protocol::api::ApiKey;
 
@@ -135,7 +144,7 @@ mod tests {
     }
 
     /// An entry for an entity, as `user=app,client-id=*`, with quotas; one without a value is removed.
-    fn entry(whose: &str, ops: &[(&str, Option<f64>)]) -> Asked {
+    fn entry(entity: &str, ops: &[(&str, Option<f64>)]) -> Asked {
         let part = |part: &str| {
             let (kind, name) = part.split_once('=').expect("a kind and a name");
             AskedPart::default().with_entity_type(text(kind)).with_entity_name((name != "*").then(|| text(name)))
@@ -143,13 +152,13 @@ mod tests {
         let op = |(key, value): &(&str, Option<f64>)| {
             OpData::default().with_key(text(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none())
         };
-        let parts = whose.split(',').filter(|part| !part.is_empty()).map(part).collect();
+        let parts = entity.split(',').filter(|part| !part.is_empty()).map(part).collect();
         Asked::default().with_entity(parts).with_ops(ops.iter().map(op).collect())
     }
 
-    fn alter(cluster: &mut Harness, entries: Vec<Asked>) -> Vec<ErrorCode> {
+    fn alter(cluster: &mut ControllerHarness, entries: Vec<Asked>) -> Vec<ErrorCode> {
         let request = AlterClientQuotasRequest::default().with_entries(entries);
-        let Response::AlterClientQuotas(response) = cluster.ask(ApiKey::AlterClientQuotas, &request) else {
+        let Response::AlterClientQuotas(response) = cluster.admin_request(ApiKey::AlterClientQuotas, &request) else {
             panic!("another API's")
         };
         response.entries.iter().map(|entry| ErrorCode::from_code(entry.error_code)).collect()
@@ -157,31 +166,31 @@ mod tests {
 
     #[test]
     fn quotas_are_set_changed_and_removed() {
-        let mut cluster = Harness::new(1);
+        let mut cluster = ControllerHarness::new(1);
         let set = vec![
             entry("user=app", &[("producer_byte_rate", Some(1_000.0)), ("request_percentage", Some(12.5))]),
             entry("user=*,client-id=loud", &[("consumer_byte_rate", Some(5.0))]),
             entry("ip=10.0.0.7", &[("connection_creation_rate", Some(3.0))]),
         ];
         assert_eq!(alter(&mut cluster, set.clone()), [ErrorCode::None; 3]);
-        assert_eq!(cluster.last.records.len(), 4);
+        assert_eq!(cluster.last_decision.records.len(), 4);
         assert_eq!(alter(&mut cluster, set), [ErrorCode::None; 3]);
-        assert!(cluster.last.records.is_empty(), "there is nothing new");
-        assert_eq!(cluster.replayed(), *cluster.image());
+        assert!(cluster.last_decision.records.is_empty(), "there is nothing new");
+        assert_eq!(cluster.replayed_image(), *cluster.image());
         let snapshot = cluster.image().to_bytes();
         assert_eq!(MetadataImage::from_bytes(&snapshot).expect("it was just written"), *cluster.image());
-        let gone = vec![
+        let removals = vec![
             entry("user=app", &[("producer_byte_rate", None), ("request_percentage", None)]),
             entry("user=*,client-id=loud", &[("consumer_byte_rate", None), ("producer_byte_rate", None)]),
             entry("ip=::ffff:10.0.0.7", &[("connection_creation_rate", None)]),
         ];
-        assert_eq!(alter(&mut cluster, gone), [ErrorCode::None; 3]);
+        assert_eq!(alter(&mut cluster, removals), [ErrorCode::None; 3]);
         assert!(cluster.image().quotas.is_empty());
         assert!(!String::from_utf8_lossy(&cluster.image().to_bytes()).contains("quotas"), "a snapshot of before");
     }
 
     #[test]
-    fn what_is_no_quota_is_refused_alone() {
+    fn an_invalid_quota_fails_without_affecting_the_others() {
         let good = ("producer_byte_rate", Some(1.0));
         let wrong = [
             entry("", &[good]),
@@ -201,20 +210,20 @@ mod tests {
             entry("user=a", &[good, ("controller_mutation_rate", Some(-1.0))]),
         ];
         for wrong in wrong {
-            let mut cluster = Harness::new(1);
-            let told = format!("{wrong:?}");
-            let answers = alter(&mut cluster, vec![wrong, entry("user=fine", &[good])]);
-            assert_eq!(answers, [ErrorCode::InvalidRequest, ErrorCode::None], "{told}");
-            assert_eq!(cluster.last.records.len(), 1, "{told}");
+            let mut cluster = ControllerHarness::new(1);
+            let description = format!("{wrong:?}");
+            let errors = alter(&mut cluster, vec![wrong, entry("user=fine", &[good])]);
+            assert_eq!(errors, [ErrorCode::InvalidRequest, ErrorCode::None], "{description}");
+            assert_eq!(cluster.last_decision.records.len(), 1, "{description}");
         }
     }
 
     #[test]
-    fn who_only_asks_whether_it_would_work_changes_nothing() {
-        let mut cluster = Harness::new(1);
+    fn validate_only_writes_no_records() {
+        let mut cluster = ControllerHarness::new(1);
         let request = AlterClientQuotasRequest::default().with_validate_only(true);
         let request = request.with_entries(vec![entry("user=app", &[("producer_byte_rate", Some(1.0))])]);
-        cluster.ask(ApiKey::AlterClientQuotas, &request);
-        assert!(cluster.last.records.is_empty());
+        cluster.admin_request(ApiKey::AlterClientQuotas, &request);
+        assert!(cluster.last_decision.records.is_empty());
     }
 }

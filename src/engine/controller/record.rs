@@ -5,9 +5,9 @@
 use crate::engine::access::acl::Acl;
 use crate::engine::access::delegation::DelegationToken;
 use crate::engine::access::scram::ScramCredential;
-use crate::engine::quota::image::{Limit, QuotaEntity, QuotaKey};
+use crate::engine::quota::image::{QuotaEntity, QuotaKey, QuotaLimit};
 use crate::protocol::ids::{BrokerId, DirectoryId, TopicId};
-use crate::protocol::sasl::Mechanism;
+use crate::protocol::sasl::SaslMechanism;
 use crate::sorted::SortedMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -65,11 +65,11 @@ pub enum MetadataRecord {
     /// An ACL was removed.
     RemoveAccessControlEntry { acl: Acl },
     /// A user can log in with this password.
-    UserScramCredential { user: String, mechanism: Mechanism, credential: ScramCredential },
+    UserScramCredential { user: String, mechanism: SaslMechanism, credential: ScramCredential },
     /// The user can no longer log in with it.
-    RemoveUserScramCredential { user: String, mechanism: Mechanism },
+    RemoveUserScramCredential { user: String, mechanism: SaslMechanism },
     /// A quota, or its removal.
-    ClientQuota { entity: QuotaEntity, key: QuotaKey, value: Option<Limit> },
+    ClientQuota { entity: QuotaEntity, key: QuotaKey, value: Option<QuotaLimit> },
     /// A new delegation token, or another expiry time of one.
     DelegationToken { token: DelegationToken },
     /// The token was removed.
@@ -81,7 +81,7 @@ pub enum MetadataRecord {
 /// A record that cannot be read: of a newer release, or damaged.
 #[derive(Debug, thiserror::Error)]
 #[error("unreadable metadata record: {0}")]
-pub struct RecordError(#[from] serde_json::Error);
+pub struct MetadataRecordError(#[from] serde_json::Error);
 
 /// A record as the value of a Kafka record.
 pub fn encode(record: &MetadataRecord) -> Bytes {
@@ -89,12 +89,12 @@ pub fn encode(record: &MetadataRecord) -> Bytes {
 }
 
 /// How the most frequent records of [`encode`] start.
-const CHANGE: &[u8] = br#"{"type":"PartitionChange","#;
-const PARTITION: &[u8] = br#"{"type":"Partition","#;
+const PARTITION_CHANGE_PREFIX: &[u8] = br#"{"type":"PartitionChange","#;
+const PARTITION_PREFIX: &[u8] = br#"{"type":"Partition","#;
 
 /// The fields of both.
 #[derive(Deserialize)]
-struct OfPartition {
+struct PartitionRecordFields {
     topic: TopicId,
     partition: i32,
     state: PartitionState,
@@ -104,13 +104,13 @@ struct OfPartition {
 ///
 /// # Errors
 /// If the bytes are no record that this release knows.
-pub fn decode(bytes: &[u8]) -> Result<MetadataRecord, RecordError> {
-    let is_change = bytes.starts_with(CHANGE);
-    if !is_change && !bytes.starts_with(PARTITION) {
+pub fn decode(bytes: &[u8]) -> Result<MetadataRecord, MetadataRecordError> {
+    let is_change = bytes.starts_with(PARTITION_CHANGE_PREFIX);
+    if !is_change && !bytes.starts_with(PARTITION_PREFIX) {
         return Ok(serde_json::from_slice(bytes)?);
     }
     // With a known type, the JSON is parsed only once.
-    let OfPartition { topic, partition, state } = serde_json::from_slice(bytes)?;
+    let PartitionRecordFields { topic, partition, state } = serde_json::from_slice(bytes)?;
     Ok(match is_change {
         true => MetadataRecord::PartitionChange { topic, partition, state },
         false => MetadataRecord::Partition { topic, partition, state },
@@ -242,7 +242,7 @@ mod tests {
 
     fn quotas() -> [MetadataRecord; 2] {
         let entity = QuotaEntity { user: Some("app".to_owned()), client_id: Some(String::new()), ip: None };
-        let (key, value) = (QuotaKey::RequestPercentage, Limit::from_wire(12.5));
+        let (key, value) = (QuotaKey::RequestPercentage, QuotaLimit::from_wire(12.5));
         let removed = QuotaKey::ProducerByteRate;
         [
             MetadataRecord::ClientQuota { entity, key, value },
@@ -319,18 +319,18 @@ mod tests {
             MetadataRecord::RemoveAccessControlEntry { acl: acl() },
             MetadataRecord::UserScramCredential {
                 user: "app".to_owned(),
-                mechanism: Mechanism::ScramSha512,
-                credential: ScramCredential::of_salted(ScramHash::Sha512, b"salted", b"salt", 4_096),
+                mechanism: SaslMechanism::ScramSha512,
+                credential: ScramCredential::from_salted_password(ScramHash::Sha512, b"salted", b"salt", 4_096),
             },
-            MetadataRecord::RemoveUserScramCredential { user: "app".to_owned(), mechanism: Mechanism::ScramSha512 },
+            MetadataRecord::RemoveUserScramCredential { user: "app".to_owned(), mechanism: SaslMechanism::ScramSha512 },
             MetadataRecord::NoOp,
         ];
         for record in records.into_iter().chain(quotas()).chain(tokens()) {
             assert_eq!(decode(&encode(&record)).expect("it was just written"), record);
             let is_change = matches!(record, MetadataRecord::PartitionChange { .. });
-            assert_eq!(encode(&record).starts_with(CHANGE), is_change, "{record:?}");
+            assert_eq!(encode(&record).starts_with(PARTITION_CHANGE_PREFIX), is_change, "{record:?}");
             let is_partition = matches!(record, MetadataRecord::Partition { .. });
-            assert_eq!(encode(&record).starts_with(PARTITION), is_partition, "{record:?}");
+            assert_eq!(encode(&record).starts_with(PARTITION_PREFIX), is_partition, "{record:?}");
         }
     }
 

@@ -6,7 +6,7 @@
 //! Invariant: only the broker that received a secret from a client has it. Brokers do not need these values, so they
 //! forward, store and report only that there is one. Passwords of users are no configurations (`access/scram.rs`).
 
-use crate::engine::controller::config_table::{self, ConfigType, Scope};
+use crate::engine::controller::config_table::{self, ConfigScope, ConfigType};
 use crate::protocol::codec::{AdminRequest, Request, Response};
 use crate::protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
 use bytes::Bytes;
@@ -24,17 +24,17 @@ pub fn is_secret(name: &str) -> bool {
     // The same for one listener: `listener.name.external.ssl.keystore.password`.
     let of_listener = name.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.'));
     let name = of_listener.map_or(name, |(_, name)| name);
-    config_table::find(Scope::Broker, name).is_none_or(|def| def.kind == ConfigType::Password)
+    config_table::find(ConfigScope::Broker, name).is_none_or(|def| def.kind == ConfigType::Password)
 }
 
 /// The request without the secrets in it; `None` if there are none.
-pub fn hidden(request: &Request) -> Option<Request> {
+pub fn strip_secrets(request: &Request) -> Option<Request> {
     let hide = |resource: i8, name: &str, value: &mut Option<StrBytes>| {
-        let is_told = resource == BROKER && value.as_deref().is_some_and(|value| value != HIDDEN) && is_secret(name);
-        if is_told {
+        let is_exposed = resource == BROKER && value.as_deref().is_some_and(|value| value != HIDDEN) && is_secret(name);
+        if is_exposed {
             *value = Some(StrBytes::from_static_str(HIDDEN));
         }
-        is_told
+        is_exposed
     };
     let mut has_any = false;
     let request = match request {
@@ -62,10 +62,10 @@ pub fn hidden(request: &Request) -> Option<Request> {
 }
 
 /// The request as displayed: also without the passwords and proofs that its broker needs. `None` if nothing is hidden.
-pub fn shown(request: &Request) -> Option<Request> {
+pub fn redact_request(request: &Request) -> Option<Request> {
     match request {
-        Request::SaslAuthenticate(said) => {
-            Some(Request::SaslAuthenticate(said.clone().with_auth_bytes(Bytes::from_static(HIDDEN.as_bytes()))))
+        Request::SaslAuthenticate(auth) => {
+            Some(Request::SaslAuthenticate(auth.clone().with_auth_bytes(Bytes::from_static(HIDDEN.as_bytes()))))
         }
         Request::AlterUserScramCredentials(request) => {
             Some(Request::AlterUserScramCredentials(without_passwords(request)))
@@ -76,12 +76,12 @@ pub fn shown(request: &Request) -> Option<Request> {
         Request::ExpireDelegationToken(request) => {
             Some(Request::ExpireDelegationToken(request.clone().with_hmac(hidden_bytes())))
         }
-        request => hidden(request),
+        request => strip_secrets(request),
     }
 }
 
 /// The same for a request between brokers.
-pub fn shown_between(request: &PeerRequest) -> Option<PeerRequest> {
+pub fn redact_peer_request(request: &PeerRequest) -> Option<PeerRequest> {
     let PeerRequest::Forward(forward) = request else { return None };
     let request = match &forward.request {
         AdminRequest::AlterUserScramCredentials(passwords) => without_passwords(passwords).into(),
@@ -93,7 +93,7 @@ pub fn shown_between(request: &PeerRequest) -> Option<PeerRequest> {
 }
 
 /// A response as displayed: without the HMACs of delegation tokens, which are passwords. `None` if it has none.
-pub fn shown_answer(response: &Response) -> Option<Response> {
+pub fn redact_response(response: &Response) -> Option<Response> {
     match response {
         Response::CreateDelegationToken(created) => {
             Some(Response::CreateDelegationToken(created.clone().with_hmac(hidden_bytes())))
@@ -108,9 +108,9 @@ pub fn shown_answer(response: &Response) -> Option<Response> {
 }
 
 /// The same for a response between brokers.
-pub fn shown_answer_between(response: &PeerResponse) -> Option<PeerResponse> {
+pub fn redact_peer_response(response: &PeerResponse) -> Option<PeerResponse> {
     let PeerResponse::Forward(ForwardResponse { error, response: Some(response) }) = response else { return None };
-    let response = Some(shown_answer(response)?);
+    let response = Some(redact_response(response)?);
     Some(PeerResponse::Forward(ForwardResponse { error: *error, response }))
 }
 
@@ -133,7 +133,7 @@ mod tests {
     use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 
     #[test]
-    fn passwords_and_what_is_not_known_are_secrets() {
+    fn passwords_and_unknown_configs_are_secrets() {
         for secret in [
             "ssl.truststore.password",
             "ssl.keystore.key",
@@ -155,13 +155,13 @@ mod tests {
     }
 
     #[test]
-    fn passwords_are_shown_to_nobody() {
+    fn passwords_are_never_displayed() {
         let credential =
             kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion::default();
         let credential = credential.with_salted_password(Bytes::from_static(b"hunter2"));
         let alter = AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]);
-        let said = kafka_protocol::messages::SaslAuthenticateRequest::default();
-        let said = said.with_auth_bytes(Bytes::from_static(b"\0app\0hunter2"));
+        let auth = kafka_protocol::messages::SaslAuthenticateRequest::default();
+        let auth = auth.with_auth_bytes(Bytes::from_static(b"\0app\0hunter2"));
         let header = crate::protocol::codec::RequestHeader {
             api: crate::protocol::api::ApiKey::AlterUserScramCredentials,
             version: 0,
@@ -179,21 +179,21 @@ mod tests {
             error: crate::protocol::error::ErrorCode::None,
             response: Some(created.clone()),
         });
-        let told = [
-            format!("{:?}", shown_answer(&created)),
-            format!("{:?}", shown_answer_between(&passed_on)),
-            format!("{:?}", shown(&Request::RenewDelegationToken(renew))),
-            format!("{:?}", shown(&Request::SaslAuthenticate(said))),
-            format!("{:?}", shown(&Request::AlterUserScramCredentials(alter))),
-            format!("{:?}", shown_between(&forward)),
+        let text = [
+            format!("{:?}", redact_response(&created)),
+            format!("{:?}", redact_peer_response(&passed_on)),
+            format!("{:?}", redact_request(&Request::RenewDelegationToken(renew))),
+            format!("{:?}", redact_request(&Request::SaslAuthenticate(auth))),
+            format!("{:?}", redact_request(&Request::AlterUserScramCredentials(alter))),
+            format!("{:?}", redact_peer_request(&forward)),
         ];
-        for told in told {
-            assert!(told.contains(HIDDEN) && !told.contains("hunter2"), "{told}");
+        for text in text {
+            assert!(text.contains(HIDDEN) && !text.contains("hunter2"), "{text}");
         }
     }
 
     #[test]
-    fn a_request_goes_on_without_its_secrets() {
+    fn a_request_is_forwarded_without_its_secrets() {
         let request = |kind, name: &'static str, value: &'static str| {
             let config = AlterableConfig::default()
                 .with_name(StrBytes::from_static_str(name))
@@ -202,9 +202,9 @@ mod tests {
             Request::IncrementalAlterConfigs(IncrementalAlterConfigsRequest::default().with_resources(vec![resource]))
         };
         let given = request(BROKER, "ssl.key.password", "hunter2");
-        assert_eq!(hidden(&given), Some(request(BROKER, "ssl.key.password", HIDDEN)));
-        assert_eq!(hidden(&request(BROKER, "ssl.key.password", HIDDEN)), None);
-        assert_eq!(hidden(&request(BROKER, "log.retention.ms", "1")), None);
-        assert_eq!(hidden(&request(2, "retention.ms", "1")), None);
+        assert_eq!(strip_secrets(&given), Some(request(BROKER, "ssl.key.password", HIDDEN)));
+        assert_eq!(strip_secrets(&request(BROKER, "ssl.key.password", HIDDEN)), None);
+        assert_eq!(strip_secrets(&request(BROKER, "log.retention.ms", "1")), None);
+        assert_eq!(strip_secrets(&request(2, "retention.ms", "1")), None);
     }
 }

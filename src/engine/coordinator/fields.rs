@@ -7,7 +7,7 @@ use std::sync::Arc;
 /// A record that does not match its type and version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a coordinator's record is malformed")]
-pub struct Malformed;
+pub struct MalformedRecordError;
 
 /// A compact length: the number plus one.
 pub fn put_length(to: &mut BytesMut, length: usize) {
@@ -15,22 +15,22 @@ pub fn put_length(to: &mut BytesMut, length: usize) {
 }
 
 /// A text with a compact length.
-pub fn put_text(to: &mut BytesMut, text: &str) {
+pub fn put_string(to: &mut BytesMut, text: &str) {
     put_length(to, text.len());
     to.put_slice(text.as_bytes());
 }
 
 /// Reads fields one after another. Each fails if its bytes are not there.
 #[derive(Debug)]
-pub struct Reader<'a> {
+pub struct FieldReader<'a> {
     bytes: &'a [u8],
     is_flexible: bool,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> FieldReader<'a> {
     /// A key, which is never flexible.
-    pub fn of_key(bytes: &'a [u8]) -> Reader<'a> {
-        Reader { bytes, is_flexible: false }
+    pub fn for_key(bytes: &'a [u8]) -> FieldReader<'a> {
+        FieldReader { bytes, is_flexible: false }
     }
 
     /// The version of a value, and a reader for the rest. From a version on, lengths are compact and fields may be
@@ -38,56 +38,56 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// If the version is negative or truncated.
-    pub fn of_value(bytes: &'a [u8], flexible_from: i16) -> Result<(i16, Reader<'a>), Malformed> {
-        let mut from = Reader { bytes, is_flexible: false };
+    pub fn for_value(bytes: &'a [u8], flexible_from: i16) -> Result<(i16, FieldReader<'a>), MalformedRecordError> {
+        let mut from = FieldReader { bytes, is_flexible: false };
         let version = from.int16()?;
         // A later version may only add tagged fields (KIP-915).
         if version < 0 {
-            return Err(Malformed);
+            return Err(MalformedRecordError);
         }
         from.is_flexible = version >= flexible_from;
         Ok((version, from))
     }
 
     /// The bytes of a tagged field.
-    pub fn of_flexible(bytes: &'a [u8]) -> Reader<'a> {
-        Reader { bytes, is_flexible: true }
+    pub fn flexible(bytes: &'a [u8]) -> FieldReader<'a> {
+        FieldReader { bytes, is_flexible: true }
     }
 
     /// One byte.
-    pub fn int8(&mut self) -> Result<i8, Malformed> {
-        self.bytes.try_get_i8().map_err(|_| Malformed)
+    pub fn int8(&mut self) -> Result<i8, MalformedRecordError> {
+        self.bytes.try_get_i8().map_err(|_| MalformedRecordError)
     }
 
     /// Two bytes.
-    pub fn int16(&mut self) -> Result<i16, Malformed> {
-        self.bytes.try_get_i16().map_err(|_| Malformed)
+    pub fn int16(&mut self) -> Result<i16, MalformedRecordError> {
+        self.bytes.try_get_i16().map_err(|_| MalformedRecordError)
     }
 
     /// Four bytes.
-    pub fn int32(&mut self) -> Result<i32, Malformed> {
-        self.bytes.try_get_i32().map_err(|_| Malformed)
+    pub fn int32(&mut self) -> Result<i32, MalformedRecordError> {
+        self.bytes.try_get_i32().map_err(|_| MalformedRecordError)
     }
 
     /// Eight bytes.
-    pub fn int64(&mut self) -> Result<i64, Malformed> {
-        self.bytes.try_get_i64().map_err(|_| Malformed)
+    pub fn int64(&mut self) -> Result<i64, MalformedRecordError> {
+        self.bytes.try_get_i64().map_err(|_| MalformedRecordError)
     }
 
-    fn varint(&mut self) -> Result<u32, Malformed> {
+    fn varint(&mut self) -> Result<u32, MalformedRecordError> {
         let mut value = 0_u32;
         for shift in (0..35).step_by(7) {
-            let byte = self.bytes.try_get_u8().map_err(|_| Malformed)?;
-            value |= u32::from(byte & 0x7F).checked_shl(shift).ok_or(Malformed)?;
+            let byte = self.bytes.try_get_u8().map_err(|_| MalformedRecordError)?;
+            value |= u32::from(byte & 0x7F).checked_shl(shift).ok_or(MalformedRecordError)?;
             if byte & 0x80 == 0 {
                 return Ok(value);
             }
         }
-        Err(Malformed)
+        Err(MalformedRecordError)
     }
 
     /// A length; `None` for null.
-    fn length(&mut self, narrow: bool) -> Result<Option<usize>, Malformed> {
+    fn length(&mut self, narrow: bool) -> Result<Option<usize>, MalformedRecordError> {
         let length = match (self.is_flexible, narrow) {
             (true, _) => i64::from(self.varint()?) - 1,
             (false, true) => i64::from(self.int16()?),
@@ -95,50 +95,52 @@ impl<'a> Reader<'a> {
         };
         match length {
             -1 => Ok(None),
-            length => usize::try_from(length).map(Some).map_err(|_| Malformed),
+            length => usize::try_from(length).map(Some).map_err(|_| MalformedRecordError),
         }
     }
 
     /// The number of elements; `None` for null.
-    pub fn count(&mut self) -> Result<Option<usize>, Malformed> {
+    pub fn array_length(&mut self) -> Result<Option<usize>, MalformedRecordError> {
         self.length(false)
     }
 
     /// The next `length` bytes.
-    pub fn take(&mut self, length: usize) -> Result<&'a [u8], Malformed> {
-        self.bytes.split_off(..length).ok_or(Malformed)
+    pub fn read_bytes(&mut self, length: usize) -> Result<&'a [u8], MalformedRecordError> {
+        self.bytes.split_off(..length).ok_or(MalformedRecordError)
     }
 
     /// A text, or null.
-    pub fn nullable(&mut self) -> Result<Option<Arc<str>>, Malformed> {
+    pub fn nullable_string(&mut self) -> Result<Option<Arc<str>>, MalformedRecordError> {
         let Some(length) = self.length(true)? else { return Ok(None) };
-        std::str::from_utf8(self.take(length)?).map(|text| Some(Arc::from(text))).map_err(|_| Malformed)
+        std::str::from_utf8(self.read_bytes(length)?)
+            .map(|text| Some(Arc::from(text)))
+            .map_err(|_| MalformedRecordError)
     }
 
     /// A text.
-    pub fn string(&mut self) -> Result<Arc<str>, Malformed> {
-        self.nullable()?.ok_or(Malformed)
+    pub fn string(&mut self) -> Result<Arc<str>, MalformedRecordError> {
+        self.nullable_string()?.ok_or(MalformedRecordError)
     }
 
     /// Bytes with their length.
-    pub fn bytes(&mut self) -> Result<Bytes, Malformed> {
-        let length = self.count()?.ok_or(Malformed)?;
-        Ok(Bytes::copy_from_slice(self.take(length)?))
+    pub fn bytes(&mut self) -> Result<Bytes, MalformedRecordError> {
+        let length = self.array_length()?.ok_or(MalformedRecordError)?;
+        Ok(Bytes::copy_from_slice(self.read_bytes(length)?))
     }
 
-    /// Passes tagged fields over.
-    pub fn tags(&mut self) -> Result<(), Malformed> {
-        self.tagged().map(|_| ())
+    /// Skips the tagged fields.
+    pub fn skip_tagged_fields(&mut self) -> Result<(), MalformedRecordError> {
+        self.tagged_fields().map(|_| ())
     }
 
     /// The tagged fields: number and bytes.
-    pub fn tagged(&mut self) -> Result<Vec<(u32, &'a [u8])>, Malformed> {
+    pub fn tagged_fields(&mut self) -> Result<Vec<(u32, &'a [u8])>, MalformedRecordError> {
         let mut fields = Vec::new();
         if self.is_flexible {
             for _ in 0..self.varint()? {
                 let tag = self.varint()?;
-                let size = usize::try_from(self.varint()?).map_err(|_| Malformed)?;
-                fields.push((tag, self.take(size)?));
+                let size = usize::try_from(self.varint()?).map_err(|_| MalformedRecordError)?;
+                fields.push((tag, self.read_bytes(size)?));
             }
         }
         Ok(fields)

@@ -1,24 +1,26 @@
 //! The coordinators of one kind on a broker: one for each partition of their topic that the broker leads.
 
 use crate::engine::controller::image::MetadataImage;
-use crate::engine::coordinator::{Coordinator, Led, Turn, Wakes, coordinator_of, led, partition_of};
+use crate::engine::coordinator::{
+    Coordinator, CoordinatorContext, CoordinatorPartition, TimerQueue, coordinator_of, partition, partition_of,
+};
 use crate::engine::io::{Ctx, Wake};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::sorted::{LargeSet, SortedMap};
 use std::sync::Arc;
 
-/// See the module.
+/// A broker's coordinators of one kind: one for each partition of their internal topic that the broker leads.
 #[derive(Debug, Clone)]
 pub struct Coordinators<C: Coordinator> {
     shards: SortedMap<i32, C>,
-    wakes: Wakes<i32>,
-    pub(in crate::engine) common: C::Common,
+    timers: TimerQueue<i32>,
+    pub(in crate::engine) shared: C::Shared,
 }
 
 impl<C: Coordinator> Default for Coordinators<C> {
     fn default() -> Coordinators<C> {
-        Coordinators { shards: SortedMap::new(), wakes: Wakes::default(), common: C::Common::default() }
+        Coordinators { shards: SortedMap::new(), timers: TimerQueue::default(), shared: C::Shared::default() }
     }
 }
 
@@ -37,15 +39,15 @@ impl<C: Coordinator> Coordinators<C> {
     ///
     /// # Errors
     /// `NOT_COORDINATOR`, or `COORDINATOR_LOAD_IN_PROGRESS`.
-    pub(in crate::engine) fn shard(&mut self, turn: &Turn, key: &str) -> Result<&mut C, ErrorCode> {
-        let id = Self::partition_of(turn.env.image, key).ok_or(ErrorCode::NotCoordinator)?;
-        let shard = self.shard_of(id).ok_or(ErrorCode::NotCoordinator)?;
-        if shard.led().is_loaded() { Ok(shard) } else { Err(ErrorCode::CoordinatorLoadInProgress) }
+    pub(in crate::engine) fn shard(&mut self, context: &CoordinatorContext, key: &str) -> Result<&mut C, ErrorCode> {
+        let id = Self::partition_of(context.env.image, key).ok_or(ErrorCode::NotCoordinator)?;
+        let shard = self.shard_for_partition(id).ok_or(ErrorCode::NotCoordinator)?;
+        if shard.partition().is_loaded() { Ok(shard) } else { Err(ErrorCode::CoordinatorLoadInProgress) }
     }
 
     /// The coordinator of a partition, if it is on this broker, loaded or not.
-    pub(in crate::engine) fn shard_of(&mut self, id: PartitionId) -> Option<&mut C> {
-        self.shards.get_mut(&id.partition).filter(|shard| shard.led().id() == id)
+    pub(in crate::engine) fn shard_for_partition(&mut self, id: PartitionId) -> Option<&mut C> {
+        self.shards.get_mut(&id.partition).filter(|shard| shard.partition().id() == id)
     }
 
     /// All coordinators, by partition.
@@ -55,9 +57,9 @@ impl<C: Coordinator> Coordinators<C> {
 
     /// The next timer of a coordinator.
     pub fn next_wake(&self) -> Option<Wake> {
-        let (at, number) = self.wakes.first()?;
-        let (_, why) = self.shards.get(number).and_then(led::next_due)?;
-        Some(Wake { at: *at, why })
+        let (at, number) = self.timers.first()?;
+        let (_, reason) = self.shards.get(number).and_then(partition::next_due)?;
+        Some(Wake { at: *at, reason })
     }
 
     /// Calls the coordinator of a key, then settles it.
@@ -67,81 +69,86 @@ impl<C: Coordinator> Coordinators<C> {
     pub(in crate::engine) fn with_shard<R>(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
+        context: &mut CoordinatorContext,
         key: &str,
-        act: impl FnOnce(&mut C, &mut Ctx, &mut Turn, &Arc<str>) -> R,
+        action: impl FnOnce(&mut C, &mut Ctx, &mut CoordinatorContext, &Arc<str>) -> R,
     ) -> Result<R, ErrorCode> {
-        let shard = self.shard(turn, key)?;
-        let number = shard.led().id().partition;
-        let result = act(shard, cx, turn, &Arc::from(key));
-        self.settle(cx, turn, number);
+        let shard = self.shard(context, key)?;
+        let number = shard.partition().id().partition;
+        let result = action(shard, cx, context, &Arc::from(key));
+        self.flush_shard(cx, context, number);
         Ok(result)
     }
 
-    /// Calls the coordinator of a partition, if it is on this broker, then settles it.
+    /// Calls the coordinator of a partition, if it is on this broker, then flushes it.
     pub(in crate::engine) fn with_partition(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
+        context: &mut CoordinatorContext,
         number: i32,
-        act: impl FnOnce(&mut C, &mut Ctx, &mut Turn),
+        action: impl FnOnce(&mut C, &mut Ctx, &mut CoordinatorContext),
     ) {
         if let Some(shard) = self.shards.get_mut(&number) {
-            act(shard, cx, turn);
-            self.settle(cx, turn, number);
+            action(shard, cx, context);
+            self.flush_shard(cx, context, number);
         }
     }
 
-    /// Calls each loaded coordinator, then settles it.
-    pub(in crate::engine) fn with_all(
+    /// Calls each loaded coordinator, then flushes it.
+    pub(in crate::engine) fn for_each_shard(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        mut act: impl FnMut(&mut C, &mut Ctx, &mut Turn),
+        context: &mut CoordinatorContext,
+        mut action: impl FnMut(&mut C, &mut Ctx, &mut CoordinatorContext),
     ) {
         for number in self.shards.keys().copied().collect::<Vec<_>>() {
-            if let Some(shard) = self.shards.get_mut(&number).filter(|shard| shard.led().is_loaded()) {
-                act(shard, cx, turn);
-                self.settle(cx, turn, number);
+            if let Some(shard) = self.shards.get_mut(&number).filter(|shard| shard.partition().is_loaded()) {
+                action(shard, cx, context);
+                self.flush_shard(cx, context, number);
             }
         }
     }
 
     /// Loads, unloads or notifies coordinators after changes of leadership or high watermarks.
-    pub(in crate::engine) fn on_news(&mut self, cx: &mut Ctx, turn: &mut Turn, news: &LargeSet<PartitionId>) {
-        for &id in news {
-            let is_ours = turn.env.image.topics.get(&id.topic).is_some_and(|topic| topic.name == C::TOPIC);
-            let log = turn.replicas.coordinated(id).filter(|_| is_ours);
+    pub(in crate::engine) fn on_partitions_changed(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        changed: &LargeSet<PartitionId>,
+    ) {
+        for &id in changed {
+            let is_ours = context.env.image.topics.get(&id.topic).is_some_and(|topic| topic.name == C::TOPIC);
+            let log = context.replicas.leader_log_info(id).filter(|_| is_ours);
             // If a new topic has the same name, its coordinator replaces the old one.
-            let known = self.shards.get(&id.partition).map(|shard| shard.led().id());
-            if known.is_some_and(|known| (known == id) != log.is_some()) {
+            let existing = self.shards.get(&id.partition).map(|shard| shard.partition().id());
+            if existing.is_some_and(|existing| (existing == id) != log.is_some()) {
                 self.unload(cx, id.partition);
             }
             let Some(log) = log else { continue };
-            let begin = || C::new(cx, turn, Led::new(cx, id, log.leader_epoch, log.log_start));
+            let begin = || C::new(cx, context, CoordinatorPartition::new(cx, id, log.leader_epoch, log.log_start));
             let shard = self.shards.entry(id.partition).or_insert_with(begin);
-            shard.led_mut().set_leader_epoch(log.leader_epoch);
-            led::load(shard, cx, turn);
-            led::advance(shard, cx, turn, log.high_watermark);
-            self.settle(cx, turn, id.partition);
+            shard.partition_mut().set_leader_epoch(log.leader_epoch);
+            partition::load(shard, cx, context);
+            partition::advance_high_watermark(shard, cx, context, log.high_watermark);
+            self.flush_shard(cx, context, id.partition);
         }
     }
 
     fn unload(&mut self, cx: &mut Ctx, number: i32) {
         if let Some(shard) = self.shards.remove(&number) {
-            shard.unload(cx, &mut self.common);
+            shard.unload(cx, &mut self.shared);
         }
-        self.wakes.set(&number, None);
+        self.timers.set(&number, None);
     }
 
     /// Handles expired timers.
-    pub(in crate::engine) fn on_wake(&mut self, cx: &mut Ctx, turn: &mut Turn) {
-        while let Some(number) = self.wakes.due(cx.now) {
-            self.wakes.set(&number, None);
+    pub(in crate::engine) fn on_wake(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+        while let Some(number) = self.timers.first_due(cx.now) {
+            self.timers.set(&number, None);
             let Some(shard) = self.shards.get_mut(&number) else { continue };
-            led::on_due(shard, cx, turn);
-            let is_loading = !shard.led().is_loaded();
-            self.settle(cx, turn, number);
+            partition::on_due(shard, cx, context);
+            let is_loading = !shard.partition().is_loaded();
+            self.flush_shard(cx, context, number);
             if is_loading {
                 // Reads one chunk in each step, so that the broker can do other work too.
                 break;
@@ -150,10 +157,10 @@ impl<C: Coordinator> Coordinators<C> {
     }
 
     /// After each call of a coordinator: passes on its results and requests, and sets its timer.
-    pub(in crate::engine) fn settle(&mut self, cx: &mut Ctx, turn: &mut Turn, number: i32) {
+    pub(in crate::engine) fn flush_shard(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, number: i32) {
         let Some(shard) = self.shards.get_mut(&number) else { return };
-        shard.settle(cx, turn, &mut self.common);
-        let due = led::next_due(shard);
-        self.wakes.set(&number, due.map(|(at, _)| at));
+        shard.flush(cx, context, &mut self.shared);
+        let due = partition::next_due(shard);
+        self.timers.set(&number, due.map(|(at, _)| at));
     }
 }

@@ -6,14 +6,14 @@
 //! The meaning of the records is unknown here. Appends are in `replica/append.rs`.
 
 use crate::engine::io::Ctx;
-use crate::engine::replica::Replicas;
+use crate::engine::replica::ReplicaManager;
 use crate::protocol::batch::Batch;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
 
 /// What a coordinator needs to know of a partition that this broker leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) struct Coordinated {
+pub(in crate::engine) struct LeaderLogInfo {
     pub leader_epoch: i32,
     /// The log start offset.
     pub log_start: i64,
@@ -25,11 +25,11 @@ pub(in crate::engine) struct Coordinated {
     pub max_batch_bytes: usize,
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// A partition, if this broker leads it.
-    pub(in crate::engine) fn coordinated(&self, id: PartitionId) -> Option<Coordinated> {
-        let replica = self.leading(id)?;
-        Some(Coordinated {
+    pub(in crate::engine) fn leader_log_info(&self, id: PartitionId) -> Option<LeaderLogInfo> {
+        let replica = self.leader_replica(id)?;
+        Some(LeaderLogInfo {
             leader_epoch: replica.leader_epoch,
             log_start: replica.log.start_offset(),
             log_end: replica.log.end_offset(),
@@ -51,6 +51,6 @@ impl Replicas {
     ) -> Result<Vec<Batch>, ErrorCode> {
         let log = self.log(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
         let read = log.read(cx.log(), from, max_bytes, log.end_offset());
-        read.map_err(|error| Replicas::storage_failed(cx, &error))
+        read.map_err(|error| ReplicaManager::on_read_error(cx, &error))
     }
 }

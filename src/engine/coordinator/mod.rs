@@ -4,19 +4,19 @@
 //!
 //! The keys and the decisions belong to a [`Coordinator`]: `group/shard.rs`, `txn/shard.rs` and `share/shard.rs`.
 
-pub mod answer;
+mod context;
+pub mod deferred_response;
 pub mod fields;
 pub mod host;
-pub mod led;
 mod log;
-mod turn;
-mod wakes;
+pub mod partition;
+mod timers;
 
-pub use answer::{Answer, Refuse};
+pub use context::CoordinatorContext;
+pub use deferred_response::{DeferredResponse, SetError};
 pub use host::Coordinators;
-pub use led::Led;
-pub use turn::Turn;
-pub use wakes::Wakes;
+pub use partition::CoordinatorPartition;
+pub use timers::TimerQueue;
 
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::io::Ctx;
@@ -31,45 +31,51 @@ pub trait Coordinator: Debug + Clone {
     /// The internal topic with its state.
     const TOPIC: &'static str;
     /// The reason of its timer while it loads, for people.
-    const LOADS: &'static str;
+    const LOADING_REASON: &'static str;
     /// The reason of its timer while a write waits for the high watermark, for people.
-    const WRITE_TIMES_OUT: &'static str;
+    const WRITE_TIMEOUT_REASON: &'static str;
     /// The follow-up of a write.
-    type After: Debug + Clone;
+    type FollowUp: Debug + Clone;
     /// State that the coordinators on a broker share, such as requests to several of them.
-    type Common: Debug + Clone + Default;
+    type Shared: Debug + Clone + Default;
 
     /// A coordinator of a partition that its broker has started to lead, with nothing loaded.
-    fn new(cx: &Ctx, turn: &Turn, led: Led<Self::After>) -> Self;
+    fn new(cx: &Ctx, context: &CoordinatorContext, partition: CoordinatorPartition<Self::FollowUp>) -> Self;
 
     /// Its partition.
-    fn led(&self) -> &Led<Self::After>;
+    fn partition(&self) -> &CoordinatorPartition<Self::FollowUp>;
 
-    /// The same, to change it.
-    fn led_mut(&mut self) -> &mut Led<Self::After>;
+    /// Its partition, mutably.
+    fn partition_mut(&mut self) -> &mut CoordinatorPartition<Self::FollowUp>;
 
     /// Applies a batch from the log while it loads.
     fn replay(&mut self, batch: &Batch);
 
     /// Becomes active, after it has read its log to the end.
-    fn activate(&mut self, cx: &mut Ctx, turn: &mut Turn);
+    fn activate(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext);
 
     /// Everything below the high watermark is committed.
     fn commit(&mut self, cx: &mut Ctx, high_watermark: i64);
 
     /// A write is committed, has timed out or has failed.
-    fn conclude(&mut self, cx: &mut Ctx, turn: &mut Turn, after: Self::After, result: Result<(), ErrorCode>);
+    fn on_write_complete(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        follow_up: Self::FollowUp,
+        result: Result<(), ErrorCode>,
+    );
 
     /// Its next own timer, and the reason. Only for active coordinators.
     fn next_due(&self) -> Option<(Instant, &'static str)>;
 
-    fn on_due(&mut self, cx: &mut Ctx, turn: &mut Turn);
+    fn on_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext);
 
     /// Passes on results and requests after each call.
-    fn settle(&mut self, cx: &mut Ctx, turn: &mut Turn, common: &mut Self::Common);
+    fn flush(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, shared: &mut Self::Shared);
 
     /// Its broker no longer leads the partition: answers waiting requests with an error, so that clients retry.
-    fn unload(self, cx: &mut Ctx, common: &mut Self::Common);
+    fn unload(self, cx: &mut Ctx, shared: &mut Self::Shared);
 }
 
 /// The partition of a key, for a number of partitions: Java's `String.hashCode` without its sign

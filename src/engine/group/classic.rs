@@ -9,10 +9,10 @@
 //!
 //! A group is never in the state `Dead`, because deleted groups are removed.
 
-use crate::engine::group::answers::text;
-use crate::engine::group::member::{Join, Member};
-use crate::engine::group::outcome::Moment;
+use crate::engine::group::member::{ClassicGroupMember, JoinParams};
+use crate::engine::group::outcome::ClassicGroupEnv;
 use crate::engine::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
+use crate::engine::group::responses::text;
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::sorted::{LargeSet, SortedMap, SortedSet};
@@ -23,9 +23,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// The protocol type of consumers, whose subscriptions the coordinator can read.
-pub const CONSUMER: &str = "consumer";
+pub const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 /// How many rebalances are remembered, with their causes.
-const REMEMBERED_REBALANCES: usize = 8;
+const MAX_RECENT_REBALANCES: usize = 8;
 
 /// The state of a group (`ClassicGroupState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -64,9 +64,9 @@ pub struct Rebalance {
 
 /// A timer of a group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Due {
+pub(super) enum GroupTimer {
     /// The initial rebalance delay of a new group is over. It is extended if members joined meanwhile.
-    FirstJoin,
+    InitialDelay,
     /// The time for members to rejoin is over.
     Join,
     /// The time for members to send SyncGroup is over.
@@ -75,7 +75,7 @@ pub(super) enum Due {
     Member(Arc<str>),
 }
 
-/// See the module.
+/// A group with the classic protocol (JoinGroup and SyncGroup): its members, state, generation and timers.
 #[derive(Debug, Clone)]
 pub struct ClassicGroup {
     pub(super) id: Arc<str>,
@@ -86,8 +86,8 @@ pub struct ClassicGroup {
     pub(super) protocol_type: Option<Arc<str>>,
     pub(super) protocol: Option<Arc<str>>,
     pub(super) leader: Option<Arc<str>>,
-    pub(super) members: SortedMap<Arc<str>, Member>,
-    pub(super) statics: SortedMap<Arc<str>, Arc<str>>,
+    pub(super) members: SortedMap<Arc<str>, ClassicGroupMember>,
+    pub(super) static_members: SortedMap<Arc<str>, Arc<str>>,
     /// Member ids that were assigned but have not joined yet, with their expiry.
     pub(super) pending: SortedMap<Arc<str>, Instant>,
     /// Members of this generation that have not sent SyncGroup yet.
@@ -95,12 +95,12 @@ pub struct ClassicGroup {
     /// A member joined during the initial delay of a new group.
     pub(super) has_new_member: bool,
     /// How much longer the initial delay may last, in milliseconds.
-    pub(super) first_join_left_ms: u64,
+    pub(super) initial_delay_left_ms: u64,
     /// Topics of consumers; `None` if the subscriptions cannot be read.
     pub(super) subscribed: Option<SortedSet<String>>,
-    pub(super) join_due: Option<(Instant, Due)>,
+    pub(super) join_due: Option<(Instant, GroupTimer)>,
     pub(super) sync_due: Option<Instant>,
-    pub(super) due: LargeSet<(Instant, Due)>,
+    pub(super) due: LargeSet<(Instant, GroupTimer)>,
     pub(super) rebalances: VecDeque<Rebalance>,
 }
 
@@ -117,11 +117,11 @@ impl ClassicGroup {
             protocol: None,
             leader: None,
             members: SortedMap::new(),
-            statics: SortedMap::new(),
+            static_members: SortedMap::new(),
             pending: SortedMap::new(),
             pending_sync: SortedSet::new(),
             has_new_member: false,
-            first_join_left_ms: 0,
+            initial_delay_left_ms: 0,
             subscribed: None,
             join_due: None,
             sync_due: None,
@@ -142,10 +142,10 @@ impl ClassicGroup {
         for member in &metadata.members {
             let id = Arc::clone(&member.member);
             if let Some(instance) = &member.instance {
-                group.statics.insert(Arc::clone(instance), Arc::clone(&id));
+                group.static_members.insert(Arc::clone(instance), Arc::clone(&id));
             }
-            group.members.insert(Arc::clone(&id), loaded_member(member, &protocol));
-            group.show(&id, now);
+            group.members.insert(Arc::clone(&id), member_from_metadata(member, &protocol));
+            group.renew_session(&id, now);
         }
         group.state = if group.members.is_empty() { GroupState::Empty } else { GroupState::Stable };
         group.subscribed = group.read_subscriptions();
@@ -181,7 +181,7 @@ impl ClassicGroup {
     }
 
     /// Its members, by id.
-    pub fn members(&self) -> impl Iterator<Item = &Member> {
+    pub fn members(&self) -> impl Iterator<Item = &ClassicGroupMember> {
         self.members.values()
     }
 
@@ -214,12 +214,12 @@ impl ClassicGroup {
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed {
             Some(topics) => topics.contains(topic),
-            None => self.protocol_type.as_deref() == Some(CONSUMER) && !self.members.is_empty(),
+            None => self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE) && !self.members.is_empty(),
         }
     }
 
     /// Whether no client has a member id that it has not used yet.
-    pub fn has_nobody_coming(&self) -> bool {
+    pub fn has_no_pending_members(&self) -> bool {
         self.pending.is_empty()
     }
 
@@ -229,10 +229,10 @@ impl ClassicGroup {
     }
 
     /// The group's current state with an assignment, as a record.
-    pub fn record(&self, assignment: &SortedMap<Arc<str>, Bytes>) -> GroupRecord {
+    pub fn to_record(&self, assignment: &SortedMap<Arc<str>, Bytes>) -> GroupRecord {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let clamp = |milliseconds: u64| i32::try_from(milliseconds).unwrap_or(i32::MAX);
-        let member = |member: &Member| MemberMetadata {
+        let member = |member: &ClassicGroupMember| MemberMetadata {
             member: Arc::clone(&member.id),
             instance: member.instance.clone(),
             client_id: Arc::clone(&member.client_id),
@@ -262,14 +262,14 @@ impl ClassicGroup {
         self.leader.as_deref() == Some(member)
     }
 
-    pub(super) fn enter(&mut self, at: &Moment, state: GroupState) {
+    pub(super) fn transition_to(&mut self, at: &ClassicGroupEnv, state: GroupState) {
         self.was_empty = self.state == GroupState::Empty;
         self.state = state;
         self.state_since_ms = Some(at.wall_ms);
     }
 
-    pub(super) fn remember(&mut self, at: &Moment, cause: String) {
-        if self.rebalances.len() == REMEMBERED_REBALANCES {
+    pub(super) fn record_rebalance(&mut self, at: &ClassicGroupEnv, cause: String) {
+        if self.rebalances.len() == MAX_RECENT_REBALANCES {
             self.rebalances.pop_front();
         }
         self.rebalances.push_back(Rebalance { at: at.now, generation: self.generation, cause });
@@ -281,7 +281,7 @@ impl ClassicGroup {
     }
 
     /// Whether a member with these protocols can join.
-    pub(super) fn supports(&self, protocol_type: &str, protocols: &[(Arc<str>, Bytes)]) -> bool {
+    pub(super) fn supports_protocols(&self, protocol_type: &str, protocols: &[(Arc<str>, Bytes)]) -> bool {
         if protocol_type.is_empty() || protocols.is_empty() {
             return false;
         }
@@ -321,7 +321,7 @@ impl ClassicGroup {
         match instance {
             None if self.members.contains_key(member) => Ok(()),
             None => Err(ErrorCode::UnknownMemberId),
-            Some(instance) => match self.statics.get(instance) {
+            Some(instance) => match self.static_members.get(instance) {
                 None => Err(ErrorCode::UnknownMemberId),
                 Some(known) if **known == *member => Ok(()),
                 Some(_) => Err(ErrorCode::FencedInstanceId),
@@ -330,41 +330,41 @@ impl ClassicGroup {
     }
 
     /// Whether one more member fits (`group.max.size`); an existing member always does.
-    pub(super) fn has_room_for(&self, member: &str, most: usize) -> bool {
+    pub(super) fn has_capacity_for(&self, member: &str, max_size: usize) -> bool {
         match self.state {
             GroupState::Empty => true,
             GroupState::PreparingRebalance => {
-                let is_joining = |member: &Member| member.joining.is_some();
+                let is_joining = |member: &ClassicGroupMember| member.joining.is_some();
                 self.members.get(member).is_some_and(is_joining)
-                    || self.members.values().filter(|member| is_joining(member)).count() < most
+                    || self.members.values().filter(|member| is_joining(member)).count() < max_size
             }
             GroupState::CompletingRebalance | GroupState::Stable => {
-                self.members.contains_key(member) || self.members.len() < most
+                self.members.contains_key(member) || self.members.len() < max_size
             }
         }
     }
 
-    pub(super) fn add(&mut self, id: &Arc<str>, join: &Join) {
+    pub(super) fn add_member(&mut self, id: &Arc<str>, join: &JoinParams) {
         if self.members.is_empty() {
             self.protocol_type = Some(Arc::clone(&join.protocol_type));
         }
         if let Some(instance) = &join.instance {
-            self.statics.insert(Arc::clone(instance), Arc::clone(id));
+            self.static_members.insert(Arc::clone(instance), Arc::clone(id));
         }
         self.leader.get_or_insert_with(|| Arc::clone(id));
-        self.forget_pending(id);
-        self.members.insert(Arc::clone(id), Member::new(Arc::clone(id), join));
+        self.remove_pending(id);
+        self.members.insert(Arc::clone(id), ClassicGroupMember::new(Arc::clone(id), join));
     }
 
     /// Removes a member and its timer. Returns it with its waiting requests.
-    pub(super) fn take(&mut self, id: &str) -> Option<Member> {
-        self.rest(id);
+    pub(super) fn take_member(&mut self, id: &str) -> Option<ClassicGroupMember> {
+        self.cancel_member_timer(id);
         let member = self.members.remove(id)?;
         self.pending_sync.remove(id);
         if let Some(instance) = &member.instance
-            && self.statics.get(instance).is_some_and(|known| **known == *id)
+            && self.static_members.get(instance).is_some_and(|known| **known == *id)
         {
-            self.statics.remove(instance);
+            self.static_members.remove(instance);
         }
         if self.is_leader(id) {
             self.leader = self.members.keys().next().cloned();
@@ -373,12 +373,12 @@ impl ClassicGroup {
     }
 
     /// A static member gets another member id.
-    pub(super) fn rename(&mut self, old: &Arc<str>, new: &Arc<str>) {
-        self.rest(old);
+    pub(super) fn change_member_id(&mut self, old: &Arc<str>, new: &Arc<str>) {
+        self.cancel_member_timer(old);
         let Some(mut member) = self.members.remove(old) else { return };
         member.id = Arc::clone(new);
         if let Some(instance) = &member.instance {
-            self.statics.insert(Arc::clone(instance), Arc::clone(new));
+            self.static_members.insert(Arc::clone(instance), Arc::clone(new));
         }
         if self.is_leader(old) {
             self.leader = Some(Arc::clone(new));
@@ -390,38 +390,38 @@ impl ClassicGroup {
     }
 
     /// A member has sent a request: restarts its session.
-    pub fn show(&mut self, id: &Arc<str>, now: Instant) {
+    pub fn renew_session(&mut self, id: &Arc<str>, now: Instant) {
         let Some(session_ms) = self.members.get(id).map(|member| member.session_timeout_ms) else { return };
         self.expire_member_at(id, now.plus_millis(session_ms));
     }
 
     pub(super) fn expire_member_at(&mut self, id: &Arc<str>, at: Instant) {
-        self.rest(id);
+        self.cancel_member_timer(id);
         if let Some(member) = self.members.get_mut(id) {
             member.expires_at = Some(at);
-            self.due.insert((at, Due::Member(Arc::clone(id))));
+            self.due.insert((at, GroupTimer::Member(Arc::clone(id))));
         }
     }
 
     /// Cancels a member's timer.
-    fn rest(&mut self, id: &str) {
+    fn cancel_member_timer(&mut self, id: &str) {
         if let Some(at) = self.members.get_mut(id).and_then(|member| member.expires_at.take()) {
-            self.due.remove(&(at, Due::Member(Arc::from(id))));
+            self.due.remove(&(at, GroupTimer::Member(Arc::from(id))));
         }
     }
 
     pub(super) fn add_pending(&mut self, id: &Arc<str>, until: Instant) {
         self.pending.insert(Arc::clone(id), until);
-        self.due.insert((until, Due::Member(Arc::clone(id))));
+        self.due.insert((until, GroupTimer::Member(Arc::clone(id))));
     }
 
-    pub(super) fn forget_pending(&mut self, id: &str) -> bool {
+    pub(super) fn remove_pending(&mut self, id: &str) -> bool {
         let Some(until) = self.pending.remove(id) else { return false };
-        self.due.remove(&(until, Due::Member(Arc::from(id))));
+        self.due.remove(&(until, GroupTimer::Member(Arc::from(id))));
         true
     }
 
-    pub(super) fn set_join_due(&mut self, at: Instant, due: Due) {
+    pub(super) fn set_join_due(&mut self, at: Instant, due: GroupTimer) {
         self.clear_join_due();
         self.due.insert((at, due.clone()));
         self.join_due = Some((at, due));
@@ -435,26 +435,26 @@ impl ClassicGroup {
 
     pub(super) fn set_sync_due(&mut self, at: Instant) {
         self.clear_sync_due();
-        self.due.insert((at, Due::Sync));
+        self.due.insert((at, GroupTimer::Sync));
         self.sync_due = Some(at);
     }
 
     pub(super) fn clear_sync_due(&mut self) {
         if let Some(at) = self.sync_due.take() {
-            self.due.remove(&(at, Due::Sync));
+            self.due.remove(&(at, GroupTimer::Sync));
         }
     }
 
     /// The members, as the JoinGroup response to the leader lists them.
     pub(super) fn members_for_leader(&self, version: i16) -> Vec<JoinGroupResponseMember> {
         let protocol = self.protocol.as_deref().unwrap_or_default();
-        let one = |member: &Member| {
-            let told = JoinGroupResponseMember::default()
+        let one = |member: &ClassicGroupMember| {
+            let entry = JoinGroupResponseMember::default()
                 .with_member_id(text(&member.id))
                 .with_metadata(member.subscription(protocol));
             match &member.instance {
-                Some(instance) if version >= 5 => told.with_group_instance_id(Some(text(instance))),
-                _ => told,
+                Some(instance) if version >= 5 => entry.with_group_instance_id(Some(text(instance))),
+                _ => entry,
             }
         };
         self.members.values().map(one).collect()
@@ -462,7 +462,7 @@ impl ClassicGroup {
 
     /// The topics of all members, if they are consumers and their subscriptions can be read.
     pub(super) fn read_subscriptions(&self) -> Option<SortedSet<String>> {
-        if self.protocol_type.as_deref() != Some(CONSUMER) {
+        if self.protocol_type.as_deref() != Some(CONSUMER_PROTOCOL_TYPE) {
             return None;
         }
         let protocol = self.protocol.as_deref()?;
@@ -486,8 +486,8 @@ fn read_topics(mut subscription: &[u8]) -> Option<Vec<String>> {
     Some(topics)
 }
 
-fn loaded_member(member: &MemberMetadata, protocol: &Arc<str>) -> Member {
-    Member {
+fn member_from_metadata(member: &MemberMetadata, protocol: &Arc<str>) -> ClassicGroupMember {
+    ClassicGroupMember {
         id: Arc::clone(&member.member),
         instance: member.instance.clone(),
         client_id: Arc::clone(&member.client_id),

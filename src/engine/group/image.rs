@@ -1,12 +1,12 @@
-//! The state of a partition of `__consumer_offsets`: groups and committed offsets. Only [`Image::apply`] changes it, in
+//! The state of a partition of `__consumer_offsets`: groups and committed offsets. Only [`GroupShardImage::apply`] changes it, in
 //! a working coordinator, while one loads, and after a failover.
 //!
 //! A coordinator has two images: one at the end of the log for decisions, and one at the high watermark for responses.
 
-use crate::engine::group::consumer::image::ConsumerImage;
+use crate::engine::group::consumer::image::ConsumerGroupImage;
 use crate::engine::group::record::{CommittedOffset, GroupMetadata, GroupRecord};
-use crate::engine::group::share::image::ShareImage;
-use crate::engine::group::streams::image::StreamsImage;
+use crate::engine::group::share::image::ShareGroupImage;
+use crate::engine::group::streams::image::StreamsGroupImage;
 use crate::engine::prng::fnv_1a;
 use crate::sorted::{LargeMap, SortedMap};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub type Offsets = SortedMap<Arc<str>, SortedMap<i32, CommittedOffset>>;
 
 /// Applies what a record contains for a member; `None` is a tombstone.
-pub(super) fn put<V: Clone>(to: &mut SortedMap<Arc<str>, Arc<V>>, key: &Arc<str>, value: Option<&V>) {
+pub(super) fn apply_entry<V: Clone>(to: &mut SortedMap<Arc<str>, Arc<V>>, key: &Arc<str>, value: Option<&V>) {
     match value {
         Some(value) => to.insert(Arc::clone(key), Arc::new(value.clone())),
         None => to.remove(key),
@@ -33,11 +33,11 @@ pub struct GroupImage {
     /// Its last generation; `None` if it has only committed offsets (Kafka's simple group).
     pub metadata: Option<GroupMetadata>,
     /// The state from its records if it is a consumer group (KIP-848), or was one before a migration.
-    pub consumer: ConsumerImage,
+    pub consumer: ConsumerGroupImage,
     /// The state from its records if it is a share group (KIP-932).
-    pub share: ShareImage,
+    pub share: ShareGroupImage,
     /// The state from its records if it is a Streams group (KIP-1071).
-    pub streams: StreamsImage,
+    pub streams: StreamsGroupImage,
     /// Its committed offsets.
     pub offsets: Offsets,
 }
@@ -70,7 +70,7 @@ impl PartialEq for PendingOffset {
 
 /// The effect of a batch of the partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Change {
+pub enum ImageChange {
     /// Records that are in force.
     Plain(Vec<GroupRecord>),
     /// Records that come into force if the producer's transaction commits.
@@ -82,22 +82,22 @@ pub enum Change {
         records: Vec<GroupRecord>,
     },
     /// The producer's transaction has ended.
-    Ended {
+    TransactionEnded {
         producer_id: i64,
         /// It committed.
         commits: bool,
     },
 }
 
-/// See the module.
+/// The durable state of one partition of `__consumer_offsets`: its groups, and the offsets in open transactions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Image {
+pub struct GroupShardImage {
     groups: LargeMap<Arc<str>, GroupImage>,
     /// By producer.
     pending: LargeMap<i64, LargeMap<OffsetKey, PendingOffset>>,
 }
 
-impl Image {
+impl GroupShardImage {
     pub fn group(&self, group: &str) -> Option<&GroupImage> {
         self.groups.get(group)
     }
@@ -123,10 +123,10 @@ impl Image {
     }
 
     /// Applies the effect of a batch.
-    pub fn apply_change(&mut self, change: &Change) {
+    pub fn apply_change(&mut self, change: &ImageChange) {
         match change {
-            Change::Plain(records) => records.iter().for_each(|record| self.apply(record)),
-            Change::InTransaction { producer_id, end, records } => {
+            ImageChange::Plain(records) => records.iter().for_each(|record| self.apply(record)),
+            ImageChange::InTransaction { producer_id, end, records } => {
                 let pending = self.pending.entry(*producer_id).or_default();
                 for record in records {
                     if let GroupRecord::Offset { group, topic, partition, value: Some(value) } = record {
@@ -135,18 +135,18 @@ impl Image {
                     }
                 }
             }
-            Change::Ended { producer_id, commits } => {
+            ImageChange::TransactionEnded { producer_id, commits } => {
                 let ended = self.pending.remove(producer_id).unwrap_or_default();
                 for (key, offset) in ended.into_iter().filter(|(_, offset)| *commits && !offset.is_superseded) {
                     // Transactions do not end in the order in which they committed offsets.
                     self.supersede(&key, offset.end);
-                    self.put(&key.0, &key.1, key.2, offset.value);
+                    self.put_offset(&key.0, &key.1, key.2, offset.value);
                 }
             }
         }
     }
 
-    fn put(&mut self, group: &Arc<str>, topic: &Arc<str>, partition: i32, value: CommittedOffset) {
+    fn put_offset(&mut self, group: &Arc<str>, topic: &Arc<str>, partition: i32, value: CommittedOffset) {
         let group = self.groups.entry(Arc::clone(group)).or_default();
         group.offsets.entry(Arc::clone(topic)).or_default().insert(partition, value);
     }
@@ -158,7 +158,7 @@ impl Image {
     }
 
     /// A tombstone also removes offsets that open transactions have committed.
-    fn forget_pending(&mut self, key: &OffsetKey) {
+    fn remove_pending(&mut self, key: &OffsetKey) {
         self.pending.values_mut().for_each(|pending| drop(pending.remove(key)));
         self.pending.retain(|_, pending| !pending.is_empty());
     }
@@ -171,12 +171,12 @@ impl Image {
             let key = (Arc::clone(group), Arc::clone(topic), *partition);
             match value {
                 Some(_) => self.supersede(&key, i64::MAX),
-                None => self.forget_pending(&key),
+                None => self.remove_pending(&key),
             }
         }
         match record {
             GroupRecord::Offset { group, topic, partition, value: Some(value) } => {
-                self.put(group, topic, *partition, value.clone());
+                self.put_offset(group, topic, *partition, value.clone());
             }
             GroupRecord::Group { group, value: Some(value) } => {
                 self.groups.entry(Arc::clone(group)).or_default().metadata = Some(value.clone());
@@ -190,33 +190,36 @@ impl Image {
                         found.offsets.remove(topic);
                     }
                 }
-                self.forget_if_empty(group);
+                self.remove_if_empty(group);
             }
             GroupRecord::Group { group, value: None } => {
                 if let Some(found) = self.groups.get_mut(group) {
                     found.metadata = None;
                 }
-                self.forget_if_empty(group);
+                self.remove_if_empty(group);
             }
             GroupRecord::Consumer { group, record } => {
                 self.groups.entry(Arc::clone(group)).or_default().consumer.apply(record);
-                self.forget_if_empty(group);
+                self.remove_if_empty(group);
             }
             GroupRecord::Share { group, record } => {
                 self.groups.entry(Arc::clone(group)).or_default().share.apply(record);
-                self.forget_if_empty(group);
+                self.remove_if_empty(group);
             }
             GroupRecord::Streams { group, record } => {
                 self.groups.entry(Arc::clone(group)).or_default().streams.apply(record);
-                self.forget_if_empty(group);
+                self.remove_if_empty(group);
             }
         }
     }
 
-    fn forget_if_empty(&mut self, group: &str) {
+    fn remove_if_empty(&mut self, group: &str) {
         let is_empty = |found: &GroupImage| {
             let is_classic = found.metadata.is_some() || !found.offsets.is_empty();
-            !is_classic && found.consumer.is_blank() && found.share.is_blank() && found.streams.is_blank()
+            !is_classic
+                && found.consumer.has_no_records()
+                && found.share.has_no_records()
+                && found.streams.has_no_records()
         };
         if self.groups.get(group).is_some_and(is_empty) {
             self.groups.remove(group);
@@ -242,8 +245,8 @@ mod tests {
     }
 
     #[test]
-    fn the_last_record_of_a_key_holds_and_a_group_goes_with_the_last_that_is_known_of_it() {
-        let mut image = Image::default();
+    fn the_last_record_of_a_key_wins_and_the_last_tombstone_removes_the_group() {
+        let mut image = GroupShardImage::default();
         for record in [offset("t", 0, Some(5)), offset("t", 1, Some(1)), offset("t", 0, Some(3))] {
             image.apply(&record);
         }
@@ -253,18 +256,18 @@ mod tests {
         image.apply(&offset("t", 0, None));
         assert!(image.group("g").is_some_and(|group| group.offset("t", 0).is_none()));
         image.apply(&offset("t", 1, None));
-        assert_eq!(image, Image::default());
+        assert_eq!(image, GroupShardImage::default());
     }
 
     #[test]
-    fn offsets_in_a_transaction_come_into_force_with_its_marker_unless_something_came_after_them() {
-        let mut image = Image::default();
-        let committed = |image: &Image, partition| {
+    fn transactional_offsets_apply_with_the_marker_unless_superseded() {
+        let mut image = GroupShardImage::default();
+        let committed = |image: &GroupShardImage, partition| {
             image.group("g").and_then(|group| group.offset("t", partition)).map(|offset| offset.offset)
         };
         image.apply(&offset("t", 0, Some(1)));
         let records = vec![offset("t", 0, Some(10)), offset("t", 1, Some(11)), offset("t", 2, Some(12))];
-        let in_transaction = |producer_id, end, records| Change::InTransaction { producer_id, end, records };
+        let in_transaction = |producer_id, end, records| ImageChange::InTransaction { producer_id, end, records };
         image.apply_change(&in_transaction(7, 4, records));
         image.apply_change(&in_transaction(8, 5, vec![offset("t", 3, Some(13))]));
         assert!(image.is_unstable("g", "t", 0) && !image.is_unstable("g", "t", 9) && image.has_pending("g"));
@@ -272,23 +275,23 @@ mod tests {
         image.apply(&offset("t", 1, Some(5)));
         image.apply(&offset("t", 2, None));
         assert!(image.is_unstable("g", "t", 1) && !image.is_unstable("g", "t", 2), "a tombstone ends it");
-        image.apply_change(&Change::Ended { producer_id: 7, commits: true });
+        image.apply_change(&ImageChange::TransactionEnded { producer_id: 7, commits: true });
         assert_eq!([0, 1, 2, 3].map(|partition| committed(&image, partition)), [Some(10), Some(5), None, None]);
-        image.apply_change(&Change::Ended { producer_id: 8, commits: false });
+        image.apply_change(&ImageChange::TransactionEnded { producer_id: 8, commits: false });
         assert!(committed(&image, 3).is_none() && !image.has_pending("g"));
     }
 
     #[test]
-    fn the_last_offset_holds_whichever_transaction_ends_last() {
+    fn the_last_offset_wins_whichever_transaction_ends_last() {
         let committed_by = |first: i64, second: i64, second_commits: bool| {
-            let mut image = Image::default();
+            let mut image = GroupShardImage::default();
             for (producer_id, end, value) in [(1, 100, 10), (2, 200, 20)] {
                 let records = vec![offset("t", 0, Some(value))];
-                image.apply_change(&Change::InTransaction { producer_id, end, records });
+                image.apply_change(&ImageChange::InTransaction { producer_id, end, records });
             }
             for producer_id in [first, second] {
                 let commits = producer_id == 1 || second_commits;
-                image.apply_change(&Change::Ended { producer_id, commits });
+                image.apply_change(&ImageChange::TransactionEnded { producer_id, commits });
             }
             image.group("g").and_then(|group| group.offset("t", 0)).map(|offset| offset.offset)
         };

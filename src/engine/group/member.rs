@@ -7,16 +7,16 @@ use std::sync::Arc;
 
 /// A request that waits for its group, with its version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Asker {
+pub struct WaitingRequest {
     pub token: RequestToken,
     pub version: i16,
 }
 
 /// A JoinGroup request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Join {
+pub struct JoinParams {
     /// The request to answer.
-    pub asker: Asker,
+    pub request: WaitingRequest,
     /// The member's id; empty if it has none yet.
     pub member: Arc<str>,
     /// The id that it gets if it has none yet.
@@ -37,7 +37,7 @@ pub struct Join {
 }
 
 #[derive(Debug, Clone)]
-pub struct Member {
+pub struct ClassicGroupMember {
     pub id: Arc<str>,
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<Arc<str>>,
@@ -53,17 +53,17 @@ pub struct Member {
     /// It waits for its first generation. Its session can expire meanwhile, because it sends no heartbeats.
     pub is_new: bool,
     /// Its waiting JoinGroup request.
-    pub joining: Option<Asker>,
+    pub joining: Option<WaitingRequest>,
     /// Its waiting SyncGroup request.
-    pub syncing: Option<Asker>,
+    pub syncing: Option<WaitingRequest>,
     /// When its session expires.
     pub expires_at: Option<Instant>,
 }
 
-impl Member {
+impl ClassicGroupMember {
     /// A member that joins for the first time.
-    pub fn new(id: Arc<str>, join: &Join) -> Member {
-        Member {
+    pub fn new(id: Arc<str>, join: &JoinParams) -> ClassicGroupMember {
+        ClassicGroupMember {
             id,
             instance: join.instance.clone(),
             client_id: Arc::clone(&join.client_id),
@@ -73,7 +73,7 @@ impl Member {
             protocols: join.protocols.clone(),
             assignment: Bytes::new(),
             is_new: true,
-            joining: Some(join.asker),
+            joining: Some(join.request),
             syncing: None,
             expires_at: None,
         }
@@ -81,7 +81,11 @@ impl Member {
 
     /// Its metadata for a protocol; empty if it does not support the protocol.
     pub fn subscription(&self, protocol: &str) -> Bytes {
-        self.protocols.iter().find(|(name, _)| **name == *protocol).map(|(_, told)| told.clone()).unwrap_or_default()
+        self.protocols
+            .iter()
+            .find(|(name, _)| **name == *protocol)
+            .map(|(_, metadata)| metadata.clone())
+            .unwrap_or_default()
     }
 
     /// Whether one of its requests waits. Its session does not expire meanwhile.

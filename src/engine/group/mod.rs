@@ -1,4 +1,4 @@
-//! Group coordination (KIP-62 and later): a broker coordinates the groups whose partition of `__consumer_offsets` it leads. There is one [`Shard`]
+//! Group coordination (KIP-62 and later): a broker coordinates the groups whose partition of `__consumer_offsets` it leads. There is one [`GroupShard`]
 //! per partition, hosted by `engine/coordinator/`.
 //!
 //! A decision uses the image, and creates records and a response. The records go through the replicated log. Only [`image::Image::apply`] changes the
@@ -9,7 +9,6 @@
 //! A group is a classic one (`classic.rs` and related files) or a consumer group (KIP-848, `consumer/`), and can change from one to the other while
 //! its members run. Or it is a share group (KIP-932, `share/`), or one of Kafka Streams (KIP-1071, `streams/`), and stays one.
 
-pub(in crate::engine) mod answers;
 pub mod classic;
 pub mod consumer;
 pub mod image;
@@ -18,10 +17,11 @@ pub mod offsets;
 mod outcome;
 mod rebalance;
 pub mod record;
-pub mod requests;
+pub(in crate::engine) mod responses;
 pub mod session;
 pub mod shard;
 pub mod share;
+pub mod shared_state;
 pub mod snapshot;
 pub mod streams;
 
@@ -29,87 +29,93 @@ pub mod streams;
 pub(in crate::engine) mod tests;
 
 use crate::engine::broker::Broker;
-use crate::engine::controller::configs::{GroupTimeouts, consumer_group_timeouts_ms};
+use crate::engine::controller::configs::{GroupTimeouts, consumer_group_timeouts};
 use crate::engine::controller::image::{MetadataDelta, MetadataImage};
 pub use crate::engine::coordinator::partition_for;
-use crate::engine::coordinator::{Coordinators, Turn};
+use crate::engine::coordinator::{CoordinatorContext, Coordinators};
 use crate::engine::io::Ctx;
-use crate::engine::txn::marking::MarkerPlace;
+use crate::engine::txn::markers::MarkerId;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::protocol::peer::TxnMarker;
 use crate::sorted::SortedSet;
-pub(in crate::engine) use outcome::{After, Outcome};
-use shard::Shard;
+pub(in crate::engine) use outcome::{GroupFollowUp, GroupOutcome};
+use shard::GroupShard;
 
 /// The topic with the state of groups.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// All coordinators of groups on a broker.
-pub type Groups = Coordinators<Shard>;
+pub type GroupCoordinators = Coordinators<GroupShard>;
 
 /// The partition of a group, if the topic exists.
 pub fn partition_of(image: &MetadataImage, group: &str) -> Option<PartitionId> {
-    Groups::partition_of(image, group)
+    GroupCoordinators::partition_of(image, group)
 }
 
 /// The coordinator of a group, if there is one.
 pub fn coordinator_of(image: &MetadataImage, group: &str) -> Option<BrokerId> {
-    Groups::coordinator_of(image, group)
+    GroupCoordinators::coordinator_of(image, group)
 }
 
-impl Turn<'_> {
+impl CoordinatorContext<'_> {
     /// The timeouts of a consumer group.
-    pub(in crate::engine) fn timeouts_ms(&self, group: &str) -> GroupTimeouts {
-        consumer_group_timeouts_ms(self.env.image, self.env.config, group)
+    pub(in crate::engine) fn group_timeouts(&self, group: &str) -> GroupTimeouts {
+        consumer_group_timeouts(self.env.image, self.env.config, group)
     }
 }
 
-impl Groups {
+impl GroupCoordinators {
     /// The coordinator of a group, once it has all committed state that clients may have seen.
     ///
     /// # Errors
     /// As [`Coordinators::shard`].
-    pub(in crate::engine) fn shown(&mut self, turn: &Turn, group: &str) -> Result<&Shard, ErrorCode> {
-        let is_in_doubt = self.common.is_in_doubt();
-        let shard = self.shard(turn, group)?;
-        if shard.has_caught_up() && !is_in_doubt { Ok(shard) } else { Err(ErrorCode::CoordinatorLoadInProgress) }
+    pub(in crate::engine) fn shard_for_read(
+        &mut self,
+        context: &CoordinatorContext,
+        group: &str,
+    ) -> Result<&GroupShard, ErrorCode> {
+        let may_be_stale = self.shared.may_be_stale();
+        let shard = self.shard(context, group)?;
+        if shard.has_caught_up() && !may_be_stale { Ok(shard) } else { Err(ErrorCode::CoordinatorLoadInProgress) }
     }
 
-    /// Ends a producer's transaction in a partition. The result appears in [`requests::GroupRequests::marked`].
+    /// Ends a producer's transaction in a partition. The result appears in [`shared_state::SharedGroupState::marker_results`].
     ///
     /// # Errors
     /// If the marker cannot be written.
     pub(in crate::engine) fn write_marker(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
+        context: &mut CoordinatorContext,
         id: PartitionId,
         marker: &TxnMarker,
-        place: MarkerPlace,
+        slot: MarkerId,
     ) -> Result<(), ErrorCode> {
-        let shard = self.shard_of(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let written = shard.write_marker(cx, turn, marker, place);
-        self.settle(cx, turn, id.partition);
+        let shard = self.shard_for_partition(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let written = shard.write_marker(cx, context, marker, slot);
+        self.flush_shard(cx, context, id.partition);
         written
     }
 }
 
 impl Broker {
     /// Committed metadata removed topics: removes the offsets that groups had committed for them.
-    pub(in crate::engine) fn forget_topics_in_groups(&mut self, cx: &mut Ctx, delta: &MetadataDelta) {
-        let gone: SortedSet<String> = delta
+    pub(in crate::engine) fn on_topics_deleted(&mut self, cx: &mut Ctx, delta: &MetadataDelta) {
+        let deleted: SortedSet<String> = delta
             .removed_topics
             .values()
             .map(|topic| topic.name.clone())
             .filter(|name| name != OFFSETS_TOPIC)
             .collect();
-        if !gone.is_empty() {
-            self.with_groups(cx, |groups, cx, turn| {
-                groups.with_all(cx, turn, |shard, cx, turn| shard.forget_topics(cx, turn, &gone));
+        if !deleted.is_empty() {
+            self.with_groups(cx, |groups, cx, context| {
+                groups.for_each_shard(cx, context, |shard, cx, context| {
+                    shard.remove_deleted_topics(cx, context, &deleted)
+                });
             });
-            self.with_share_states(cx, |states, cx, turn| {
-                states.with_all(cx, turn, |shard, cx, turn| shard.forget_topics(cx, turn));
+            self.with_share_states(cx, |states, cx, context| {
+                states.for_each_shard(cx, context, |shard, cx, context| shard.remove_deleted_topics(cx, context));
             });
         }
     }

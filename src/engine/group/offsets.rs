@@ -2,12 +2,12 @@
 //! `ClassicGroup.validateOffsetCommit`). The shard executes the decisions.
 
 use crate::engine::controller::image::MetadataImage;
-use crate::engine::group::classic::{CONSUMER, ClassicGroup, GroupState};
-use crate::engine::group::consumer::image::ConsumerImage;
+use crate::engine::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, GroupState};
+use crate::engine::group::consumer::image::ConsumerGroupImage;
 use crate::engine::group::image::GroupImage;
 use crate::engine::group::record::{CommittedOffset, GroupRecord};
-use crate::engine::group::shard::Shard;
-use crate::engine::group::streams::image::StreamsImage;
+use crate::engine::group::shard::GroupShard;
+use crate::engine::group::streams::image::StreamsGroupImage;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::TopicId;
 use std::sync::Arc;
@@ -41,15 +41,15 @@ pub fn lag(committed: i64, high_watermark: i64) -> u64 {
 ///
 /// # Errors
 /// Those of the rules.
-pub fn may_commit(
-    shard: &Shard,
+pub fn validate_commit(
+    shard: &GroupShard,
     group: &str,
     committer: &Committer,
     is_transactional: bool,
-    places: impl Iterator<Item = (TopicId, i32)>,
+    partitions: impl Iterator<Item = (TopicId, i32)>,
 ) -> Result<(), ErrorCode> {
     if let Some(consumers) = shard.consumer_group(group) {
-        check_consumer_commit(consumers, committer, is_transactional, places)
+        check_consumer_commit(consumers, committer, is_transactional, partitions)
     } else if let Some(streams) = shard.streams_group(group) {
         check_streams_commit(streams, committer, is_transactional)
     } else if shard.share_group(group).is_some() {
@@ -57,7 +57,7 @@ pub fn may_commit(
     } else if is_transactional {
         check_transactional_commit(shard.group(group), committer)
     } else {
-        check_commit(shard.group(group), committer)
+        check_classic_commit(shard.group(group), committer)
     }
 }
 
@@ -66,7 +66,7 @@ pub fn may_commit(
 ///
 /// # Errors
 /// `ILLEGAL_GENERATION`, `GROUP_ID_NOT_FOUND`, `UNKNOWN_MEMBER_ID`, `FENCED_INSTANCE_ID` or `REBALANCE_IN_PROGRESS`.
-fn check_commit(group: Option<&ClassicGroup>, committer: &Committer) -> Result<(), ErrorCode> {
+fn check_classic_commit(group: Option<&ClassicGroup>, committer: &Committer) -> Result<(), ErrorCode> {
     let Some(group) = group else {
         return match committer.generation {
             generation if generation < 0 => Ok(()),
@@ -115,11 +115,11 @@ fn check_transactional_commit(group: Option<&ClassicGroup>, committer: &Committe
 ///
 /// # Errors
 /// `NON_EMPTY_GROUP` (for the whole request) or `GROUP_SUBSCRIBED_TO_TOPIC`.
-pub fn check_delete(group: &ClassicGroup, topic: &str) -> Result<(), ErrorCode> {
+pub fn validate_offset_delete(group: &ClassicGroup, topic: &str) -> Result<(), ErrorCode> {
     if group.state() == GroupState::Empty {
         return Ok(());
     }
-    if group.protocol_type().is_none_or(|kind| **kind != *CONSUMER) {
+    if group.protocol_type().is_none_or(|kind| **kind != *CONSUMER_PROTOCOL_TYPE) {
         return Err(ErrorCode::NonEmptyGroup);
     }
     if group.is_subscribed_to(topic) { Err(ErrorCode::GroupSubscribedToTopic) } else { Ok(()) }
@@ -127,7 +127,7 @@ pub fn check_delete(group: &ClassicGroup, topic: &str) -> Result<(), ErrorCode> 
 
 /// Whether an offset was committed for a deleted topic, even if a new topic has the same name
 /// (`OffsetMetadataManager.isMismatchedTopicId`).
-pub fn is_of_another_topic(image: &MetadataImage, topic: &str, offset: &CommittedOffset) -> bool {
+pub fn has_mismatched_topic_id(image: &MetadataImage, topic: &str, offset: &CommittedOffset) -> bool {
     !offset.topic_id.is_none() && image.topic_ids.get(topic) != Some(&offset.topic_id)
 }
 
@@ -162,10 +162,10 @@ pub fn tombstones(group: &Arc<str>, image: Option<&GroupImage>) -> Vec<GroupReco
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `UNSUPPORTED_VERSION`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
 fn check_consumer_commit(
-    group: &ConsumerImage,
+    group: &ConsumerGroupImage,
     committer: &Committer,
     is_transactional: bool,
-    mut places: impl Iterator<Item = (TopicId, i32)>,
+    mut partitions: impl Iterator<Item = (TopicId, i32)>,
 ) -> Result<(), ErrorCode> {
     if committer.generation < 0 && group.size() == 0 {
         return Ok(());
@@ -180,9 +180,13 @@ fn check_consumer_commit(
         return Err(ErrorCode::UnsupportedVersion);
     }
     let epoch = group.member_epoch(&committer.member);
-    let has_had = |place| group.given_in(&committer.member, place).is_some_and(|given| given <= committer.generation);
+    let was_assigned = |partition| {
+        group
+            .assignment_epoch(&committer.member, partition)
+            .is_some_and(|assigned_in| assigned_in <= committer.generation)
+    };
     let may_be_late = !is_classic && !is_transactional && committer.generation < epoch;
-    if committer.generation == epoch || (may_be_late && places.all(has_had)) {
+    if committer.generation == epoch || (may_be_late && partitions.all(was_assigned)) {
         return Ok(());
     }
     // Transactional requests only know generations.
@@ -194,7 +198,11 @@ fn check_consumer_commit(
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
-fn check_streams_commit(group: &StreamsImage, committer: &Committer, is_transactional: bool) -> Result<(), ErrorCode> {
+fn check_streams_commit(
+    group: &StreamsGroupImage,
+    committer: &Committer,
+    is_transactional: bool,
+) -> Result<(), ErrorCode> {
     let is_anonymous = committer.generation < 0 && committer.member.is_empty() && committer.instance.is_none();
     if committer.generation < 0 && (group.members().len() == 0 || (is_transactional && is_anonymous)) {
         return Ok(());
@@ -211,7 +219,7 @@ fn check_streams_commit(group: &StreamsImage, committer: &Committer, is_transact
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH`, `ILLEGAL_GENERATION` or `GROUP_ID_NOT_FOUND`.
-pub fn may_fetch(group: &GroupImage, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
+pub fn validate_fetch(group: &GroupImage, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
     if group.share.exists() {
         return Err(ErrorCode::GroupIdNotFound);
     }
@@ -234,7 +242,12 @@ pub fn may_fetch(group: &GroupImage, member: Option<&str>, epoch: i32) -> Result
 
 /// The tombstones of a consumer group's expired state: offsets of topics without subscription, counted from their
 /// commit, and the group itself when it has neither members nor offsets.
-pub fn expired_of(group: &Arc<str>, image: &GroupImage, wall_ms: i64, retention_ms: i64) -> Vec<GroupRecord> {
+pub fn expired_consumer_tombstones(
+    group: &Arc<str>,
+    image: &GroupImage,
+    wall_ms: i64,
+    retention_ms: i64,
+) -> Vec<GroupRecord> {
     let is_expired = |topic: &str, offset: &CommittedOffset| {
         let is_due = match offset.expires_at_ms {
             Some(expires_at_ms) => wall_ms >= expires_at_ms,
@@ -243,14 +256,14 @@ pub fn expired_of(group: &Arc<str>, image: &GroupImage, wall_ms: i64, retention_
         is_due && !image.consumer.is_subscribed_to(topic) && !image.streams.is_subscribed_to(topic)
     };
     let all = || image.offsets.iter().flat_map(|(topic, of)| of.iter().map(move |(number, at)| (topic, *number, at)));
-    let (gone, left): (Vec<_>, Vec<_>) = all().partition(|(topic, _, offset)| is_expired(topic, offset));
+    let (expired, left): (Vec<_>, Vec<_>) = all().partition(|(topic, _, offset)| is_expired(topic, offset));
     let mut records: Vec<GroupRecord> =
-        gone.into_iter().map(|(topic, number, _)| tombstone(group, topic, number)).collect();
+        expired.into_iter().map(|(topic, number, _)| tombstone(group, topic, number)).collect();
     if left.is_empty() && image.consumer.size() == 0 && image.streams.members().len() == 0 {
         let of_streams = |record| GroupRecord::Streams { group: Arc::clone(group), record };
-        let streams = Some(&image.streams).filter(|streams| streams.exists()).map(StreamsImage::tombstones);
+        let streams = Some(&image.streams).filter(|streams| streams.exists()).map(StreamsGroupImage::tombstones);
         records.extend(streams.unwrap_or_default().into_iter().map(of_streams));
-        if image.consumer.is_blank() {
+        if image.consumer.has_no_records() {
             return records;
         }
         let of_consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };
@@ -262,7 +275,12 @@ pub fn expired_of(group: &Arc<str>, image: &GroupImage, wall_ms: i64, retention_
 /// The tombstones of state that expired by `offsets.retention.minutes` (KIP-211). Offsets of an empty group count from
 /// when it became empty, those of a group without members ever from their commit, and those of topics without
 /// subscription too. A group with neither members nor offsets is removed.
-pub fn expired(group: &ClassicGroup, image: Option<&GroupImage>, wall_ms: i64, retention_ms: i64) -> Vec<GroupRecord> {
+pub fn expired_classic_tombstones(
+    group: &ClassicGroup,
+    image: Option<&GroupImage>,
+    wall_ms: i64,
+    retention_ms: i64,
+) -> Vec<GroupRecord> {
     let is_old = |since_ms: i64| wall_ms.saturating_sub(since_ms) >= retention_ms;
     let is_expired = |topic: &str, offset: &CommittedOffset| {
         let is_due = |since_ms: i64| match offset.expires_at_ms {
@@ -272,7 +290,7 @@ pub fn expired(group: &ClassicGroup, image: Option<&GroupImage>, wall_ms: i64, r
         match (group.state(), group.protocol_type()) {
             (_, None) => is_due(offset.committed_at_ms),
             (GroupState::Empty, Some(_)) => is_due(group.state_since_ms().unwrap_or(offset.committed_at_ms)),
-            (GroupState::Stable, Some(kind)) if **kind == *CONSUMER => {
+            (GroupState::Stable, Some(kind)) if **kind == *CONSUMER_PROTOCOL_TYPE => {
                 group.subscribed().is_some_and(|topics| !topics.contains(topic)) && is_due(offset.committed_at_ms)
             }
             _ => false,
@@ -289,7 +307,7 @@ pub fn expired(group: &ClassicGroup, image: Option<&GroupImage>, wall_ms: i64, r
             }
         }
     }
-    if !is_any_left && group.state() == GroupState::Empty && group.has_nobody_coming() {
+    if !is_any_left && group.state() == GroupState::Empty && group.has_no_pending_members() {
         records.push(GroupRecord::Group { group: Arc::clone(group.id()), value: None });
     }
     records

@@ -2,13 +2,13 @@
 //! committed, or fail.
 
 use crate::engine::config::ClusterConfig;
-use crate::engine::coordinator::Answer;
+use crate::engine::coordinator::DeferredResponse;
 use crate::engine::group::record::GroupRecord;
 use crate::engine::io::RequestToken;
 use crate::engine::observe::GroupEvent;
-use crate::engine::share::work::ShareWork;
+use crate::engine::share::state_operations::ShareOperation;
 use crate::engine::time::Instant;
-use crate::engine::txn::marking::MarkerPlace;
+use crate::engine::txn::markers::MarkerId;
 use crate::protocol::codec::Response;
 use crate::sorted::SortedMap;
 use bytes::Bytes;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 /// The time and configuration that a decision uses.
 #[derive(Debug, Clone, Copy)]
-pub struct Moment<'a> {
+pub struct ClassicGroupEnv<'a> {
     /// The broker's time.
     pub now: Instant,
     /// Wall time, in milliseconds, for records.
@@ -27,22 +27,22 @@ pub struct Moment<'a> {
 
 /// What happens when records are committed, or their write fails.
 #[derive(Debug, Clone, PartialEq)]
-pub enum After {
+pub enum GroupFollowUp {
     /// Sends a response: this one, or one with the error of the write.
-    Answer {
+    Respond {
         token: RequestToken,
         /// The response if the write succeeds.
-        answer: Answer,
+        response: DeferredResponse,
     },
     /// Sends the members of a generation their assignments.
-    Assigned {
+    SendAssignments {
         group: Arc<str>,
         generation: i32,
         /// The assignment of each member.
         assignment: SortedMap<Arc<str>, Bytes>,
     },
     /// A static member has rejoined under another id without a rebalance.
-    Replaced {
+    StaticMemberReplaced {
         group: Arc<str>,
         /// Its previous id.
         old: Arc<str>,
@@ -50,40 +50,40 @@ pub enum After {
         new: Arc<str>,
         /// Its JoinGroup request.
         token: RequestToken,
-        answer: Answer,
+        response: DeferredResponse,
     },
     /// Starts work on the states of a share group.
-    ShareWork(Box<ShareWork>),
+    ShareWork(Box<ShareOperation>),
     /// The result of a transaction marker is known.
-    Marked(MarkerPlace),
+    MarkerWritten(MarkerId),
     /// A group of a DeleteGroups request is deleted.
-    Deleted {
+    GroupDeleted {
         request: u64,
         /// The group's index in the request.
-        place: usize,
+        index: usize,
     },
 }
 
-/// See the module.
+/// The result of a group operation: immediate responses, records to append, follow-ups for their commit, and events.
 #[derive(Debug, Default)]
-pub struct Outcome {
+pub struct GroupOutcome {
     /// Responses that are sent at once.
-    pub answers: Vec<(RequestToken, Response)>,
+    pub responses: Vec<(RequestToken, Response)>,
     /// The records to append.
     pub records: Vec<GroupRecord>,
     /// The producer and epoch of the transaction that contains the records, if there is one.
     pub producer: Option<(i64, i16)>,
     /// What follows when the records are committed; at once if there are none.
-    pub after: Vec<After>,
-    /// Even without records, `after` waits for the commit of earlier writes, whose state its responses contain.
+    pub follow_ups: Vec<GroupFollowUp>,
+    /// Even without records, `follow_ups` wait for the commit of earlier writes, whose state their responses contain.
     pub waits_for_earlier: bool,
     /// The events to emit.
     pub events: Vec<GroupEvent>,
 }
 
-impl Outcome {
+impl GroupOutcome {
     /// Sends a response at once.
-    pub fn answer(&mut self, token: RequestToken, response: impl Into<Response>) {
-        self.answers.push((token, response.into()));
+    pub fn respond(&mut self, token: RequestToken, response: impl Into<Response>) {
+        self.responses.push((token, response.into()));
     }
 }

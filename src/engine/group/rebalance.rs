@@ -4,11 +4,11 @@
 //! Invariants: a generation starts only when every member has joined or its timeout has passed. A JoinGroup request
 //! gets one response. Of two clients with the same `group.instance.id` the earlier one is fenced.
 
-use crate::engine::coordinator::Answer;
-use crate::engine::group::answers::{self, Joined, join_refused};
-use crate::engine::group::classic::{ClassicGroup, Due, GroupState};
-use crate::engine::group::member::{Asker, Join};
-use crate::engine::group::outcome::{After, Moment, Outcome};
+use crate::engine::coordinator::DeferredResponse;
+use crate::engine::group::classic::{ClassicGroup, GroupState, GroupTimer};
+use crate::engine::group::member::{JoinParams, WaitingRequest};
+use crate::engine::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
+use crate::engine::group::responses::{self, JoinResult, join_error_response};
 use crate::engine::io::RequestToken;
 use crate::engine::observe::GroupEvent;
 use crate::protocol::error::ErrorCode;
@@ -21,170 +21,190 @@ use std::sync::Arc;
 /// (`classicGroupNewMemberJoinTimeoutMs`).
 const NEW_MEMBER_JOIN_TIMEOUT_MS: u64 = 300_000;
 /// From this version on, a client gets a member id before it joins (KIP-394).
-const ID_FIRST_FROM: i16 = 4;
+const MEMBER_ID_REQUIRED_FROM: i16 = 4;
 /// From this version on, JoinGroup can ask the leader to keep the assignment (KIP-814).
 const SKIPS_ASSIGNMENT_FROM: i16 = 9;
 
 /// The shortest wait for static members to rejoin, in milliseconds, because their rebalance timeout may be 0.
-const STATICS_PAUSE_MS: u64 = 100;
+const MIN_STATIC_REJOIN_WAIT_MS: u64 = 100;
 
 impl ClassicGroup {
     /// Handles a JoinGroup. The group exists, or was just created.
-    pub fn join(&mut self, at: &Moment, join: Join, out: &mut Outcome) {
-        let refuse = |out: &mut Outcome, member: &str, error: ErrorCode| {
-            out.answer(join.asker.token, join_refused(join.asker, member, error));
+    pub fn join(&mut self, env: &ClassicGroupEnv, join: JoinParams, out: &mut GroupOutcome) {
+        let reject = |out: &mut GroupOutcome, member: &str, error: ErrorCode| {
+            out.respond(join.request.token, join_error_response(join.request, member, error));
         };
-        if !self.has_room_for(&join.member, at.config.group_max_size) {
-            self.take(&join.member);
-            return refuse(out, "", ErrorCode::GroupMaxSizeReached);
+        if !self.has_capacity_for(&join.member, env.config.group_max_size) {
+            self.take_member(&join.member);
+            return reject(out, "", ErrorCode::GroupMaxSizeReached);
         }
-        if !self.supports(&join.protocol_type, &join.protocols) {
-            return refuse(out, &join.member, ErrorCode::InconsistentGroupProtocol);
+        if !self.supports_protocols(&join.protocol_type, &join.protocols) {
+            return reject(out, &join.member, ErrorCode::InconsistentGroupProtocol);
         }
         if join.member.is_empty() {
-            return self.join_new(at, &join, out);
+            return self.join_new(env, &join, out);
         }
         if self.pending.contains_key(&join.member) {
             let id = Arc::clone(&join.member);
-            return self.add_and_rebalance(at, &id, &join, out);
+            return self.add_and_rebalance(env, &id, &join, out);
         }
         if let Err(error) = self.check_member(&join.member, join.instance.as_deref()) {
-            return refuse(out, &join.member, error);
+            return reject(out, &join.member, error);
         }
-        self.join_again(at, &join, out);
+        self.rejoin(env, &join, out);
     }
 
-    fn join_new(&mut self, at: &Moment, join: &Join, out: &mut Outcome) {
+    fn join_new(&mut self, env: &ClassicGroupEnv, join: &JoinParams, out: &mut GroupOutcome) {
         let id = Arc::clone(&join.new_member);
         match &join.instance {
-            Some(instance) => match self.statics.get(instance).cloned() {
-                Some(old) => self.replace(at, &old, join, out),
-                None => self.add_and_rebalance(at, &id, join, out),
+            Some(instance) => match self.static_members.get(instance).cloned() {
+                Some(old) => self.replace_static_member(env, &old, join, out),
+                None => self.add_and_rebalance(env, &id, join, out),
             },
-            None if join.asker.version >= ID_FIRST_FROM => {
-                self.add_pending(&id, at.now.plus_millis(join.session_timeout_ms));
-                out.answer(join.asker.token, join_refused(join.asker, &id, ErrorCode::MemberIdRequired));
+            None if join.request.version >= MEMBER_ID_REQUIRED_FROM => {
+                self.add_pending(&id, env.now.plus_millis(join.session_timeout_ms));
+                out.respond(join.request.token, join_error_response(join.request, &id, ErrorCode::MemberIdRequired));
             }
-            None => self.add_and_rebalance(at, &id, join, out),
+            None => self.add_and_rebalance(env, &id, join, out),
         }
     }
 
     /// A known member joins again.
-    fn join_again(&mut self, at: &Moment, join: &Join, out: &mut Outcome) {
+    fn rejoin(&mut self, env: &ClassicGroupEnv, join: &JoinParams, out: &mut GroupOutcome) {
         let member = &self.members[&join.member];
         let is_same = member.protocols == join.protocols;
         let reason = join.reason.as_deref().unwrap_or("not given");
         match self.state {
             GroupState::Empty => {
                 let error = ErrorCode::UnknownMemberId;
-                out.answer(join.asker.token, join_refused(join.asker, &join.member, error));
+                out.respond(join.request.token, join_error_response(join.request, &join.member, error));
             }
-            GroupState::PreparingRebalance => self.update_and_rebalance(at, join, String::new(), out),
+            GroupState::PreparingRebalance => self.update_and_rebalance(env, join, String::new(), out),
             // It may not have received the response to its first JoinGroup.
             GroupState::CompletingRebalance if is_same => {
-                out.answer(join.asker.token, self.joined(join.asker, &join.member, false));
+                out.respond(join.request.token, self.join_response(join.request, &join.member, false));
             }
             GroupState::Stable if is_same && !self.is_leader(&join.member) => {
-                out.answer(join.asker.token, self.joined(join.asker, &join.member, false));
+                out.respond(join.request.token, self.join_response(join.request, &join.member, false));
             }
             GroupState::Stable if self.is_leader(&join.member) => {
                 let cause = format!("the leader {} joined again; its reason: {reason}", join.member);
-                self.update_and_rebalance(at, join, cause, out);
+                self.update_and_rebalance(env, join, cause, out);
             }
             GroupState::CompletingRebalance | GroupState::Stable => {
                 let cause = format!("{} subscribes to something else; its reason: {reason}", join.member);
-                self.update_and_rebalance(at, join, cause, out);
+                self.update_and_rebalance(env, join, cause, out);
             }
         }
     }
 
-    fn add_and_rebalance(&mut self, at: &Moment, id: &Arc<str>, join: &Join, out: &mut Outcome) {
+    fn add_and_rebalance(&mut self, env: &ClassicGroupEnv, id: &Arc<str>, join: &JoinParams, out: &mut GroupOutcome) {
         if self.state == GroupState::PreparingRebalance && self.was_empty {
             self.has_new_member = true;
         }
-        self.add(id, join);
-        self.expire_member_at(id, at.now.plus_millis(NEW_MEMBER_JOIN_TIMEOUT_MS));
-        self.rebalance_or_complete(at, format!("{id} joined"), out);
+        self.add_member(id, join);
+        self.expire_member_at(id, env.now.plus_millis(NEW_MEMBER_JOIN_TIMEOUT_MS));
+        self.rebalance_or_complete(env, format!("{id} joined"), out);
     }
 
-    fn update_and_rebalance(&mut self, at: &Moment, join: &Join, cause: String, out: &mut Outcome) {
-        self.update(&Arc::clone(&join.member), join, out);
-        self.rebalance_or_complete(at, cause, out);
+    fn update_and_rebalance(
+        &mut self,
+        env: &ClassicGroupEnv,
+        join: &JoinParams,
+        cause: String,
+        out: &mut GroupOutcome,
+    ) {
+        self.update_member(&Arc::clone(&join.member), join, out);
+        self.rebalance_or_complete(env, cause, out);
     }
 
     /// Updates a member from its new JoinGroup. An earlier JoinGroup that still waits gets an error.
-    fn update(&mut self, id: &Arc<str>, join: &Join, out: &mut Outcome) {
+    fn update_member(&mut self, id: &Arc<str>, join: &JoinParams, out: &mut GroupOutcome) {
         let Some(member) = self.members.get_mut(id) else { return };
         member.protocols.clone_from(&join.protocols);
         member.rebalance_timeout_ms = join.rebalance_timeout_ms;
         member.session_timeout_ms = join.session_timeout_ms;
-        if let Some(earlier) = member.joining.replace(join.asker) {
-            out.answer(earlier.token, join_refused(earlier, id, ErrorCode::RebalanceInProgress));
+        if let Some(earlier) = member.joining.replace(join.request) {
+            out.respond(earlier.token, join_error_response(earlier, id, ErrorCode::RebalanceInProgress));
         }
     }
 
     /// A static member rejoins without its id. It gets a new one, and the client with the old id is fenced.
-    fn replace(&mut self, at: &Moment, old: &Arc<str>, join: &Join, out: &mut Outcome) {
+    fn replace_static_member(
+        &mut self,
+        env: &ClassicGroupEnv,
+        old: &Arc<str>,
+        join: &JoinParams,
+        out: &mut GroupOutcome,
+    ) {
         let new = Arc::clone(&join.new_member);
         let old_leader = self.leader.clone().unwrap_or_else(|| Arc::from(""));
         self.fence(old, out);
-        self.rename(old, &new);
+        self.change_member_id(old, &new);
         if let Some(member) = self.members.get_mut(&new) {
             // It is not new: while its JoinGroup waits, its session cannot expire.
             member.is_new = false;
         }
-        self.show(&new, at.now);
-        self.update(&new, join, out);
+        self.renew_session(&new, env.now);
+        self.update_member(&new, join, out);
         let reason = join.reason.as_deref().unwrap_or("not given");
         match self.state {
             GroupState::Stable if self.protocol.is_some() && self.protocol == self.choose_protocol() => {
-                let can_skip = join.asker.version >= SKIPS_ASSIGNMENT_FROM;
+                let can_skip = join.request.version >= SKIPS_ASSIGNMENT_FROM;
                 let response = if can_skip {
-                    self.joined(join.asker, &new, self.is_leader(&new))
+                    self.join_response(join.request, &new, self.is_leader(&new))
                 } else {
                     // An older client gets the old leader's id: as the leader it would compute a new assignment.
-                    self.joined_under(join.asker, &new, &old_leader)
+                    self.join_response_with_leader(join.request, &new, &old_leader)
                 };
-                out.records.push(self.record(&self.assignment()));
+                out.records.push(self.to_record(&self.assignment()));
                 let (group, old) = (Arc::clone(&self.id), Arc::clone(old));
-                out.after.push(After::Replaced { group, old, new, token: join.asker.token, answer: response.into() });
+                out.follow_ups.push(GroupFollowUp::StaticMemberReplaced {
+                    group,
+                    old,
+                    new,
+                    token: join.request.token,
+                    response: response.into(),
+                });
             }
             GroupState::Stable => {
                 let cause = format!("static member {new} speaks other protocols; its reason: {reason}");
-                self.rebalance_or_complete(at, cause, out);
+                self.rebalance_or_complete(env, cause, out);
             }
             // The leader may already be computing an assignment for the old id.
             GroupState::CompletingRebalance => {
                 let cause = format!("static member {new} came back; its reason: {reason}");
-                self.prepare_rebalance(at, cause, out);
+                self.prepare_rebalance(env, cause, out);
             }
-            GroupState::PreparingRebalance | GroupState::Empty => self.maybe_complete_join(at, out),
+            GroupState::PreparingRebalance | GroupState::Empty => self.maybe_complete_join(env, out),
         }
     }
 
     /// Answers the waiting requests of a static member that another client has replaced.
-    fn fence(&mut self, old: &Arc<str>, out: &mut Outcome) {
+    fn fence(&mut self, old: &Arc<str>, out: &mut GroupOutcome) {
         let Some(member) = self.members.get_mut(old) else { return };
-        if let Some(asker) = member.joining.take() {
-            out.answer(asker.token, join_refused(asker, old, ErrorCode::FencedInstanceId));
+        if let Some(request) = member.joining.take() {
+            out.respond(request.token, join_error_response(request, old, ErrorCode::FencedInstanceId));
         }
-        if let Some(asker) = member.syncing.take() {
-            let answer = answers::synced(asker.version, ErrorCode::FencedInstanceId, None, None, Bytes::new());
-            out.answer(asker.token, answer);
+        if let Some(request) = member.syncing.take() {
+            let response =
+                responses::sync_response(request.version, ErrorCode::FencedInstanceId, None, None, Bytes::new());
+            out.respond(request.token, response);
         }
     }
 
     /// The record of a replaced static member is committed, or its write failed. Answers the JoinGroup if it still
     /// waits. After a failure the member gets its old id back.
-    pub fn replaced(
+    pub fn on_replace_committed(
         &mut self,
-        at: &Moment,
+        env: &ClassicGroupEnv,
         (old, new): (&Arc<str>, &Arc<str>),
-        (token, answer): (RequestToken, Answer),
+        (token, response): (RequestToken, DeferredResponse),
         result: Result<(), ErrorCode>,
-        out: &mut Outcome,
+        out: &mut GroupOutcome,
     ) {
-        let waits = self.members.get(new).and_then(|member| member.joining).is_some_and(|asker| asker.token == token);
+        let waits =
+            self.members.get(new).and_then(|member| member.joining).is_some_and(|request| request.token == token);
         if !waits {
             return;
         }
@@ -193,88 +213,89 @@ impl ClassicGroup {
         }
         if result.is_ok() {
             // Its session may have ended while it waited.
-            self.show(new, at.now);
+            self.renew_session(new, env.now);
         } else {
-            self.rename(new, old);
-            self.show(old, at.now);
+            self.change_member_id(new, old);
+            self.renew_session(old, env.now);
         }
-        out.answer(token, answer.concluded(result));
+        out.respond(token, response.into_response(result));
     }
 
-    pub(super) fn rebalance_or_complete(&mut self, at: &Moment, cause: String, out: &mut Outcome) {
+    pub(super) fn rebalance_or_complete(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOutcome) {
         if self.state == GroupState::PreparingRebalance {
-            self.maybe_complete_join(at, out);
+            self.maybe_complete_join(env, out);
         } else {
-            self.prepare_rebalance(at, cause, out);
+            self.prepare_rebalance(env, cause, out);
         }
     }
 
     /// Starts a rebalance: all members have to rejoin.
-    pub(super) fn prepare_rebalance(&mut self, at: &Moment, cause: String, out: &mut Outcome) {
+    pub(super) fn prepare_rebalance(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOutcome) {
         if self.state == GroupState::CompletingRebalance {
-            self.reset_assignment(at, ErrorCode::RebalanceInProgress, out);
+            self.reset_assignment(env, ErrorCode::RebalanceInProgress, out);
         }
         self.clear_sync_due();
         let is_first = self.state == GroupState::Empty;
         if is_first {
-            let delay_ms = at.config.group_initial_rebalance_delay_ms;
-            self.first_join_left_ms = self.rebalance_timeout_ms().saturating_sub(delay_ms);
-            self.set_join_due(at.now.plus_millis(delay_ms), Due::FirstJoin);
+            let delay_ms = env.config.group_initial_rebalance_delay_ms;
+            self.initial_delay_left_ms = self.rebalance_timeout_ms().saturating_sub(delay_ms);
+            self.set_join_due(env.now.plus_millis(delay_ms), GroupTimer::InitialDelay);
         }
-        self.enter(at, GroupState::PreparingRebalance);
+        self.transition_to(env, GroupState::PreparingRebalance);
         let (group, generation) = (self.id.to_string(), self.generation);
         out.events.push(GroupEvent::Rebalancing { group, generation, cause: cause.clone() });
-        self.remember(at, cause);
+        self.record_rebalance(env, cause);
         if !is_first {
-            self.complete_join_or_wait(at, out);
+            self.complete_join_or_wait(env, out);
         }
     }
 
-    fn has_everybody_joined(&self) -> bool {
+    fn has_all_joined(&self) -> bool {
         self.pending.is_empty() && self.members.values().all(|member| member.joining.is_some())
     }
 
-    fn complete_join_or_wait(&mut self, at: &Moment, out: &mut Outcome) {
+    fn complete_join_or_wait(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
         self.clear_join_due();
-        if self.has_everybody_joined() {
-            self.complete_join(at, out);
+        if self.has_all_joined() {
+            self.complete_join(env, out);
         } else {
-            self.set_join_due(at.now.plus_millis(self.rebalance_timeout_ms()), Due::Join);
+            self.set_join_due(env.now.plus_millis(self.rebalance_timeout_ms()), GroupTimer::Join);
         }
     }
 
     /// Ends the wait for members if all have joined. A new group still waits for its initial delay.
-    pub(super) fn maybe_complete_join(&mut self, at: &Moment, out: &mut Outcome) {
-        if self.state == GroupState::PreparingRebalance && !self.was_empty && self.has_everybody_joined() {
-            self.complete_join(at, out);
+    pub(super) fn maybe_complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
+        if self.state == GroupState::PreparingRebalance && !self.was_empty && self.has_all_joined() {
+            self.complete_join(env, out);
         }
     }
 
     /// The initial delay of a new group is over. New members extend it, up to the longest rebalance timeout.
-    pub(super) fn on_first_join_due(&mut self, at: &Moment, out: &mut Outcome) {
-        if self.has_new_member && self.first_join_left_ms != 0 {
+    pub(super) fn on_initial_delay_due(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
+        if self.has_new_member && self.initial_delay_left_ms != 0 {
             self.has_new_member = false;
-            let delay_ms = at.config.group_initial_rebalance_delay_ms.min(self.first_join_left_ms);
-            self.first_join_left_ms = self.first_join_left_ms.saturating_sub(delay_ms);
-            self.set_join_due(at.now.plus_millis(delay_ms), Due::FirstJoin);
+            let delay_ms = env.config.group_initial_rebalance_delay_ms.min(self.initial_delay_left_ms);
+            self.initial_delay_left_ms = self.initial_delay_left_ms.saturating_sub(delay_ms);
+            self.set_join_due(env.now.plus_millis(delay_ms), GroupTimer::InitialDelay);
         } else {
-            self.complete_join(at, out);
+            self.complete_join(env, out);
         }
     }
 
     /// Starts the next generation with the members that have joined, and with all static members.
-    pub(super) fn complete_join(&mut self, at: &Moment, out: &mut Outcome) {
+    pub(super) fn complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
         self.clear_join_due();
-        let is_late =
-            |member: &&crate::engine::group::member::Member| member.joining.is_none() && member.instance.is_none();
+        let is_late = |member: &&crate::engine::group::member::ClassicGroupMember| {
+            member.joining.is_none() && member.instance.is_none()
+        };
         let late: Vec<Arc<str>> = self.members.values().filter(is_late).map(|member| Arc::clone(&member.id)).collect();
         for id in late {
-            self.take(&id);
+            self.take_member(&id);
         }
         if !self.elect_leader() && !self.members.is_empty() {
             // Only static members are left and none has joined: waits until they join or their sessions expire.
-            let pause_ms = self.rebalance_timeout_ms().max(STATICS_PAUSE_MS);
-            self.set_join_due(at.now.plus_millis(pause_ms), Due::Join);
+            let pause_ms = self.rebalance_timeout_ms().max(MIN_STATIC_REJOIN_WAIT_MS);
+            self.set_join_due(env.now.plus_millis(pause_ms), GroupTimer::Join);
             return;
         }
         self.generation += 1;
@@ -283,26 +304,26 @@ impl ClassicGroup {
         if self.members.is_empty() {
             self.protocol = None;
             self.subscribed = None;
-            self.enter(at, GroupState::Empty);
-            out.records.push(self.record(&SortedMap::new()));
+            self.transition_to(env, GroupState::Empty);
+            out.records.push(self.to_record(&SortedMap::new()));
             out.events.push(GroupEvent::Empty { group: self.id.to_string(), generation: self.generation });
             return;
         }
         self.protocol = self.choose_protocol();
         self.subscribed = self.read_subscriptions();
-        self.enter(at, GroupState::CompletingRebalance);
+        self.transition_to(env, GroupState::CompletingRebalance);
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
-            if let Some(asker) = self.members.get_mut(&id).and_then(|member| member.joining.take()) {
-                out.answer(asker.token, self.joined(asker, &id, false));
+            if let Some(request) = self.members.get_mut(&id).and_then(|member| member.joining.take()) {
+                out.respond(request.token, self.join_response(request, &id, false));
             }
             if let Some(member) = self.members.get_mut(&id) {
                 member.is_new = false;
             }
-            self.show(&id, at.now);
+            self.renew_session(&id, env.now);
             self.pending_sync.insert(id);
         }
-        self.set_sync_due(at.now.plus_millis(self.rebalance_timeout_ms()));
+        self.set_sync_due(env.now.plus_millis(self.rebalance_timeout_ms()));
     }
 
     /// Makes sure that the leader is a member that has joined.
@@ -318,23 +339,23 @@ impl ClassicGroup {
     }
 
     /// The JoinGroup response with the current generation.
-    fn joined(&self, asker: Asker, member: &str, skip_assignment: bool) -> JoinGroupResponse {
+    fn join_response(&self, request: WaitingRequest, member: &str, skip_assignment: bool) -> JoinGroupResponse {
         let leader = self.leader.as_deref().unwrap_or_default();
-        let members = if self.is_leader(member) { self.members_for_leader(asker.version) } else { Vec::new() };
-        let told = Joined { member, leader, members, skip_assignment, ..self.generation_told() };
-        answers::joined(asker, told)
+        let members = if self.is_leader(member) { self.members_for_leader(request.version) } else { Vec::new() };
+        let result = JoinResult { member, leader, members, skip_assignment, ..self.generation_result() };
+        responses::join_response(request, result)
     }
 
-    fn joined_under(&self, asker: Asker, member: &str, leader: &str) -> JoinGroupResponse {
-        answers::joined(asker, Joined { member, leader, ..self.generation_told() })
+    fn join_response_with_leader(&self, request: WaitingRequest, member: &str, leader: &str) -> JoinGroupResponse {
+        responses::join_response(request, JoinResult { member, leader, ..self.generation_result() })
     }
 
-    fn generation_told(&self) -> Joined<'_> {
-        Joined {
+    fn generation_result(&self) -> JoinResult<'_> {
+        JoinResult {
             generation: self.generation,
             protocol_type: self.protocol_type.as_deref(),
             protocol: self.protocol.as_deref(),
-            ..Joined::default()
+            ..JoinResult::default()
         }
     }
 }

@@ -6,7 +6,7 @@
 //! Kafka 4: offsets in version 4 (1 if they have their own expiry time), groups in version 3. All versions are read. An
 //! unknown type is no error, because a later broker may have written it.
 
-use crate::engine::coordinator::fields::{Malformed, Reader, put_text, put_varint};
+use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_string, put_varint};
 use crate::engine::group::consumer::record::ConsumerRecord;
 use crate::engine::group::share::record::ShareGroupRecord;
 use crate::engine::group::streams::record::StreamsRecord;
@@ -18,12 +18,12 @@ use std::sync::Arc;
 const OFFSET_KEYS: [i16; 2] = [0, 1];
 const OFFSET_KEY: i16 = 1;
 const GROUP_KEY: i16 = 2;
-const OFFSET_VALUE: i16 = 4;
+const OFFSET_VALUE_VERSION: i16 = 4;
 /// The tagged field with the topic's id.
-const TOPIC_ID: u32 = 0;
+const TOPIC_ID_TAG: u32 = 0;
 /// The only version with an expiry.
-const OFFSET_VALUE_THAT_EXPIRES: i16 = 1;
-const GROUP_VALUE: i16 = 3;
+const EXPIRING_OFFSET_VERSION: i16 = 1;
+const GROUP_VALUE_VERSION: i16 = 3;
 /// From here on lengths are compact and fields may be tagged (KIP-482).
 const FLEXIBLE_FROM: i16 = 4;
 
@@ -119,13 +119,13 @@ impl GroupRecord {
         match self {
             GroupRecord::Offset { group, topic, partition, .. } => {
                 to.put_i16(OFFSET_KEY);
-                put_string(&mut to, group);
-                put_string(&mut to, topic);
+                put_legacy_string(&mut to, group);
+                put_legacy_string(&mut to, topic);
                 to.put_i32(*partition);
             }
             GroupRecord::Group { group, .. } => {
                 to.put_i16(GROUP_KEY);
-                put_string(&mut to, group);
+                put_legacy_string(&mut to, group);
             }
             GroupRecord::Consumer { group, record } => return record.key(group),
             GroupRecord::Share { group, record } => return record.key(group),
@@ -149,8 +149,8 @@ impl GroupRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, Malformed> {
-        let mut key = Reader::of_key(key);
+    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, MalformedRecordError> {
+        let mut key = FieldReader::for_key(key);
         let kind = key.int16()?;
         if OFFSET_KEYS.contains(&kind) {
             let (group, topic, partition) = (key.string()?, key.string()?, key.int32()?);
@@ -182,43 +182,43 @@ impl GroupRecord {
 
 fn write_offset(value: &CommittedOffset) -> Bytes {
     let mut to = BytesMut::with_capacity(32 + value.metadata.len());
-    let version = if value.expires_at_ms.is_some() { OFFSET_VALUE_THAT_EXPIRES } else { OFFSET_VALUE };
+    let version = if value.expires_at_ms.is_some() { EXPIRING_OFFSET_VERSION } else { OFFSET_VALUE_VERSION };
     to.put_i16(version);
     to.put_i64(value.offset);
-    if version == OFFSET_VALUE {
+    if version == OFFSET_VALUE_VERSION {
         to.put_i32(value.leader_epoch);
     }
     if let Some(expires_at_ms) = value.expires_at_ms {
-        put_string(&mut to, &value.metadata);
+        put_legacy_string(&mut to, &value.metadata);
         to.put_i64(value.committed_at_ms);
         to.put_i64(expires_at_ms);
         return to.freeze();
     }
-    put_text(&mut to, &value.metadata);
+    put_string(&mut to, &value.metadata);
     to.put_i64(value.committed_at_ms);
     if value.topic_id.is_none() {
         put_varint(&mut to, 0);
     } else {
         put_varint(&mut to, 1);
-        put_varint(&mut to, TOPIC_ID);
+        put_varint(&mut to, TOPIC_ID_TAG);
         put_varint(&mut to, 16);
         to.put_slice(value.topic_id.0.as_bytes());
     }
     to.freeze()
 }
 
-fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, Malformed> {
-    let (version, mut from) = Reader::of_value(bytes, FLEXIBLE_FROM)?;
+fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, MalformedRecordError> {
+    let (version, mut from) = FieldReader::for_value(bytes, FLEXIBLE_FROM)?;
     let offset = from.int64()?;
     let leader_epoch = if version >= 3 { from.int32()? } else { -1 };
     let metadata = from.string()?;
     let committed_at_ms = from.int64()?;
-    let expires_at_ms = if version == OFFSET_VALUE_THAT_EXPIRES { Some(from.int64()?) } else { None };
+    let expires_at_ms = if version == EXPIRING_OFFSET_VERSION { Some(from.int64()?) } else { None };
     let expires_at_ms = expires_at_ms.filter(|at| *at >= 0);
     let mut topic_id = TopicId::NONE;
-    for (tag, bytes) in from.tagged()? {
-        if tag == TOPIC_ID {
-            topic_id = TopicId(uuid::Uuid::from_slice(bytes).map_err(|_| Malformed)?);
+    for (tag, bytes) in from.tagged_fields()? {
+        if tag == TOPIC_ID_TAG {
+            topic_id = TopicId(uuid::Uuid::from_slice(bytes).map_err(|_| MalformedRecordError)?);
         }
     }
     Ok(CommittedOffset { offset, leader_epoch, metadata, committed_at_ms, expires_at_ms, topic_id })
@@ -226,18 +226,18 @@ fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, Malformed> {
 
 fn write_group(value: &GroupMetadata) -> Bytes {
     let mut to = BytesMut::with_capacity(64 + value.members.len() * 128);
-    to.put_i16(GROUP_VALUE);
-    put_string(&mut to, &value.protocol_type);
+    to.put_i16(GROUP_VALUE_VERSION);
+    put_legacy_string(&mut to, &value.protocol_type);
     to.put_i32(value.generation);
-    put_nullable(&mut to, value.protocol.as_deref());
-    put_nullable(&mut to, value.leader.as_deref());
+    put_legacy_nullable_string(&mut to, value.protocol.as_deref());
+    put_legacy_nullable_string(&mut to, value.leader.as_deref());
     to.put_i64(value.state_since_ms.unwrap_or(-1));
     put_count(&mut to, value.members.len());
     for member in &value.members {
-        put_string(&mut to, &member.member);
-        put_nullable(&mut to, member.instance.as_deref());
-        put_string(&mut to, &member.client_id);
-        put_string(&mut to, &member.client_host);
+        put_legacy_string(&mut to, &member.member);
+        put_legacy_nullable_string(&mut to, member.instance.as_deref());
+        put_legacy_string(&mut to, &member.client_id);
+        put_legacy_string(&mut to, &member.client_host);
         to.put_i32(member.rebalance_timeout_ms);
         to.put_i32(member.session_timeout_ms);
         put_count(&mut to, member.subscription.len());
@@ -248,14 +248,14 @@ fn write_group(value: &GroupMetadata) -> Bytes {
     to.freeze()
 }
 
-fn read_group(bytes: &[u8]) -> Result<GroupMetadata, Malformed> {
-    let (version, mut from) = Reader::of_value(bytes, FLEXIBLE_FROM)?;
+fn read_group(bytes: &[u8]) -> Result<GroupMetadata, MalformedRecordError> {
+    let (version, mut from) = FieldReader::for_value(bytes, FLEXIBLE_FROM)?;
     let protocol_type = from.string()?;
     let generation = from.int32()?;
-    let protocol = from.nullable()?;
-    let leader = from.nullable()?;
+    let protocol = from.nullable_string()?;
+    let leader = from.nullable_string()?;
     let state_since_ms = if version >= 2 { Some(from.int64()?).filter(|at| *at >= 0) } else { None };
-    let count = from.count()?.ok_or(Malformed)?;
+    let count = from.array_length()?.ok_or(MalformedRecordError)?;
     // Limits the preallocation, because the count may be wrong.
     let mut members = Vec::with_capacity(count.min(64));
     for _ in 0..count {
@@ -264,14 +264,14 @@ fn read_group(bytes: &[u8]) -> Result<GroupMetadata, Malformed> {
     Ok(GroupMetadata { protocol_type, generation, protocol, leader, state_since_ms, members })
 }
 
-fn read_member(version: i16, from: &mut Reader) -> Result<MemberMetadata, Malformed> {
+fn read_member(version: i16, from: &mut FieldReader) -> Result<MemberMetadata, MalformedRecordError> {
     let member = from.string()?;
-    let instance = if version >= 3 { from.nullable()? } else { None };
+    let instance = if version >= 3 { from.nullable_string()? } else { None };
     let (client_id, client_host) = (from.string()?, from.string()?);
     let rebalance_timeout_ms = if version >= 1 { from.int32()? } else { -1 };
     let session_timeout_ms = from.int32()?;
     let (subscription, assignment) = (from.bytes()?, from.bytes()?);
-    from.tags()?;
+    from.skip_tagged_fields()?;
     Ok(MemberMetadata {
         member,
         instance,
@@ -286,24 +286,24 @@ fn read_member(version: i16, from: &mut Reader) -> Result<MemberMetadata, Malfor
 }
 
 /// The key of a record about a group, or about one part of it: a member, or a regular expression of its subscription.
-pub(in crate::engine::group) fn key_of(kind: i16, group: &str, name: Option<&Arc<str>>) -> Bytes {
+pub(in crate::engine::group) fn encode_key(kind: i16, group: &str, name: Option<&Arc<str>>) -> Bytes {
     let mut to = BytesMut::with_capacity(64);
     to.put_i16(kind);
-    put_string(&mut to, group);
+    put_legacy_string(&mut to, group);
     if let Some(name) = name {
-        put_string(&mut to, name);
+        put_legacy_string(&mut to, name);
     }
     to.freeze()
 }
 
-pub(in crate::engine) fn put_string(to: &mut BytesMut, text: &str) {
+pub(in crate::engine) fn put_legacy_string(to: &mut BytesMut, text: &str) {
     to.put_i16(i16::try_from(text.len()).expect("names come from the wire, where they are as short"));
     to.put_slice(text.as_bytes());
 }
 
-fn put_nullable(to: &mut BytesMut, text: Option<&str>) {
+fn put_legacy_nullable_string(to: &mut BytesMut, text: Option<&str>) {
     match text {
-        Some(text) => put_string(to, text),
+        Some(text) => put_legacy_string(to, text),
         None => to.put_i16(-1),
     }
 }
@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn older_and_later_versions_are_read_and_unknown_kinds_passed_over() {
+    fn older_and_later_versions_are_read_and_unknown_kinds_skipped() {
         let mut value = vec![0, 4, 0, 0, 0, 0, 0, 0, 0, 9, 255, 255, 255, 255, 1];
         value.extend(5_i64.to_be_bytes());
         value.push(0);
@@ -415,14 +415,18 @@ mod tests {
     }
 
     #[test]
-    fn every_cut_is_refused() {
+    fn every_truncation_is_rejected() {
         for record in [offset(None), group()] {
             let (key, value) = (record.key(), record.value().expect("a value"));
             for cut in 0..key.len() {
-                assert_eq!(GroupRecord::read(&key[..cut], Some(&value)), Err(Malformed), "key cut at {cut}");
+                assert_eq!(GroupRecord::read(&key[..cut], Some(&value)), Err(MalformedRecordError), "key cut at {cut}");
             }
             for cut in 0..value.len() {
-                assert_eq!(GroupRecord::read(&key, Some(&value[..cut])), Err(Malformed), "value cut at {cut}");
+                assert_eq!(
+                    GroupRecord::read(&key, Some(&value[..cut])),
+                    Err(MalformedRecordError),
+                    "value cut at {cut}"
+                );
             }
         }
     }

@@ -2,25 +2,25 @@
 //! with their causes. The lag is not here, because the partition leaders have the log end offsets.
 
 use crate::engine::config::ClusterConfig;
-use crate::engine::controller::configs::{consumer_group_timeouts_ms, streams_group_settings};
+use crate::engine::controller::configs::{consumer_group_timeouts, streams_group_settings};
 use crate::engine::controller::image::MetadataImage;
-use crate::engine::group::Groups;
-use crate::engine::group::classic::{CONSUMER, ClassicGroup, GroupState, Rebalance};
-use crate::engine::group::consumer::draft;
-use crate::engine::group::consumer::group::MemberTimer;
-use crate::engine::group::consumer::image::{ConsumerImage, ConsumerState};
+use crate::engine::group::GroupCoordinators;
+use crate::engine::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, GroupState, Rebalance};
+use crate::engine::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState};
 use crate::engine::group::consumer::record::{ConsumerMember, MemberState, Partitions};
+use crate::engine::group::consumer::timers::MemberTimer;
+use crate::engine::group::consumer::update;
 use crate::engine::group::image::Offsets;
-use crate::engine::group::member::Member;
-use crate::engine::group::shard::Shard;
+use crate::engine::group::member::ClassicGroupMember;
+use crate::engine::group::shard::GroupShard;
 use crate::engine::group::share::assignor;
-use crate::engine::group::share::image::ShareImage;
+use crate::engine::group::share::image::ShareGroupImage;
 use crate::engine::group::share::record::ShareMember;
-use crate::engine::group::streams::image::{StreamsImage, StreamsState};
-use crate::engine::group::streams::reconcile::each;
+use crate::engine::group::streams::handlers::task_partitions;
+use crate::engine::group::streams::image::{StreamsGroupImage, StreamsGroupState};
+use crate::engine::group::streams::reconcile::iter_tasks;
 use crate::engine::group::streams::record::{StreamsMember, TaskSet};
-use crate::engine::group::streams::turn::partitions_of;
-use crate::engine::share::settings::share_settings;
+use crate::engine::share::settings::share_group_config;
 use crate::engine::time::Instant;
 use crate::protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use crate::sorted::{SortedSet, Sorting};
@@ -28,9 +28,9 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// The group type of share groups.
-pub const SHARE: &str = "share";
+pub const SHARE_GROUP_TYPE: &str = "share";
 /// The group type of Streams groups.
-pub const STREAMS: &str = "streams";
+pub const STREAMS_GROUP_TYPE: &str = "streams";
 
 /// One member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub struct MemberSnapshot {
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<Arc<str>>,
     pub client_id: Arc<str>,
-    /// Where its client is.
+    /// The host of its client.
     pub host: Arc<str>,
     /// The subscribed topics, sorted, or the regular expression for them; empty unless it is a consumer.
     pub subscribes: Vec<Arc<str>>,
@@ -64,7 +64,8 @@ pub struct MemberProgress {
     pub epoch: i32,
     pub state: MemberState,
     /// Topics and partitions that it has to revoke, and may still use.
-    pub gives_back: Vec<(String, i32)>,
+    #[serde(rename = "gives_back")]
+    pub pending_revocation: Vec<(String, i32)>,
     /// Topics and partitions that it is to have in the end.
     pub target: Vec<(String, i32)>,
     /// It uses the classic protocol.
@@ -74,7 +75,7 @@ pub struct MemberProgress {
 /// The additional state of a consumer group (KIP-848).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsumerSnapshot {
-    pub state: ConsumerState,
+    pub state: ConsumerGroupState,
     /// The number of changes of members, subscriptions and topics.
     pub epoch: i32,
     pub target_epoch: i32,
@@ -108,46 +109,51 @@ pub struct GroupSnapshot {
     pub rebalances: Vec<Rebalance>,
 }
 
-impl Groups {
+impl GroupCoordinators {
     /// The groups that this broker coordinates, by partition; classic ones first.
     pub fn snapshot(&self, metadata: &MetadataImage, config: &ClusterConfig) -> Vec<GroupSnapshot> {
-        let classic = |shard| Shard::groups(shard).map(move |group| snapshot_of(shard, group));
+        let classic = |shard| GroupShard::groups(shard).map(move |group| group_snapshot(shard, group));
         let consumers = |shard| {
-            let groups = Shard::consumer_groups(shard);
-            groups.map(move |(id, group)| snapshot_of_consumers(shard, id, group, metadata, config))
+            let groups = GroupShard::consumer_groups(shard);
+            groups.map(move |(id, group)| consumer_snapshot(shard, id, group, metadata, config))
         };
         let shares = |shard| {
-            let groups = Shard::share_groups(shard);
-            groups.map(move |(id, group)| snapshot_of_shares(shard, id, group, metadata, config))
+            let groups = GroupShard::share_groups(shard);
+            groups.map(move |(id, group)| share_snapshot(shard, id, group, metadata, config))
         };
         let streams = |shard| {
-            let groups = Shard::streams_groups(shard);
-            groups.map(move |(id, group)| snapshot_of_streams(shard, id, group, metadata, config))
+            let groups = GroupShard::streams_groups(shard);
+            groups.map(move |(id, group)| streams_snapshot(shard, id, group, metadata, config))
         };
         let modern = |shard| consumers(shard).chain(shares(shard)).chain(streams(shard));
         self.shards().flat_map(|shard| classic(shard).chain(modern(shard))).collect()
     }
 
     /// The snapshot of one group.
-    pub fn snapshot_of(&self, name: &str, metadata: &MetadataImage, config: &ClusterConfig) -> Option<GroupSnapshot> {
+    pub fn group_snapshot(
+        &self,
+        name: &str,
+        metadata: &MetadataImage,
+        config: &ClusterConfig,
+    ) -> Option<GroupSnapshot> {
         self.shards().find_map(|shard| match shard.group(name) {
-            Some(group) => Some(snapshot_of(shard, group)),
+            Some(group) => Some(group_snapshot(shard, group)),
             None => {
                 let (image, id) = (shard.committed().group(name)?, Arc::from(name));
                 if image.share.exists() {
-                    return Some(snapshot_of_shares(shard, &id, &image.share, metadata, config));
+                    return Some(share_snapshot(shard, &id, &image.share, metadata, config));
                 }
                 if image.streams.exists() {
-                    return Some(snapshot_of_streams(shard, &id, &image.streams, metadata, config));
+                    return Some(streams_snapshot(shard, &id, &image.streams, metadata, config));
                 }
-                image.consumer.exists().then(|| snapshot_of_consumers(shard, &id, &image.consumer, metadata, config))
+                image.consumer.exists().then(|| consumer_snapshot(shard, &id, &image.consumer, metadata, config))
             }
         })
     }
 }
 
 /// Partitions with their topics' names.
-fn named(metadata: &MetadataImage, partitions: &Partitions) -> Vec<(String, i32)> {
+fn with_topic_names(metadata: &MetadataImage, partitions: &Partitions) -> Vec<(String, i32)> {
     let mut all = Vec::new();
     for (topic, numbers) in partitions {
         let Some(topic) = metadata.topics.get(topic) else { continue };
@@ -156,18 +162,18 @@ fn named(metadata: &MetadataImage, partitions: &Partitions) -> Vec<(String, i32)
     all
 }
 
-fn snapshot_of_shares(
-    shard: &Shard,
+fn share_snapshot(
+    shard: &GroupShard,
     id: &Arc<str>,
-    group: &ShareImage,
+    group: &ShareGroupImage,
     metadata: &MetadataImage,
     config: &ClusterConfig,
 ) -> GroupSnapshot {
     let timers = shard.share_timers(id);
-    let session_timeout_ms = share_settings(metadata, config, id).session_timeout_ms;
+    let session_timeout_ms = share_group_config(metadata, config, id).session_timeout_ms;
     let member = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
         let current = group.current(id);
-        let owns = named(metadata, &current.assigned);
+        let owns = with_topic_names(metadata, &current.assigned);
         MemberSnapshot {
             tasks: Vec::new(),
             member: Arc::clone(id),
@@ -176,12 +182,12 @@ fn snapshot_of_shares(
             host: Arc::clone(&member.client_host),
             subscribes: member.topics.iter().cloned().collect(),
             rebalance_timeout_ms: 0,
-            expires_at: timers.and_then(|timers| timers.time_of(id, MemberTimer::Session)),
+            expires_at: timers.and_then(|timers| timers.deadline(id, MemberTimer::Session)),
             session_timeout_ms,
             progress: Some(MemberProgress {
                 epoch: current.epoch,
                 state: MemberState::Stable,
-                gives_back: Vec::new(),
+                pending_revocation: Vec::new(),
                 target: owns.clone(),
                 is_classic: false,
             }),
@@ -189,33 +195,33 @@ fn snapshot_of_shares(
         }
     };
     let members: Vec<MemberSnapshot> = group.members().map(member).collect();
-    let has_begun = |rebalance: &&Rebalance| rebalance.generation < group.epoch();
+    let is_committed = |rebalance: &&Rebalance| rebalance.generation < group.epoch();
     GroupSnapshot {
         group: Arc::clone(id),
         partition: shard.id().partition,
         state: if members.is_empty() { GroupState::Empty } else { GroupState::Stable },
         state_ends_at: None,
         consumer: None,
-        protocol_type: Some(Arc::from(SHARE)),
-        protocol: Some(Arc::from(assignor::NAME)),
+        protocol_type: Some(Arc::from(SHARE_GROUP_TYPE)),
+        protocol: Some(Arc::from(assignor::ASSIGNOR_NAME)),
         generation: group.epoch(),
         leader: None,
         members,
         offsets: Offsets::default(),
-        rebalances: timers.into_iter().flat_map(|timers| timers.rebalances()).filter(has_begun).cloned().collect(),
+        rebalances: timers.into_iter().flat_map(|timers| timers.rebalances()).filter(is_committed).cloned().collect(),
     }
 }
 
-fn snapshot_of_consumers(
-    shard: &Shard,
+fn consumer_snapshot(
+    shard: &GroupShard,
     id: &Arc<str>,
-    group: &ConsumerImage,
+    group: &ConsumerGroupImage,
     metadata: &MetadataImage,
     config: &ClusterConfig,
 ) -> GroupSnapshot {
-    let named = |partitions: &Partitions| named(metadata, partitions);
+    let with_topic_names = |partitions: &Partitions| with_topic_names(metadata, partitions);
     let timers = shard.consumer_timers(id);
-    let timeouts = consumer_group_timeouts_ms(metadata, config, id);
+    let timeouts = consumer_group_timeouts(metadata, config, id);
     let classic_timeout_ms = |member: &ConsumerMember| u64::try_from(member.classic.as_ref()?.session_timeout_ms).ok();
     let member = |(id, member): (&Arc<str>, &Arc<ConsumerMember>)| {
         let current = group.current(id);
@@ -226,14 +232,14 @@ fn snapshot_of_consumers(
             host: Arc::clone(&member.client_host),
             subscribes: member.topics.iter().chain(&member.regex).cloned().collect(),
             rebalance_timeout_ms: u64::try_from(member.rebalance_timeout_ms).unwrap_or(0),
-            expires_at: timers.and_then(|timers| timers.time_of(id, MemberTimer::Session)),
+            expires_at: timers.and_then(|timers| timers.deadline(id, MemberTimer::Session)),
             session_timeout_ms: classic_timeout_ms(member).unwrap_or(timeouts.session_timeout_ms),
-            owns: named(&current.assigned),
+            owns: with_topic_names(&current.assigned),
             progress: Some(MemberProgress {
                 epoch: current.epoch,
                 state: current.state,
-                gives_back: named(&current.pending_revocation),
-                target: named(&group.target(id)),
+                pending_revocation: with_topic_names(&current.pending_revocation),
+                target: with_topic_names(&group.target(id)),
                 is_classic: member.classic.is_some(),
             }),
             tasks: Vec::new(),
@@ -241,46 +247,49 @@ fn snapshot_of_consumers(
     };
     let state = group.state();
     // An uncommitted rebalance would look like the cause of the previous state.
-    let has_begun = |rebalance: &&Rebalance| rebalance.generation < group.epoch();
+    let is_committed = |rebalance: &&Rebalance| rebalance.generation < group.epoch();
     GroupSnapshot {
         group: Arc::clone(id),
         partition: shard.id().partition,
         state: match state {
-            ConsumerState::Empty => GroupState::Empty,
-            ConsumerState::Assigning => GroupState::PreparingRebalance,
-            ConsumerState::Reconciling => GroupState::CompletingRebalance,
-            ConsumerState::Stable => GroupState::Stable,
+            ConsumerGroupState::Empty => GroupState::Empty,
+            ConsumerGroupState::Assigning => GroupState::PreparingRebalance,
+            ConsumerGroupState::Reconciling => GroupState::CompletingRebalance,
+            ConsumerGroupState::Stable => GroupState::Stable,
         },
         state_ends_at: None,
         consumer: Some(ConsumerSnapshot { state, epoch: group.epoch(), target_epoch: group.target_epoch() }),
-        protocol_type: Some(Arc::from(CONSUMER)),
-        protocol: Some(Arc::from(draft::assignor(group, config).name())),
+        protocol_type: Some(Arc::from(CONSUMER_PROTOCOL_TYPE)),
+        protocol: Some(Arc::from(update::select_assignor(group, config).name())),
         generation: group.epoch(),
         leader: None,
         members: group.members().map(member).collect(),
         offsets: shard.committed().group(id).map(|image| image.offsets.clone()).unwrap_or_default(),
-        rebalances: timers.into_iter().flat_map(|timers| timers.rebalances()).filter(has_begun).cloned().collect(),
+        rebalances: timers.into_iter().flat_map(|timers| timers.rebalances()).filter(is_committed).cloned().collect(),
     }
 }
 
-fn snapshot_of_streams(
-    shard: &Shard,
+fn streams_snapshot(
+    shard: &GroupShard,
     id: &Arc<str>,
-    group: &StreamsImage,
+    group: &StreamsGroupImage,
     metadata: &MetadataImage,
     config: &ClusterConfig,
 ) -> GroupSnapshot {
     let count = |topic: &str| i32::try_from(metadata.topic_by_name(topic)?.partitions.len()).ok();
     let read = |tasks: &TaskSet| {
-        let partitions = partitions_of(group, count, [&tasks.active]);
+        let partitions = task_partitions(group, count, [&tasks.active]);
         let of = |(topic, numbers): (Arc<str>, SortedSet<i32>)| {
             numbers.into_iter().map(|number| (topic.to_string(), number)).collect::<Vec<_>>()
         };
         partitions.into_iter().flat_map(of).collect::<Vec<_>>()
     };
-    let named = |tasks: &TaskSet| {
+    let task_names = |tasks: &TaskSet| {
         let roles = [(&tasks.active, ""), (&tasks.standby, " standby"), (&tasks.warmup, " warm-up")];
-        roles.into_iter().flat_map(|(tasks, role)| each(tasks).map(move |(id, n)| format!("{id}_{n}{role}"))).collect()
+        roles
+            .into_iter()
+            .flat_map(|(tasks, role)| iter_tasks(tasks).map(move |(id, n)| format!("{id}_{n}{role}")))
+            .collect()
     };
     let timers = shard.streams_timers(id);
     let timeouts = streams_group_settings(metadata, config, id).timeouts;
@@ -296,24 +305,26 @@ fn snapshot_of_streams(
             host: Arc::clone(&member.client_host),
             subscribes: topics.clone(),
             rebalance_timeout_ms: u64::try_from(member.rebalance_timeout_ms).unwrap_or(0),
-            expires_at: timers.and_then(|timers| timers.time_of(id, MemberTimer::Session)),
+            expires_at: timers.and_then(|timers| timers.deadline(id, MemberTimer::Session)),
             session_timeout_ms: timeouts.session_timeout_ms,
             owns: read(&current.assigned),
-            tasks: named(&current.assigned),
+            tasks: task_names(&current.assigned),
             progress: Some(MemberProgress {
                 epoch: current.epoch,
                 state: current.state,
-                gives_back: read(&current.pending_revocation),
+                pending_revocation: read(&current.pending_revocation),
                 target: read(&group.target(id)),
                 is_classic: false,
             }),
         }
     };
     let (state, nearest) = match group.state() {
-        StreamsState::Empty => (ConsumerState::Empty, GroupState::Empty),
-        StreamsState::NotReady | StreamsState::Assigning => (ConsumerState::Assigning, GroupState::PreparingRebalance),
-        StreamsState::Reconciling => (ConsumerState::Reconciling, GroupState::CompletingRebalance),
-        StreamsState::Stable => (ConsumerState::Stable, GroupState::Stable),
+        StreamsGroupState::Empty => (ConsumerGroupState::Empty, GroupState::Empty),
+        StreamsGroupState::NotReady | StreamsGroupState::Assigning => {
+            (ConsumerGroupState::Assigning, GroupState::PreparingRebalance)
+        }
+        StreamsGroupState::Reconciling => (ConsumerGroupState::Reconciling, GroupState::CompletingRebalance),
+        StreamsGroupState::Stable => (ConsumerGroupState::Stable, GroupState::Stable),
     };
     GroupSnapshot {
         group: Arc::clone(id),
@@ -321,7 +332,7 @@ fn snapshot_of_streams(
         state: nearest,
         state_ends_at: None,
         consumer: Some(ConsumerSnapshot { state, epoch: group.epoch(), target_epoch: group.target_epoch() }),
-        protocol_type: Some(Arc::from(STREAMS)),
+        protocol_type: Some(Arc::from(STREAMS_GROUP_TYPE)),
         protocol: Some(Arc::from("sticky")),
         generation: group.epoch(),
         leader: None,
@@ -332,21 +343,22 @@ fn snapshot_of_streams(
 }
 
 /// The topics that a consumer named under the protocol that it likes best.
-fn subscribes(member: &Member) -> Vec<Arc<str>> {
-    let told = member.protocols.first().and_then(|(_, told)| decode_subscription(told.clone()));
-    let mut topics: Vec<Arc<str>> = told.into_iter().flat_map(|told| told.topics).map(Arc::from).collect();
+fn subscribed_topics(member: &ClassicGroupMember) -> Vec<Arc<str>> {
+    let subscription = member.protocols.first().and_then(|(_, subscription)| decode_subscription(subscription.clone()));
+    let mut topics: Vec<Arc<str>> =
+        subscription.into_iter().flat_map(|subscription| subscription.topics).map(Arc::from).collect();
     topics.order();
     topics
 }
 
-fn snapshot_of(shard: &Shard, group: &ClassicGroup) -> GroupSnapshot {
-    let is_consumers = group.protocol_type().is_some_and(|kind| **kind == *CONSUMER);
-    let member = |member: &Member| MemberSnapshot {
+fn group_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
+    let is_consumers = group.protocol_type().is_some_and(|kind| **kind == *CONSUMER_PROTOCOL_TYPE);
+    let member = |member: &ClassicGroupMember| MemberSnapshot {
         member: Arc::clone(&member.id),
         instance: member.instance.clone(),
         client_id: Arc::clone(&member.client_id),
         host: Arc::clone(&member.client_host),
-        subscribes: if is_consumers { subscribes(member) } else { Vec::new() },
+        subscribes: if is_consumers { subscribed_topics(member) } else { Vec::new() },
         rebalance_timeout_ms: member.rebalance_timeout_ms,
         expires_at: member.expires_at.filter(|_| !member.is_waiting()),
         session_timeout_ms: member.session_timeout_ms,

@@ -60,17 +60,17 @@ impl EpochCache {
     /// The epoch in which an offset was written, or would be if the log ends there.
     pub(super) fn epoch_at(&self, offset: i64) -> Option<i32> {
         let after = self.entries.partition_point(|entry| entry.start_offset <= offset);
-        after.checked_sub(1).map(|place| self.entries[place].epoch)
+        after.checked_sub(1).map(|index| self.entries[index].epoch)
     }
 
     /// The largest epoch that is not above the requested one, and its end offset (`LeaderEpochFileCache.endOffsetFor`).
     /// An epoch older than all known ones ends where the oldest of them starts; a newer one is unknown.
-    pub(super) fn end_of(&self, epoch: i32, log_end: i64) -> EpochEnd {
+    pub(super) fn end_offset_for(&self, epoch: i32, log_end: i64) -> EpochEnd {
         if epoch < 0 {
             return UNKNOWN_EPOCH_END;
         }
         let higher = self.entries.partition_point(|entry| entry.epoch <= epoch);
-        let floor = higher.checked_sub(1).map(|place| self.entries[place].epoch);
+        let floor = higher.checked_sub(1).map(|index| self.entries[index].epoch);
         match (floor, self.entries.get(higher)) {
             (Some(latest), None) if latest == epoch => EpochEnd { epoch, end_offset: log_end },
             (_, None) => UNKNOWN_EPOCH_END,
@@ -166,7 +166,7 @@ mod tests {
     fn the_end_of_an_epoch_is_the_start_of_the_next_known_one() {
         let epochs = cache(&[(2, 5), (4, 10), (7, 30)]);
         let end = |epoch| {
-            let end = epochs.end_of(epoch, 40);
+            let end = epochs.end_offset_for(epoch, 40);
             (end.epoch, end.end_offset)
         };
         assert_eq!(end(7), (7, 40), "the latest ends with the log");
@@ -175,7 +175,7 @@ mod tests {
         assert_eq!(end(6), (4, 30), "the largest epoch not above (KIP-279)");
         assert_eq!(end(1), (1, 5), "older than all known");
         assert_eq!(end(-1), (-1, -1));
-        assert_eq!(EpochCache::default().end_of(0, 0), UNKNOWN_EPOCH_END);
+        assert_eq!(EpochCache::default().end_offset_for(0, 0), UNKNOWN_EPOCH_END);
     }
 
     #[test]
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn it_reads_what_it_wrote_and_refuses_anything_else() {
+    fn decoding_round_trips_and_rejects_invalid_bytes() {
         let epochs = cache(&[(2, 0), (4, 10)]);
         let bytes = epochs.encode();
         assert_eq!(EpochCache::decode(bytes.clone()), Some(epochs));

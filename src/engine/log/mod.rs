@@ -23,9 +23,9 @@ mod model_tests;
 #[cfg(test)]
 mod testing;
 
-pub use append::{AppendError, Appended, RecordError};
-pub use cleaner::{Cleaned, Cleaning, LogToClean, Progress};
+pub use append::{AppendError, LogAppendInfo, RecordError};
+pub use cleaner::{CleanerStats, CleaningPass, CleaningProgress, LogToClean};
 pub use partition_log::PartitionLog;
-pub use producer_state::{ProducerSummary, end_of_transaction};
-pub use read::OffsetAtTime;
+pub use producer_state::{ProducerSummary, is_commit_marker};
+pub use read::TimestampAndOffset;
 pub use transactions::AbortedTransaction;

@@ -1,8 +1,8 @@
 //! Compares a log with a model that stores only the batches, and reads all of them for every query.
 
 use crate::engine::config::TopicConfig;
-use crate::engine::log::testing::{OneLog, idempotent, marker, plain, transactional};
-use crate::engine::testing::tried;
+use crate::engine::log::testing::{TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
+use crate::engine::testing::proptest_cases;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::EpochEnd;
 use crate::sorted::LargeMap;
@@ -20,7 +20,7 @@ enum Step {
         in_transaction: bool,
     },
     /// Repeats a producer's earlier batch.
-    Again {
+    Duplicate {
         producer: i64,
         back: usize,
     },
@@ -35,17 +35,17 @@ enum Step {
     BeginEpoch,
     /// As a percentage of the log.
     Truncate {
-        part: i64,
+        percent: i64,
     },
     Trim {
-        part: i64,
+        percent: i64,
     },
     Checkpoint,
     /// Persists all writes so far.
     Persist,
     /// A power loss that keeps persisted writes and a part of the others.
-    Lose {
-        part: usize,
+    PowerLoss {
+        percent: usize,
     },
 }
 
@@ -55,15 +55,15 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         3 => (1..4_usize).prop_map(|records| Step::Plain { records }),
         8 => (producer.clone(), 1..4_usize, any::<bool>())
             .prop_map(|(producer, records, in_transaction)| Step::Next { producer, records, in_transaction }),
-        4 => (producer.clone(), 0..8_usize).prop_map(|(producer, back)| Step::Again { producer, back }),
+        4 => (producer.clone(), 0..8_usize).prop_map(|(producer, back)| Step::Duplicate { producer, back }),
         1 => producer.clone().prop_map(|producer| Step::Gap { producer }),
         3 => (producer, any::<bool>()).prop_map(|(producer, commits)| Step::Marker { producer, commits }),
         1 => Just(Step::BeginEpoch),
-        2 => (30..100_i64).prop_map(|part| Step::Truncate { part }),
-        1 => (0..40_i64).prop_map(|part| Step::Trim { part }),
+        2 => (30..100_i64).prop_map(|percent| Step::Truncate { percent }),
+        1 => (0..40_i64).prop_map(|percent| Step::Trim { percent }),
         1 => Just(Step::Checkpoint),
         2 => Just(Step::Persist),
-        1 => (0..100_usize).prop_map(|part| Step::Lose { part }),
+        1 => (0..100_usize).prop_map(|percent| Step::PowerLoss { percent }),
     ];
     prop::collection::vec(step, 1..60)
 }
@@ -110,9 +110,10 @@ impl Model {
     }
 
     fn truncate(&mut self, end: i64) {
-        let gone = self.batches.iter().position(|(header, _)| header.next_offset() > end).unwrap_or(self.batches.len());
-        let base = self.batches.get(gone).map_or(end, |(header, _)| header.base_offset);
-        self.batches.truncate(gone);
+        let first_removed =
+            self.batches.iter().position(|(header, _)| header.next_offset() > end).unwrap_or(self.batches.len());
+        let base = self.batches.get(first_removed).map_or(end, |(header, _)| header.base_offset);
+        self.batches.truncate(first_removed);
         self.end = end.min(base).max(self.start);
     }
 
@@ -160,8 +161,8 @@ impl Model {
     }
 }
 
-struct Run {
-    one: OneLog,
+struct ModelRun {
+    one: TestLog,
     model: Model,
     epoch: i32,
     /// The state of the log after each number of writes, for a power loss.
@@ -171,17 +172,20 @@ struct Run {
     trimmed: bool,
 }
 
-impl Run {
-    fn new() -> Run {
-        let one = OneLog::with(TopicConfig { segment_bytes: 600, ..TopicConfig::default() });
+impl ModelRun {
+    fn new() -> ModelRun {
+        let one = TestLog::with_config(TopicConfig { segment_bytes: 600, ..TopicConfig::default() });
         let ops = one.harness.store.ops().len();
         let history = vec![(ops, Model::default())];
-        Run { one, model: Model::default(), epoch: 1, history, persisted_ops: ops, trimmed: false }
+        ModelRun { one, model: Model::default(), epoch: 1, history, persisted_ops: ops, trimmed: false }
     }
 
-    fn client(&mut self, batch: crate::protocol::batch::Batch) -> Result<crate::engine::log::Appended, ()> {
+    fn append_from_client(
+        &mut self,
+        batch: crate::protocol::batch::Batch,
+    ) -> Result<crate::engine::log::LogAppendInfo, ()> {
         let result = self.one.append(self.epoch, batch).map_err(|_| ())?;
-        if !result.duplicate {
+        if !result.is_duplicate {
             let stored = self.one.batches().last().expect("stored").header;
             assert_eq!(stored.base_offset, self.model.end);
             self.model.push(stored, false);
@@ -191,21 +195,21 @@ impl Run {
 
     fn apply(&mut self, step: &Step) {
         match *step {
-            Step::Plain { records } => _ = self.client(plain(records)).expect("no rule forbids it"),
+            Step::Plain { records } => _ = self.append_from_client(plain_batch(records)).expect("no rule forbids it"),
             Step::Next { producer, records, in_transaction } => {
                 let known = self.model.producer(producer);
                 let sequence = self.model.next_sequence(producer);
                 let batch = match in_transaction || known.transaction.is_some() {
-                    true => transactional(producer, 0, sequence, records),
-                    false => idempotent(producer, 0, sequence, records),
+                    true => transactional_batch(producer, 0, sequence, records),
+                    false => idempotent_batch(producer, 0, sequence, records),
                 };
-                assert!(!self.client(batch).expect("the next in order").duplicate);
+                assert!(!self.append_from_client(batch).expect("the next in order").is_duplicate);
             }
-            Step::Again { producer, back } => self.again(producer, back),
+            Step::Duplicate { producer, back } => self.append_duplicate(producer, back),
             Step::Gap { producer } => {
                 if !self.model.producer(producer).batches.is_empty() {
                     let sequence = self.model.next_sequence(producer) + 1;
-                    self.client(transactional(producer, 0, sequence, 1)).expect_err("a gap");
+                    self.append_from_client(transactional_batch(producer, 0, sequence, 1)).expect_err("a gap");
                 }
             }
             Step::Marker { producer, commits } => {
@@ -218,14 +222,14 @@ impl Run {
                 self.one.harness.step(|cx| log.begin_epoch(cx, epoch));
                 assert_eq!(self.one.log.last_epoch(), Some(epoch));
             }
-            Step::Truncate { part } => {
-                let end = self.model.start + (self.model.end - self.model.start) * part / 100;
+            Step::Truncate { percent } => {
+                let end = self.model.start + (self.model.end - self.model.start) * percent / 100;
                 assert_eq!(self.one.truncate(end), end < self.model.end);
                 self.model.truncate(end);
                 self.epoch += 1;
             }
-            Step::Trim { part } => {
-                let start = self.model.start + (self.model.end - self.model.start) * part / 100;
+            Step::Trim { percent } => {
+                let start = self.model.start + (self.model.end - self.model.start) * percent / 100;
                 self.trimmed |= self.one.trim(start);
                 self.model.start = start;
             }
@@ -239,19 +243,19 @@ impl Run {
                 self.one.log.on_persisted(seq);
                 assert_eq!(self.one.log.persisted_end(), self.model.end);
             }
-            Step::Lose { part } => self.lose(part),
+            Step::PowerLoss { percent } => self.power_loss(percent),
         }
         self.history.push((self.one.harness.store.ops().len(), self.model.clone()));
     }
 
-    fn again(&mut self, producer: i64, back: usize) {
+    fn append_duplicate(&mut self, producer: i64, back: usize) {
         let known = self.model.producer(producer);
-        let Some(place) = known.batches.len().checked_sub(back + 1) else { return };
-        let (sequence, records, offset) = known.batches[place];
-        let batch = idempotent(producer, 0, sequence, usize::try_from(records).expect("positive"));
-        match self.client(batch) {
+        let Some(index) = known.batches.len().checked_sub(back + 1) else { return };
+        let (sequence, records, offset) = known.batches[index];
+        let batch = idempotent_batch(producer, 0, sequence, usize::try_from(records).expect("positive"));
+        match self.append_from_client(batch) {
             Ok(appended) => {
-                assert!(appended.duplicate && back < 5, "{back} back");
+                assert!(appended.is_duplicate && back < 5, "{back} back");
                 assert_eq!((appended.first_offset, appended.last_offset), (offset, offset + i64::from(records) - 1));
             }
             Err(()) => assert!(back >= 5, "{back} back"),
@@ -259,12 +263,12 @@ impl Run {
     }
 
     /// Restores the state after some step that follows the last persisted one, and keeps a part of the next step.
-    fn lose(&mut self, part: usize) {
+    fn power_loss(&mut self, percent: usize) {
         let total = self.one.harness.store.ops().len();
-        let ops = self.persisted_ops + (total - self.persisted_ops) * part / 100;
+        let ops = self.persisted_ops + (total - self.persisted_ops) * percent / 100;
         let log_end_before = self.one.log.persisted_end();
-        let place = self.history.partition_point(|(at, _)| *at <= ops) - 1;
-        let (at, model) = self.history[place].clone();
+        let index = self.history.partition_point(|(at, _)| *at <= ops) - 1;
+        let (at, model) = self.history[index].clone();
         // Only cuts between steps; `recovery/tests.rs` tests cuts within one.
         let exact = if self.trimmed { total } else { at };
         if exact < self.persisted_ops {
@@ -273,8 +277,8 @@ impl Run {
         if exact != total {
             self.model = model;
         }
-        self.one.lose_all_but(exact);
-        self.history.truncate(place + 1);
+        self.one.power_loss_after(exact);
+        self.history.truncate(index + 1);
         self.history.push((exact, self.model.clone()));
         self.persisted_ops = exact;
         assert!(self.one.log.end_offset() >= log_end_before.min(self.model.end));
@@ -325,11 +329,11 @@ impl Run {
 }
 
 proptest! {
-    #![proptest_config(tried(200))]
+    #![proptest_config(proptest_cases(200))]
 
     #[test]
     fn the_log_agrees_with_its_model(steps in steps()) {
-        let mut run = Run::new();
+        let mut run = ModelRun::new();
         for step in &steps {
             if run.trimmed && matches!(step, Step::Truncate { .. }) {
                 // Truncates to before the only checkpoint with the producers from below the log start offset.

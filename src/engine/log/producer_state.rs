@@ -7,8 +7,8 @@
 //!
 //! Not here: whether a producer may write (`txn/`), and the records in batches, except those of markers.
 
-use crate::engine::log::transactions::{AbortedTransaction, Transactions, put_count, take_count};
-use crate::engine::observe::ProducerInside;
+use crate::engine::log::transactions::{AbortedTransaction, TransactionIndex, put_count, read_count};
+use crate::engine::observe::ProducerDetail;
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::records;
@@ -18,20 +18,20 @@ use serde::{Deserialize, Serialize};
 
 /// The number of remembered batches per producer (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`), which is the maximum in
 /// flight.
-const KEPT_BATCHES: usize = 5;
+const BATCHES_TO_RETAIN: usize = 5;
 const BATCH_SIZE: usize = 24;
 const ENTRY_SIZE: usize = 34;
 
 /// A remembered batch of a producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct KeptBatch {
+pub(super) struct BatchMetadata {
     pub(super) last_sequence: i32,
     pub(super) last_offset: i64,
     pub(super) offset_delta: i32,
     pub(super) timestamp: i64,
 }
 
-impl KeptBatch {
+impl BatchMetadata {
     /// The sequence number of its first record; numbers wrap from the maximum to zero.
     fn first_sequence(&self) -> i32 {
         let first = i64::from(self.last_sequence) - i64::from(self.offset_delta);
@@ -46,17 +46,17 @@ impl KeptBatch {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Producer {
+struct ProducerEntry {
     epoch: i16,
-    batches: Vec<KeptBatch>,
+    batches: Vec<BatchMetadata>,
     last_timestamp: i64,
     coordinator_epoch: i32,
     transaction_first_offset: Option<i64>,
 }
 
-impl Producer {
-    fn new(epoch: i16) -> Producer {
-        Producer {
+impl ProducerEntry {
+    fn new(epoch: i16) -> ProducerEntry {
+        ProducerEntry {
             epoch,
             batches: Vec::new(),
             last_timestamp: -1,
@@ -65,7 +65,7 @@ impl Producer {
         }
     }
 
-    fn enter_epoch(&mut self, epoch: i16) {
+    fn update_epoch(&mut self, epoch: i16) {
         if self.epoch != epoch {
             self.epoch = epoch;
             self.batches.clear();
@@ -76,7 +76,7 @@ impl Producer {
         self.batches.last().map_or(-1, |batch| batch.last_sequence)
     }
 
-    fn is_next(&self, sequence: i32) -> bool {
+    fn is_next_sequence(&self, sequence: i32) -> bool {
         let last = self.last_sequence();
         i64::from(sequence) == i64::from(last) + 1 || (sequence == 0 && last == i32::MAX)
     }
@@ -99,57 +99,57 @@ pub struct ProducerSummary {
 
 impl ProducerSummary {
     /// The first offset of its open transaction, if it has one.
-    pub fn open_since(&self) -> Option<i64> {
+    pub fn open_transaction_offset(&self) -> Option<i64> {
         (self.transaction_start_offset >= 0).then_some(self.transaction_start_offset)
     }
 }
 
 /// Why a producer's batch is rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Refusal {
+pub(super) struct ProducerStateError {
     pub(super) code: ErrorCode,
     pub(super) message: String,
 }
 
 /// The content of a transaction marker (`EndTransactionMarker`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Marker {
-    commits: bool,
+pub(super) struct EndTxnMarker {
+    is_commit: bool,
     coordinator_epoch: i32,
 }
 
-impl Marker {
+impl EndTxnMarker {
     /// Whether a batch contains a transaction marker.
-    pub(super) fn is_in(header: &BatchHeader) -> bool {
+    pub(super) fn is_marker_batch(header: &BatchHeader) -> bool {
         header.is_control() && header.is_transactional() && header.has_producer()
     }
 
     /// The transaction marker in a batch; `None` if there is no known one.
-    pub(super) fn of(batch: &Batch) -> Option<Marker> {
-        if !Marker::is_in(&batch.header) {
+    pub(super) fn from_batch(batch: &Batch) -> Option<EndTxnMarker> {
+        if !EndTxnMarker::is_marker_batch(&batch.header) {
             return None;
         }
         let record = records::decode(batch).ok()?.into_iter().next()?;
         let (mut key, mut value) = (record.key?, record.value?);
         key.try_get_i16().ok()?;
-        let commits = match key.try_get_i16().ok()? {
+        let is_commit = match key.try_get_i16().ok()? {
             0 => false,
             1 => true,
             _ => return None,
         };
         value.try_get_i16().ok()?;
-        Some(Marker { commits, coordinator_epoch: value.try_get_i32().ok()? })
+        Some(EndTxnMarker { is_commit, coordinator_epoch: value.try_get_i32().ok()? })
     }
 }
 
 /// Whether a batch's transaction marker commits; `None` if there is none.
-pub fn end_of_transaction(batch: &Batch) -> Option<bool> {
-    Marker::of(batch).map(|marker| marker.commits)
+pub fn is_commit_marker(batch: &Batch) -> Option<bool> {
+    EndTxnMarker::from_batch(batch).map(|marker| marker.is_commit)
 }
 
-/// A marker of which only the header was applied; [`ProducerState::resolve`] adds its content.
+/// A marker of which only the header was applied; [`ProducerState::resolve_marker`] adds its content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct SeenMarker {
+pub(super) struct UnresolvedMarker {
     pub(super) offset: i64,
     producer_id: i64,
     /// First offset of the transaction, and the last stable offset after it; `None` if none was open.
@@ -160,8 +160,8 @@ pub(super) struct SeenMarker {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct ProducerState {
     // Boxed, because a map's node allocates eleven entries at once, and most logs have one or two producers.
-    producers: LargeMap<i64, Box<Producer>>,
-    pub(super) transactions: Transactions,
+    producers: LargeMap<i64, Box<ProducerEntry>>,
+    pub(super) transactions: TransactionIndex,
 }
 
 impl ProducerState {
@@ -175,13 +175,13 @@ impl ProducerState {
     }
 
     /// The batch that this one repeats, if it is one of the last five: same epoch, same first and last sequence number.
-    pub(super) fn duplicate_of(&self, header: &BatchHeader) -> Option<KeptBatch> {
+    pub(super) fn find_duplicate(&self, header: &BatchHeader) -> Option<BatchMetadata> {
         let producer = self.producers.get(&header.producer_id)?;
         if producer.epoch != header.producer_epoch {
             return None;
         }
         let (first, last) = (header.base_sequence, header.last_sequence());
-        producer.batches.iter().find(|kept| kept.last_sequence == last && kept.first_sequence() == first).copied()
+        producer.batches.iter().find(|batch| batch.last_sequence == last && batch.first_sequence() == first).copied()
     }
 
     /// The offset of a producer's last record.
@@ -193,7 +193,7 @@ impl ProducerState {
     /// there is none, the last marker of the current epoch (`Cleaner.isBatchLastRecordOfProducer`). Uncommitted batches
     /// can be truncated, and the state is then rebuilt from the log. So only committed batches replace earlier ones.
     /// (Kafka reads a snapshot of the state instead.)
-    pub(super) fn is_last_of(&self, header: &BatchHeader, committed: i64) -> bool {
+    pub(super) fn is_last_batch_of_producer(&self, header: &BatchHeader, committed: i64) -> bool {
         let Some(producer) = self.producers.get(&header.producer_id).filter(|_| header.has_producer()) else {
             return false;
         };
@@ -214,17 +214,17 @@ impl ProducerState {
     }
 
     /// Checks a producer's batch. Sequence numbers are checked for clients only (`AppendOrigin.CLIENT`).
-    pub(super) fn check(&self, header: &BatchHeader, from_client: bool) -> Result<(), Refusal> {
-        let refuse = |code, message: String| Err(Refusal { code, message });
+    pub(super) fn check(&self, header: &BatchHeader, from_client: bool) -> Result<(), ProducerStateError> {
+        let reject = |code, message: String| Err(ProducerStateError { code, message });
         let Some(producer) = self.producers.get(&header.producer_id) else { return Ok(()) };
         let (id, epoch) = (header.producer_id, header.producer_epoch);
         if epoch < producer.epoch {
             let message = format!("producer {id} writes in epoch {epoch}, and is in epoch {} already", producer.epoch);
-            return refuse(ErrorCode::InvalidProducerEpoch, message);
+            return reject(ErrorCode::InvalidProducerEpoch, message);
         }
         if producer.transaction_first_offset.is_some() && !header.is_transactional() {
             let message = format!("producer {id} has a transaction open and writes outside of it");
-            return refuse(ErrorCode::InvalidTxnState, message);
+            return reject(ErrorCode::InvalidTxnState, message);
         }
         if !from_client || header.is_control() {
             return Ok(());
@@ -233,20 +233,20 @@ impl ProducerState {
         if epoch > producer.epoch {
             if sequence != 0 {
                 let message = format!("producer {id} begins epoch {epoch} with sequence number {sequence} and not 0");
-                return refuse(ErrorCode::OutOfOrderSequenceNumber, message);
+                return reject(ErrorCode::OutOfOrderSequenceNumber, message);
             }
-        } else if !producer.is_next(sequence) {
+        } else if !producer.is_next_sequence(sequence) {
             let last = producer.last_sequence();
             let message = format!("producer {id} sends sequence number {sequence} after {last}");
-            return refuse(ErrorCode::OutOfOrderSequenceNumber, message);
+            return reject(ErrorCode::OutOfOrderSequenceNumber, message);
         }
         Ok(())
     }
 
     /// Checks that a coordinator may write a marker, because it was not replaced.
-    pub(super) fn check_marker(&self, header: &BatchHeader, marker: Marker) -> Result<(), Refusal> {
+    pub(super) fn check_marker(&self, header: &BatchHeader, marker: EndTxnMarker) -> Result<(), ProducerStateError> {
         match self.producers.get(&header.producer_id) {
-            Some(producer) if marker.coordinator_epoch < producer.coordinator_epoch => Err(Refusal {
+            Some(producer) if marker.coordinator_epoch < producer.coordinator_epoch => Err(ProducerStateError {
                 code: ErrorCode::TransactionCoordinatorFenced,
                 message: format!(
                     "a coordinator of epoch {} writes after one of epoch {}",
@@ -258,13 +258,13 @@ impl ProducerState {
     }
 
     /// Adds an appended batch. A marker has to be resolved afterwards.
-    pub(super) fn apply(&mut self, header: &BatchHeader) -> Option<SeenMarker> {
+    pub(super) fn apply(&mut self, header: &BatchHeader) -> Option<UnresolvedMarker> {
         if !header.has_producer() {
             return None;
         }
         let id = header.producer_id;
-        let producer = self.producers.entry(id).or_insert_with(|| Box::new(Producer::new(header.producer_epoch)));
-        producer.enter_epoch(header.producer_epoch);
+        let producer = self.producers.entry(id).or_insert_with(|| Box::new(ProducerEntry::new(header.producer_epoch)));
+        producer.update_epoch(header.producer_epoch);
         producer.last_timestamp = header.max_timestamp;
         if header.is_control() {
             if !header.is_transactional() {
@@ -273,12 +273,12 @@ impl ProducerState {
             let offset = header.last_offset();
             let first = producer.transaction_first_offset.take();
             let transaction = first.map(|first| (first, self.transactions.end(id, first, offset)));
-            return Some(SeenMarker { offset, producer_id: id, transaction });
+            return Some(UnresolvedMarker { offset, producer_id: id, transaction });
         }
-        if producer.batches.len() == KEPT_BATCHES {
+        if producer.batches.len() == BATCHES_TO_RETAIN {
             producer.batches.remove(0);
         }
-        producer.batches.push(KeptBatch {
+        producer.batches.push(BatchMetadata {
             last_sequence: header.last_sequence(),
             last_offset: header.last_offset(),
             offset_delta: header.last_offset_delta,
@@ -294,17 +294,17 @@ impl ProducerState {
     }
 
     /// Adds the content of an applied marker. In the order of offsets.
-    pub(super) fn resolve(&mut self, seen: SeenMarker, marker: Marker) {
-        if let Some(producer) = self.producers.get_mut(&seen.producer_id) {
+    pub(super) fn resolve_marker(&mut self, unresolved: UnresolvedMarker, marker: EndTxnMarker) {
+        if let Some(producer) = self.producers.get_mut(&unresolved.producer_id) {
             producer.coordinator_epoch = producer.coordinator_epoch.max(marker.coordinator_epoch);
         }
-        if let Some((first_offset, last_stable_offset)) = seen.transaction
-            && !marker.commits
+        if let Some((first_offset, last_stable_offset)) = unresolved.transaction
+            && !marker.is_commit
         {
-            self.transactions.note_aborted(AbortedTransaction {
-                producer_id: seen.producer_id,
+            self.transactions.add_aborted(AbortedTransaction {
+                producer_id: unresolved.producer_id,
                 first_offset,
-                last_offset: seen.offset,
+                last_offset: unresolved.offset,
                 last_stable_offset,
             });
         }
@@ -323,8 +323,8 @@ impl ProducerState {
     }
 
     /// All producers with their last offsets, by id.
-    pub(super) fn inside(&self) -> impl Iterator<Item = ProducerInside> + '_ {
-        self.summaries().zip(self.producers.values()).map(|(summary, producer)| ProducerInside {
+    pub(super) fn details(&self) -> impl Iterator<Item = ProducerDetail> + '_ {
+        self.summaries().zip(self.producers.values()).map(|(summary, producer)| ProducerDetail {
             summary,
             last_offset: producer.batches.last().map(|batch| batch.last_offset),
         })
@@ -359,17 +359,17 @@ impl ProducerState {
     pub(super) fn decode(from: &mut Bytes) -> Option<ProducerState> {
         let mut producers = LargeMap::new();
         let mut open = Vec::new();
-        for _ in 0..take_count(from, ENTRY_SIZE)? {
+        for _ in 0..read_count(from, ENTRY_SIZE)? {
             if from.len() < ENTRY_SIZE {
                 return None;
             }
             let id = from.get_i64();
-            let mut producer = Producer::new(from.get_i16());
+            let mut producer = ProducerEntry::new(from.get_i16());
             producer.last_timestamp = from.get_i64();
             producer.coordinator_epoch = from.get_i32();
             producer.transaction_first_offset = Some(from.get_i64()).filter(|&first| first >= 0);
-            for _ in 0..take_count(from, BATCH_SIZE)? {
-                producer.batches.push(KeptBatch {
+            for _ in 0..read_count(from, BATCH_SIZE)? {
+                producer.batches.push(BatchMetadata {
                     last_sequence: from.get_i32(),
                     last_offset: from.get_i64(),
                     offset_delta: from.get_i32(),
@@ -379,7 +379,7 @@ impl ProducerState {
             open.extend(producer.transaction_first_offset.map(|first| (id, first)));
             producers.insert(id, Box::new(producer));
         }
-        let mut transactions = Transactions::decode(from)?;
+        let mut transactions = TransactionIndex::decode(from)?;
         for (id, first) in open {
             transactions.begin(id, first);
         }
@@ -399,7 +399,7 @@ mod tests {
     }
 
     fn code(state: &ProducerState, header: &BatchHeader) -> ErrorCode {
-        state.check(header, true).map_or_else(|refusal| refusal.code, |()| ErrorCode::None)
+        state.check(header, true).map_or_else(|error| error.code, |()| ErrorCode::None)
     }
 
     #[test]
@@ -408,14 +408,14 @@ mod tests {
         for i in 0..6 {
             let next = header(0, i * 2, 2, i64::from(i) * 10);
             assert_eq!(code(&state, &next), ErrorCode::None);
-            assert_eq!(state.duplicate_of(&next), None);
+            assert_eq!(state.find_duplicate(&next), None);
             state.apply(&next);
         }
-        assert_eq!(state.duplicate_of(&header(0, 2, 2, 0)).map(|kept| kept.first_offset()), Some(10));
-        assert_eq!(state.duplicate_of(&header(0, 10, 2, 0)).map(|kept| kept.last_offset), Some(51));
-        assert_eq!(state.duplicate_of(&header(0, 0, 2, 0)), None, "the sixth from the end is forgotten");
-        assert_eq!(state.duplicate_of(&header(0, 10, 1, 0)), None, "part of a batch is no duplicate");
-        assert_eq!(state.duplicate_of(&header(1, 10, 2, 0)), None, "another epoch");
+        assert_eq!(state.find_duplicate(&header(0, 2, 2, 0)).map(|batch| batch.first_offset()), Some(10));
+        assert_eq!(state.find_duplicate(&header(0, 10, 2, 0)).map(|batch| batch.last_offset), Some(51));
+        assert_eq!(state.find_duplicate(&header(0, 0, 2, 0)), None, "the sixth from the end is forgotten");
+        assert_eq!(state.find_duplicate(&header(0, 10, 1, 0)), None, "part of a batch is no duplicate");
+        assert_eq!(state.find_duplicate(&header(1, 10, 2, 0)), None, "another epoch");
         assert_eq!(code(&state, &header(0, 0, 2, 0)), ErrorCode::OutOfOrderSequenceNumber);
     }
 
@@ -442,7 +442,7 @@ mod tests {
         let across = header(0, i32::MAX, 3, 0);
         state.apply(&across);
         assert_eq!(state.summaries().next().map(|producer| producer.last_sequence), Some(1));
-        assert_eq!(state.duplicate_of(&across).map(|kept| kept.first_offset()), Some(0));
+        assert_eq!(state.find_duplicate(&across).map(|batch| batch.first_offset()), Some(0));
         assert_eq!(code(&state, &header(0, 2, 1, 3)), ErrorCode::None);
     }
 
@@ -451,19 +451,19 @@ mod tests {
         let mut state = ProducerState::default();
         let data = BatchHeader { attributes: 0x10, ..header(0, 0, 2, 10) };
         state.apply(&data);
-        assert_eq!(state.transactions.first_unstable(100), Some(10));
+        assert_eq!(state.transactions.first_unstable_offset(100), Some(10));
         assert_eq!(code(&state, &header(0, 2, 1, 12)), ErrorCode::InvalidTxnState);
         state.expire(i64::MAX);
         assert!(!state.is_empty(), "an open transaction keeps its producer");
         let marker = BatchHeader { attributes: 0x30, base_sequence: -1, ..header(1, 0, 1, 12) };
-        let seen = state.apply(&marker).expect("a marker");
-        let says = |coordinator_epoch| Marker { commits: false, coordinator_epoch };
-        state.resolve(seen, says(4));
-        assert_eq!(state.transactions.first_unstable(13), None);
+        let unresolved = state.apply(&marker).expect("a marker");
+        let abort_marker = |coordinator_epoch| EndTxnMarker { is_commit: false, coordinator_epoch };
+        state.resolve_marker(unresolved, abort_marker(4));
+        assert_eq!(state.transactions.first_unstable_offset(13), None);
         assert_eq!(state.transactions.aborted_between(0, 20).len(), 1);
         assert_eq!(code(&state, &header(1, 0, 1, 13)), ErrorCode::None, "the new epoch begins at zero");
         assert_eq!(code(&state, &header(1, 2, 1, 13)), ErrorCode::OutOfOrderSequenceNumber);
-        let fenced = state.check_marker(&marker, says(3)).expect_err("an older coordinator");
+        let fenced = state.check_marker(&marker, abort_marker(3)).expect_err("an older coordinator");
         assert_eq!(fenced.code, ErrorCode::TransactionCoordinatorFenced);
         state.expire(100);
         assert_eq!(state.summaries().count(), 0);
@@ -474,15 +474,15 @@ mod tests {
         let marker = |kind: u8| {
             let mut builder = BatchBuilder::new().producer(7, 0, -1).transactional().control();
             builder.push(5, Some(&[0, 0, 0, kind]), Some(&[0, 0, 0, 0, 0, 9]), &[]);
-            Marker::of(&builder.build().expect("a batch"))
+            EndTxnMarker::from_batch(&builder.build().expect("a batch"))
         };
-        assert_eq!(marker(0), Some(Marker { commits: false, coordinator_epoch: 9 }));
-        assert_eq!(marker(1), Some(Marker { commits: true, coordinator_epoch: 9 }));
+        assert_eq!(marker(0), Some(EndTxnMarker { is_commit: false, coordinator_epoch: 9 }));
+        assert_eq!(marker(1), Some(EndTxnMarker { is_commit: true, coordinator_epoch: 9 }));
         assert_eq!(marker(2), None);
     }
 
     #[test]
-    fn it_reads_what_it_wrote() {
+    fn encoding_round_trips() {
         let mut state = ProducerState::default();
         state.apply(&BatchHeader { attributes: 0x10, ..header(0, 0, 2, 10) });
         state.apply(&BatchHeader { producer_id: 9, ..header(0, 5, 1, 12) });

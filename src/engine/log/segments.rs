@@ -5,7 +5,7 @@
 //! add up.
 
 use crate::engine::config::TopicConfig;
-use crate::engine::log::transactions::{put_count, take_count};
+use crate::engine::log::transactions::{put_count, read_count};
 use crate::protocol::batch::BatchHeader;
 use crate::sorted::LargeMap;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -32,7 +32,7 @@ impl Segment {
     }
 
     /// The time of its first record, in milliseconds, if known; `max.compaction.lag.ms` counts from it.
-    pub(super) fn first_written(&self) -> Option<i64> {
+    pub(super) fn first_record_time_ms(&self) -> Option<i64> {
         [self.first_timestamp, self.written_ms].into_iter().find(|timestamp| *timestamp > 0)
     }
 
@@ -76,23 +76,23 @@ impl Segments {
     }
 
     /// The end offset of a segment: the next one's base offset. The active one has no end.
-    pub(super) fn end_of(&self, segment: &Segment) -> i64 {
+    pub(super) fn end_offset_of(&self, segment: &Segment) -> i64 {
         let after = self.list.partition_point(|other| other.base_offset <= segment.base_offset);
         self.list.get(after).map_or(i64::MAX, |next| next.base_offset)
     }
 
     /// The base offset of the segment with an offset.
-    pub(super) fn base_of(&self, offset: i64) -> i64 {
+    pub(super) fn base_offset_of(&self, offset: i64) -> i64 {
         let after = self.list.partition_point(|segment| segment.base_offset <= offset);
         self.list[after.saturating_sub(1)].base_offset
     }
 
     /// Updates the segments after compaction up to an offset, with the remaining bytes of each. Merges small ones, up
     /// to `segment.bytes` (`Cleaner.groupSegmentsBySize`).
-    pub(super) fn cleaned(&mut self, left: &LargeMap<i64, u64>, end: i64) {
+    pub(super) fn apply_compaction(&mut self, left: &LargeMap<i64, u64>, end: i64) {
         let active = self.list.last().expect("a log has a segment").base_offset;
         let mut list: Vec<Segment> = Vec::with_capacity(self.list.len());
-        let ends: Vec<i64> = self.list.iter().map(|segment| self.end_of(segment)).collect();
+        let ends: Vec<i64> = self.list.iter().map(|segment| self.end_offset_of(segment)).collect();
         for (mut segment, segment_end) in self.list.drain(..).zip(ends) {
             let is_done = segment_end <= end && segment.base_offset < active;
             if is_done {
@@ -135,7 +135,7 @@ impl Segments {
         if active.size_bytes == 0 {
             return false;
         }
-        let full = active.size_bytes + bytes_of(header) > self.segment_bytes;
+        let full = active.size_bytes + batch_size(header) > self.segment_bytes;
         let waited = match active.first_timestamp {
             first if first >= 0 => header.max_timestamp.saturating_sub(first),
             _ => 0,
@@ -154,7 +154,7 @@ impl Segments {
 
     /// Adds a batch to the active segment. `wall_ms` is 0 for a recovered batch.
     pub(super) fn append(&mut self, header: &BatchHeader, wall_ms: i64) {
-        let size = bytes_of(header);
+        let size = batch_size(header);
         self.size_bytes += size;
         let active = self.active();
         if active.size_bytes == 0 {
@@ -170,8 +170,8 @@ impl Segments {
     pub(super) fn truncate(&mut self, end_offset: i64, removed_bytes: u64) {
         let mut rest = removed_bytes;
         while self.list.len() > 1 && self.active().base_offset >= end_offset {
-            let gone = self.list.pop().expect("more than one");
-            rest = rest.saturating_sub(gone.size_bytes);
+            let removed = self.list.pop().expect("more than one");
+            rest = rest.saturating_sub(removed.size_bytes);
         }
         let active = self.active();
         active.size_bytes = active.size_bytes.saturating_sub(rest);
@@ -185,8 +185,8 @@ impl Segments {
     /// would.
     pub(super) fn trim(&mut self, start_offset: i64) {
         let after = self.list.partition_point(|segment| segment.base_offset <= start_offset);
-        let gone = self.list.drain(..after.saturating_sub(1));
-        self.size_bytes -= gone.map(|segment| segment.size_bytes).sum::<u64>();
+        let removed = self.list.drain(..after.saturating_sub(1));
+        self.size_bytes -= removed.map(|segment| segment.size_bytes).sum::<u64>();
     }
 
     /// Replaces all segments with an empty one.
@@ -208,7 +208,7 @@ impl Segments {
 
     /// Reads [`Segments::encode`]; the bounds come from the topic's configuration.
     pub(super) fn decode(from: &mut Bytes, config: &TopicConfig) -> Option<Segments> {
-        let count = take_count(from, SEGMENT_SIZE)?;
+        let count = read_count(from, SEGMENT_SIZE)?;
         let mut list: Vec<Segment> = Vec::with_capacity(count);
         for _ in 0..count {
             list.push(Segment {
@@ -226,7 +226,7 @@ impl Segments {
     }
 }
 
-fn bytes_of(header: &BatchHeader) -> u64 {
+fn batch_size(header: &BatchHeader) -> u64 {
     u64::try_from(header.size()).expect("a batch's size fits 64 bits")
 }
 
@@ -252,17 +252,17 @@ mod tests {
         segments
     }
 
-    fn bases(segments: &Segments) -> Vec<i64> {
+    fn base_offsets(segments: &Segments) -> Vec<i64> {
         segments.list().iter().map(|segment| segment.base_offset).collect()
     }
 
     #[test]
     fn a_segment_rolls_by_size_and_by_the_time_it_spans() {
-        let size = bytes_of(&header(0, 1));
+        let size = batch_size(&header(0, 1));
         let by_size = TopicConfig { segment_bytes: 2 * size, ..TopicConfig::default() };
-        assert_eq!(bases(&filled(&by_size, &[1; 5])), [0, 2, 4]);
+        assert_eq!(base_offsets(&filled(&by_size, &[1; 5])), [0, 2, 4]);
         let by_time = TopicConfig { segment_ms: 10, ..TopicConfig::default() };
-        assert_eq!(bases(&filled(&by_time, &[100, 110, 111, 90, 122])), [0, 2, 4]);
+        assert_eq!(base_offsets(&filled(&by_time, &[100, 110, 111, 90, 122])), [0, 2, 4]);
         let mut segments = filled(&TopicConfig::default(), &[1]);
         assert!(segments.needs_roll(&header(i64::from(i32::MAX) + 1, 1)));
         segments.reset(9);
@@ -271,17 +271,17 @@ mod tests {
 
     #[test]
     fn cutting_keeps_the_sizes_right() {
-        let size = bytes_of(&header(0, 1));
+        let size = batch_size(&header(0, 1));
         let config = TopicConfig { segment_bytes: 2 * size, ..TopicConfig::default() };
         let mut segments = filled(&config, &[1; 6]);
         segments.truncate(3, 3 * size);
-        assert_eq!((bases(&segments), segments.size_bytes()), (vec![0, 2], 3 * size));
+        assert_eq!((base_offsets(&segments), segments.size_bytes()), (vec![0, 2], 3 * size));
         segments.trim(1);
-        assert_eq!((bases(&segments), segments.size_bytes()), (vec![0, 2], 3 * size));
+        assert_eq!((base_offsets(&segments), segments.size_bytes()), (vec![0, 2], 3 * size));
         segments.trim(2);
-        assert_eq!((bases(&segments), segments.size_bytes()), (vec![2], size));
+        assert_eq!((base_offsets(&segments), segments.size_bytes()), (vec![2], size));
         segments.truncate(2, size);
-        assert_eq!((bases(&segments), segments.size_bytes()), (vec![2], 0));
+        assert_eq!((base_offsets(&segments), segments.size_bytes()), (vec![2], 0));
     }
 
     #[test]

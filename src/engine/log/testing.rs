@@ -2,7 +2,7 @@
 
 use crate::engine::config::TopicConfig;
 use crate::engine::io::{LogRead, StorageOp};
-use crate::engine::log::append::{AppendError, Appended};
+use crate::engine::log::append::{AppendError, LogAppendInfo};
 use crate::engine::log::partition_log::PartitionLog;
 use crate::engine::observe::TruncationReason;
 use crate::engine::testing::{Harness, MemoryStore};
@@ -13,41 +13,41 @@ use crate::protocol::records::BatchBuilder;
 pub(super) const LOG: LogId = LogId(7);
 pub(super) const PARTITION: PartitionId = PartitionId { topic: TopicId(uuid::Uuid::from_u128(9)), partition: 0 };
 
-/// A log in its surroundings.
+/// A log with its store and its topic's configuration.
 #[derive(Debug, Clone)]
-pub(super) struct OneLog {
+pub(super) struct TestLog {
     pub(super) harness: Harness,
     pub(super) log: PartitionLog,
     pub(super) config: TopicConfig,
 }
 
-impl OneLog {
-    pub(super) fn new() -> OneLog {
-        OneLog::with(TopicConfig::default())
+impl TestLog {
+    pub(super) fn new() -> TestLog {
+        TestLog::with_config(TopicConfig::default())
     }
 
-    pub(super) fn with(config: TopicConfig) -> OneLog {
+    pub(super) fn with_config(config: TopicConfig) -> TestLog {
         let mut harness = Harness::new(1);
         let mut log = harness.step(|cx| PartitionLog::create(cx, LOG, PARTITION, "t"));
         log.configure(&config);
-        OneLog { harness, log, config }
+        TestLog { harness, log, config }
     }
 
     /// Appends as a leader, as clients do, in a step of its own.
-    pub(super) fn append(&mut self, epoch: i32, batch: Batch) -> Result<Appended, AppendError> {
+    pub(super) fn append(&mut self, epoch: i32, batch: Batch) -> Result<LogAppendInfo, AppendError> {
         let (log, config) = (&mut self.log, &self.config);
         self.harness.step(|cx| log.append_as_leader(cx, vec![batch], epoch, config, true))
     }
 
     /// Appends as coordinators do.
-    pub(super) fn append_internal(&mut self, epoch: i32, batches: Vec<Batch>) -> Result<Appended, AppendError> {
+    pub(super) fn append_internal(&mut self, epoch: i32, batches: Vec<Batch>) -> Result<LogAppendInfo, AppendError> {
         let (log, config) = (&mut self.log, &self.config);
         self.harness.step(|cx| log.append_as_leader(cx, batches, epoch, config, false))
     }
 
     /// Appends records without a producer.
     pub(super) fn fill(&mut self, epoch: i32, records: usize) {
-        self.append(epoch, plain(records)).expect("a batch without fault");
+        self.append(epoch, plain_batch(records)).expect("a batch without fault");
     }
 
     pub(super) fn truncate(&mut self, end_offset: i64) -> bool {
@@ -77,7 +77,7 @@ impl OneLog {
     }
 
     /// Restarts after a power loss that left the first writes only.
-    pub(super) fn lose_all_but(&mut self, ops: usize) {
+    pub(super) fn power_loss_after(&mut self, ops: usize) {
         let left: Vec<StorageOp> = self.harness.store.ops()[..ops].to_vec();
         self.harness.store = MemoryStore::replayed(&left);
         self.log = self.recovered();
@@ -93,33 +93,33 @@ pub(super) fn recover(store: &MemoryStore, config: &TopicConfig) -> PartitionLog
     PartitionLog::recover(&info, store, config).expect("the store is readable")
 }
 
-/// The time of the harness, in milliseconds, which the records of [`plain`] have.
+/// The time of the harness, in milliseconds, which the records of [`plain_batch`] have.
 pub(super) const NOW_MS: i64 = 1_704_067_200_000;
 
 /// A client's batch without a producer.
-pub(super) fn plain(records: usize) -> Batch {
-    at_times(&vec![NOW_MS; records])
+pub(super) fn plain_batch(records: usize) -> Batch {
+    batch_at_times(&vec![NOW_MS; records])
 }
 
 /// A client's batch without a producer, with these timestamps.
-pub(super) fn at_times(timestamps: &[i64]) -> Batch {
+pub(super) fn batch_at_times(timestamps: &[i64]) -> Batch {
     let builder = timestamps.iter().fold(BatchBuilder::new(), |builder, &time| builder.value(time, b"value"));
     builder.build().expect("a batch")
 }
 
-fn of_producer(id: i64, epoch: i16, base_sequence: i32, records: usize) -> BatchBuilder {
+fn producer_builder(id: i64, epoch: i16, base_sequence: i32, records: usize) -> BatchBuilder {
     let builder = BatchBuilder::new().producer(id, epoch, base_sequence);
     (0..records).fold(builder, |builder, _| builder.value(NOW_MS, b"value"))
 }
 
 /// A client's batch of an idempotent producer.
-pub(super) fn idempotent(id: i64, epoch: i16, base_sequence: i32, records: usize) -> Batch {
-    of_producer(id, epoch, base_sequence, records).build().expect("a batch")
+pub(super) fn idempotent_batch(id: i64, epoch: i16, base_sequence: i32, records: usize) -> Batch {
+    producer_builder(id, epoch, base_sequence, records).build().expect("a batch")
 }
 
 /// A client's batch in a transaction.
-pub(super) fn transactional(id: i64, epoch: i16, base_sequence: i32, records: usize) -> Batch {
-    of_producer(id, epoch, base_sequence, records).transactional().build().expect("a batch")
+pub(super) fn transactional_batch(id: i64, epoch: i16, base_sequence: i32, records: usize) -> Batch {
+    producer_builder(id, epoch, base_sequence, records).transactional().build().expect("a batch")
 }
 
 /// A marker that ends a transaction, by a coordinator of epoch 0.

@@ -4,7 +4,7 @@
 //! search can start after the last entry below its target, also if timestamps are not in order. Entries have a minimum
 //! distance in bytes; when there are too many, every second one is removed and the distance doubles.
 
-use crate::engine::log::transactions::{put_count, take_count};
+use crate::engine::log::transactions::{put_count, read_count};
 use crate::protocol::batch::BatchHeader;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -51,25 +51,27 @@ impl TimeIndex {
         self.entries.push(TimeEntry { max_timestamp: self.max_timestamp, last_offset: header.last_offset() });
         if self.entries.len() >= ENTRIES_MAX {
             // The later entry of each pair stays, because it is valid for both.
-            let mut place = 0;
+            let mut position = 0;
             self.entries.retain(|_| {
-                place += 1;
-                place % 2 == 0
+                position += 1;
+                position % 2 == 0
             });
             self.stride_bytes = self.stride_bytes.saturating_mul(2);
         }
     }
 
     /// The offset at which a search for a timestamp of at least `target` can start; `None` for the log start offset.
-    pub(super) fn look_from(&self, target: i64) -> Option<i64> {
+    pub(super) fn search_start(&self, target: i64) -> Option<i64> {
         let after = self.entries.partition_point(|entry| entry.max_timestamp < target);
-        after.checked_sub(1).map(|place| self.entries[place].last_offset + 1)
+        after.checked_sub(1).map(|position| self.entries[position].last_offset + 1)
     }
 
     /// The largest known timestamp below an offset, and the offset from which on it is unknown.
-    pub(super) fn known_below(&self, offset: i64) -> Option<(i64, i64)> {
+    pub(super) fn max_timestamp_below(&self, offset: i64) -> Option<(i64, i64)> {
         let after = self.entries.partition_point(|entry| entry.last_offset < offset);
-        after.checked_sub(1).map(|place| (self.entries[place].max_timestamp, self.entries[place].last_offset + 1))
+        after
+            .checked_sub(1)
+            .map(|position| (self.entries[position].max_timestamp, self.entries[position].last_offset + 1))
     }
 
     /// Truncates the index to a log end offset. The batches from the returned offset on (from the log start offset, if
@@ -83,8 +85,8 @@ impl TimeIndex {
 
     /// The log starts at an offset.
     pub(super) fn trim(&mut self, start_offset: i64) {
-        let gone = self.entries.partition_point(|entry| entry.last_offset < start_offset);
-        self.entries.drain(..gone);
+        let removed = self.entries.partition_point(|entry| entry.last_offset < start_offset);
+        self.entries.drain(..removed);
     }
 
     pub(super) fn encode(&self, to: &mut BytesMut) {
@@ -102,7 +104,7 @@ impl TimeIndex {
         let max_timestamp = from.try_get_i64().ok()?;
         let bytes_since_entry = from.try_get_u64().ok()?;
         let stride_bytes = from.try_get_u64().ok()?.max(FIRST_STRIDE_BYTES);
-        let count = take_count(from, ENTRY_SIZE)?;
+        let count = read_count(from, ENTRY_SIZE)?;
         let entries: Vec<TimeEntry> =
             (0..count).map(|_| TimeEntry { max_timestamp: from.get_i64(), last_offset: from.get_i64() }).collect();
         let rises = entries.is_sorted_by(|a, b| a.max_timestamp <= b.max_timestamp && a.last_offset < b.last_offset);
@@ -130,14 +132,14 @@ mod tests {
     }
 
     #[test]
-    fn looking_begins_after_everything_that_is_too_early_whatever_the_order() {
+    fn a_search_starts_after_all_earlier_timestamps_whatever_their_order() {
         let index = filled([10, 50, 20, 30, 60]);
-        assert_eq!(index.look_from(10), None);
-        assert_eq!(index.look_from(11), Some(1));
-        assert_eq!(index.look_from(50), Some(1));
-        assert_eq!(index.look_from(51), Some(4));
-        assert_eq!(index.look_from(61), Some(5));
-        assert_eq!((index.known_below(4), index.known_below(0)), (Some((50, 4)), None));
+        assert_eq!(index.search_start(10), None);
+        assert_eq!(index.search_start(11), Some(1));
+        assert_eq!(index.search_start(50), Some(1));
+        assert_eq!(index.search_start(51), Some(4));
+        assert_eq!(index.search_start(61), Some(5));
+        assert_eq!((index.max_timestamp_below(4), index.max_timestamp_below(0)), (Some((50, 4)), None));
     }
 
     #[test]
@@ -145,7 +147,7 @@ mod tests {
         let index = filled(0..5_000);
         assert!(index.entries.len() < ENTRIES_MAX && index.entries.len() > ENTRIES_MAX / 4);
         for target in [1, 700, 2_500, 4_999] {
-            let from = index.look_from(target).unwrap_or(0);
+            let from = index.search_start(target).unwrap_or(0);
             assert!(from <= target && target - from <= 64, "{from} for {target}");
         }
     }
@@ -154,9 +156,9 @@ mod tests {
     fn a_truncated_end_forgets_its_largest_timestamp() {
         let mut index = filled([10, 20, 90]);
         assert_eq!((index.max_timestamp(), index.truncate(2)), (90, Some(2)));
-        assert_eq!((index.max_timestamp(), index.look_from(20)), (20, Some(1)));
+        assert_eq!((index.max_timestamp(), index.search_start(20)), (20, Some(1)));
         index.trim(1);
-        assert_eq!(index.look_from(15), None);
+        assert_eq!(index.search_start(15), None);
         let mut bytes = BytesMut::new();
         index.encode(&mut bytes);
         let bytes = bytes.freeze();

@@ -26,21 +26,21 @@ pub struct AbortedTransaction {
 
 /// A transaction whose marker may not be below the high watermark yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Ended {
+struct UnreplicatedTxn {
     first_offset: i64,
     marker_offset: i64,
 }
 
 /// The transactions of a log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Transactions {
+pub(super) struct TransactionIndex {
     /// First offset and producer of each open transaction.
     open: LargeSet<(i64, i64)>,
-    ended: VecDeque<Ended>,
+    ended: VecDeque<UnreplicatedTxn>,
     aborted: Vec<AbortedTransaction>,
 }
 
-impl Transactions {
+impl TransactionIndex {
     pub(super) fn is_empty(&self) -> bool {
         self.open.is_empty() && self.ended.is_empty() && self.aborted.is_empty()
     }
@@ -53,17 +53,17 @@ impl Transactions {
     /// Ends a transaction with its marker. Returns the last stable offset for a fully replicated log.
     pub(super) fn end(&mut self, producer_id: i64, first_offset: i64, marker_offset: i64) -> i64 {
         self.open.remove(&(first_offset, producer_id));
-        self.ended.push_back(Ended { first_offset, marker_offset });
+        self.ended.push_back(UnreplicatedTxn { first_offset, marker_offset });
         self.open.first().map_or(marker_offset + 1, |&(first, _)| first)
     }
 
     /// Adds the transaction that has just ended to the aborted ones.
-    pub(super) fn note_aborted(&mut self, aborted: AbortedTransaction) {
+    pub(super) fn add_aborted(&mut self, aborted: AbortedTransaction) {
         self.aborted.push(aborted);
     }
 
     /// The first offset below a high watermark whose transaction is undecided, if there is one.
-    pub(super) fn first_unstable(&self, high_watermark: i64) -> Option<i64> {
+    pub(super) fn first_unstable_offset(&self, high_watermark: i64) -> Option<i64> {
         let replicated = self.ended.partition_point(|ended| ended.marker_offset < high_watermark);
         let ended = self.ended.range(replicated..).map(|ended| ended.first_offset).min();
         let open = self.open.first().map(|&(first, _)| first);
@@ -74,20 +74,20 @@ impl Transactions {
     }
 
     /// Drops transactions that a high watermark has decided, which is final.
-    pub(super) fn settle(&mut self, high_watermark: i64) {
+    pub(super) fn remove_replicated(&mut self, high_watermark: i64) {
         let replicated = self.ended.partition_point(|ended| ended.marker_offset < high_watermark);
         self.ended.drain(..replicated);
     }
 
     /// The log start offset has risen: drops transactions that ended before it.
     pub(super) fn trim(&mut self, start_offset: i64) {
-        self.settle(start_offset);
-        let gone = self.aborted.partition_point(|aborted| aborted.last_offset < start_offset);
-        self.aborted.drain(..gone);
+        self.remove_replicated(start_offset);
+        let removed = self.aborted.partition_point(|aborted| aborted.last_offset < start_offset);
+        self.aborted.drain(..removed);
     }
 
     /// Compaction has removed these markers and all records of their transactions: consumers have nothing to skip.
-    pub(super) fn forget_aborted(&mut self, marker_offsets: &LargeSet<i64>) {
+    pub(super) fn remove_aborted(&mut self, marker_offsets: &LargeSet<i64>) {
         self.aborted.retain(|aborted| !marker_offsets.contains(&aborted.last_offset));
     }
 
@@ -122,13 +122,13 @@ impl Transactions {
         }
     }
 
-    pub(super) fn decode(from: &mut Bytes) -> Option<Transactions> {
+    pub(super) fn decode(from: &mut Bytes) -> Option<TransactionIndex> {
         let mut ended = VecDeque::new();
-        for _ in 0..take_count(from, 16)? {
-            ended.push_back(Ended { first_offset: from.get_i64(), marker_offset: from.get_i64() });
+        for _ in 0..read_count(from, 16)? {
+            ended.push_back(UnreplicatedTxn { first_offset: from.get_i64(), marker_offset: from.get_i64() });
         }
         let mut aborted = Vec::new();
-        for _ in 0..take_count(from, 32)? {
+        for _ in 0..read_count(from, 32)? {
             aborted.push(AbortedTransaction {
                 producer_id: from.get_i64(),
                 first_offset: from.get_i64(),
@@ -136,7 +136,7 @@ impl Transactions {
                 last_stable_offset: from.get_i64(),
             });
         }
-        Some(Transactions { open: LargeSet::new(), ended, aborted })
+        Some(TransactionIndex { open: LargeSet::new(), ended, aborted })
     }
 }
 
@@ -146,7 +146,7 @@ pub(super) fn put_count(to: &mut BytesMut, count: usize) {
 }
 
 /// Reads the number of entries of at least `entry_size` bytes; `None` if fewer bytes follow.
-pub(super) fn take_count(from: &mut Bytes, entry_size: usize) -> Option<usize> {
+pub(super) fn read_count(from: &mut Bytes, entry_size: usize) -> Option<usize> {
     let count = usize::try_from(from.try_get_u32().ok()?).ok()?;
     (count.checked_mul(entry_size)? <= from.len()).then_some(count)
 }
@@ -157,43 +157,38 @@ mod tests {
 
     #[test]
     fn an_ended_transaction_holds_readers_back_until_its_marker_is_replicated() {
-        let mut transactions = Transactions::default();
+        let mut transactions = TransactionIndex::default();
         transactions.begin(1, 10);
         transactions.begin(2, 12);
         assert_eq!(transactions.end(1, 10, 15), 12, "producer 2 is still open");
-        assert_eq!(transactions.first_unstable(15), Some(10));
-        assert_eq!(transactions.first_unstable(16), Some(12));
+        assert_eq!(transactions.first_unstable_offset(15), Some(10));
+        assert_eq!(transactions.first_unstable_offset(16), Some(12));
         assert_eq!(transactions.end(2, 12, 17), 18);
-        assert_eq!((transactions.first_unstable(17), transactions.first_unstable(18)), (Some(12), None));
-        transactions.settle(18);
+        assert_eq!((transactions.first_unstable_offset(17), transactions.first_unstable_offset(18)), (Some(12), None));
+        transactions.remove_replicated(18);
         assert!(transactions.is_empty());
     }
 
     #[test]
-    fn only_aborted_transactions_that_touch_the_range_are_told() {
-        let mut transactions = Transactions::default();
+    fn only_aborted_transactions_that_overlap_the_range_are_returned() {
+        let mut transactions = TransactionIndex::default();
         for (producer_id, first_offset, last_offset) in [(1, 0, 5), (2, 3, 9), (3, 20, 25)] {
             transactions.begin(producer_id, first_offset);
             let last_stable_offset = transactions.end(producer_id, first_offset, last_offset);
-            transactions.note_aborted(AbortedTransaction {
-                producer_id,
-                first_offset,
-                last_offset,
-                last_stable_offset,
-            });
+            transactions.add_aborted(AbortedTransaction { producer_id, first_offset, last_offset, last_stable_offset });
         }
-        let told = |from, upper| -> Vec<i64> {
+        let producer_ids = |from, upper| -> Vec<i64> {
             transactions.aborted_between(from, upper).iter().map(|aborted| aborted.producer_id).collect()
         };
-        assert_eq!(told(0, 30), [1, 2, 3]);
-        assert_eq!(told(6, 20), [2]);
-        assert_eq!(told(0, 3), [1]);
-        assert_eq!(told(10, 20), [0_i64; 0]);
+        assert_eq!(producer_ids(0, 30), [1, 2, 3]);
+        assert_eq!(producer_ids(6, 20), [2]);
+        assert_eq!(producer_ids(0, 3), [1]);
+        assert_eq!(producer_ids(10, 20), [0_i64; 0]);
         let mut bytes = BytesMut::new();
         transactions.encode(&mut bytes);
-        let mut read = Transactions::decode(&mut bytes.clone().freeze()).expect("readable");
+        let mut read = TransactionIndex::decode(&mut bytes.clone().freeze()).expect("readable");
         assert_eq!(read, transactions);
-        assert_eq!(Transactions::decode(&mut bytes.freeze().slice(..20)), None);
+        assert_eq!(TransactionIndex::decode(&mut bytes.freeze().slice(..20)), None);
         read.trim(6);
         assert_eq!(read.aborted_between(0, 30).len(), 2);
     }

@@ -10,9 +10,9 @@
 use crate::engine::io::{Ctx, Wake};
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::EventKind;
-use crate::engine::quorum::account::{VoteAnswer, VoteRefusal};
+use crate::engine::quorum::report::{VoteDecision, VoteRejection};
 use crate::engine::quorum::voters::ReplicaKey;
-use crate::engine::quorum::{Election, Quorum, RETRY_BACKOFF_MS, Role, Sent};
+use crate::engine::quorum::{ElectionState, Quorum, RETRY_BACKOFF_MS, Role, SentRequest};
 use crate::engine::rpc::Rpc;
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
@@ -20,11 +20,11 @@ use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::{PeerRequest, PeerResponse, VoteRequest, VoteResponse};
 use crate::sorted::SortedSet;
 
-/// The state of both roles.
+/// The state of a prospective voter or a candidate.
 #[derive(Debug, Clone)]
-pub(super) struct Nominee {
+pub(super) struct CandidateState {
     pub(super) granted: SortedSet<BrokerId>,
-    pub(super) refused: SortedSet<BrokerId>,
+    pub(super) rejected: SortedSet<BrokerId>,
     /// When this attempt ends; after a lost election: when the next one begins.
     pub(super) deadline: Instant,
     /// When voters that have not granted are asked again: a request may have been lost, and a refused pre-vote may be
@@ -35,11 +35,11 @@ pub(super) struct Nominee {
     is_lost: bool,
 }
 
-impl Nominee {
-    fn new(now: Instant, deadline: Instant) -> Nominee {
-        Nominee {
+impl CandidateState {
+    fn new(now: Instant, deadline: Instant) -> CandidateState {
+        CandidateState {
             granted: SortedSet::new(),
-            refused: SortedSet::new(),
+            rejected: SortedSet::new(),
             deadline,
             resend_at: now.plus_millis(RETRY_BACKOFF_MS),
             resend_after_ms: RETRY_BACKOFF_MS,
@@ -49,44 +49,44 @@ impl Nominee {
 
     /// When this attempt ends, or the next one begins.
     pub(super) fn timer(&self) -> Wake {
-        let why = if self.is_lost { "election backoff" } else { "election timeout" };
-        Wake { at: self.deadline, why }
+        let reason = if self.is_lost { "election backoff" } else { "election timeout" };
+        Wake { at: self.deadline, reason }
     }
 
-    pub(super) fn next_wake(&self, may_ask: bool) -> Wake {
+    pub(super) fn next_wake(&self, can_request: bool) -> Wake {
         let deadline = self.timer();
-        if self.is_lost || !may_ask {
+        if self.is_lost || !can_request {
             return deadline;
         }
-        deadline.min(Wake { at: self.resend_at, why: "asks for votes again" })
+        deadline.min(Wake { at: self.resend_at, reason: "asks for votes again" })
     }
 }
 
 impl Quorum {
     /// Asks whether it would be elected. It remembers the leader that it followed, if any.
-    pub(super) fn become_prospective(&mut self, cx: &mut Ctx, rpc: &mut Rpc, why: &'static str) {
+    pub(super) fn become_prospective(&mut self, cx: &mut Ctx, rpc: &mut Rpc, reason: &'static str) {
         assert!(self.is_voter, "only voters stand");
-        if cx.has(Mutant::NoPreVote) {
-            return self.become_candidate(cx, why);
+        if cx.has_mutant(Mutant::NoPreVote) {
+            return self.become_candidate(cx, reason);
         }
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
-        let mut nominee = Nominee::new(cx.now, deadline);
-        nominee.granted.insert(self.me);
-        self.enter(cx, Role::Prospective(nominee), why);
-        self.ask_for_votes(cx, rpc);
+        let mut state = CandidateState::new(cx.now, deadline);
+        state.granted.insert(self.me);
+        self.transition_to(cx, Role::Prospective(state), reason);
+        self.request_votes(cx, rpc);
     }
 
     /// Raises the epoch and votes for itself. It requests votes when that is on the disk.
-    pub(super) fn become_candidate(&mut self, cx: &mut Ctx, why: &'static str) {
-        self.election = Election { epoch: self.epoch() + 1, voted_for: Some(self.key()), leader: None };
+    pub(super) fn become_candidate(&mut self, cx: &mut Ctx, reason: &'static str) {
+        self.election = ElectionState { epoch: self.epoch() + 1, voted_for: Some(self.replica_key()), leader: None };
         self.write_election(cx);
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
-        self.enter(cx, Role::Candidate(Nominee::new(cx.now, deadline)), why);
+        self.transition_to(cx, Role::Candidate(CandidateState::new(cx.now, deadline)), reason);
         cx.emit(EventKind::Voted { epoch: self.epoch(), candidate: self.me });
     }
 
     /// A candidate's own vote may be on the disk now.
-    pub(super) fn candidate_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn on_candidate_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
         let Role::Candidate(candidate) = &mut self.role else { return };
         if self.election_seq.is_some() || !candidate.granted.insert(self.me) {
             return;
@@ -95,26 +95,26 @@ impl Quorum {
         if self.voters.majority() == 1 {
             self.become_leader(cx, rpc);
         } else {
-            self.ask_for_votes(cx, rpc);
+            self.request_votes(cx, rpc);
         }
     }
 
-    fn ask_for_votes(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        let (nominee, pre_vote) = match &self.role {
-            Role::Prospective(nominee) => (nominee, true),
-            Role::Candidate(nominee) => (nominee, false),
+    fn request_votes(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+        let (state, pre_vote) = match &self.role {
+            Role::Prospective(state) => (state, true),
+            Role::Candidate(state) => (state, false),
             _ => return,
         };
-        let asked: Vec<_> = self
+        let recipients: Vec<_> = self
             .voters
             .current()
             .iter()
-            .filter(|(id, _)| **id != self.me && !nominee.granted.contains(id))
-            .filter(|(id, _)| pre_vote || !nominee.refused.contains(id))
+            .filter(|(id, _)| **id != self.me && !state.granted.contains(id))
+            .filter(|(id, _)| pre_vote || !state.rejected.contains(id))
             .map(|(id, directory)| (*id, *directory))
             .collect();
         let epoch = self.epoch();
-        for (voter, directory) in asked {
+        for (voter, directory) in recipients {
             let request = VoteRequest {
                 epoch,
                 candidate: self.me,
@@ -125,27 +125,27 @@ impl Quorum {
                 pre_vote,
             };
             let timeout_ms = self.settings.request_timeout_ms;
-            self.send(cx, rpc, voter, PeerRequest::Vote(request), timeout_ms, Sent::Vote { epoch, pre_vote });
+            self.send(cx, rpc, voter, PeerRequest::Vote(request), timeout_ms, SentRequest::Vote { epoch, pre_vote });
         }
     }
 
-    pub(super) fn wake_nominee(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        let may_ask = matches!(self.role, Role::Prospective(_)) || self.election_seq.is_none();
-        let (Role::Prospective(nominee) | Role::Candidate(nominee)) = &mut self.role else { return };
-        if cx.now >= nominee.deadline {
+    pub(super) fn wake_candidate(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+        let can_request = matches!(self.role, Role::Prospective(_)) || self.election_seq.is_none();
+        let (Role::Prospective(state) | Role::Candidate(state)) = &mut self.role else { return };
+        if cx.now >= state.deadline {
             match &self.role {
-                Role::Prospective(_) => self.give_up_pre_vote(cx, rpc, "no majority of pre-votes"),
-                _ => self.candidate_deadline(cx, rpc),
+                Role::Prospective(_) => self.abandon_pre_vote(cx, rpc, "no majority of pre-votes"),
+                _ => self.on_candidate_deadline(cx, rpc),
             }
-        } else if may_ask && !nominee.is_lost && cx.now >= nominee.resend_at {
+        } else if can_request && !state.is_lost && cx.now >= state.resend_at {
             let longest = (self.settings.election_timeout_ms / 2).max(RETRY_BACKOFF_MS);
-            nominee.resend_after_ms = (nominee.resend_after_ms * 2).min(longest);
-            nominee.resend_at = cx.now.plus_millis(nominee.resend_after_ms);
-            self.ask_for_votes(cx, rpc);
+            state.resend_after_ms = (state.resend_after_ms * 2).min(longest);
+            state.resend_at = cx.now.plus_millis(state.resend_after_ms);
+            self.request_votes(cx, rpc);
         }
     }
 
-    fn candidate_deadline(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    fn on_candidate_deadline(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
         let Role::Candidate(candidate) = &self.role else { return };
         if candidate.is_lost {
             self.become_prospective(cx, rpc, "election backoff");
@@ -166,21 +166,21 @@ impl Quorum {
     }
 
     /// Not enough pre-votes: follows its last leader again, which may be alive, or tries again later.
-    fn give_up_pre_vote(&mut self, cx: &mut Ctx, rpc: &mut Rpc, why: &'static str) {
+    fn abandon_pre_vote(&mut self, cx: &mut Ctx, rpc: &mut Rpc, reason: &'static str) {
         let epoch = self.epoch();
         match self.election.leader.filter(|leader| *leader != self.me) {
             Some(leader) => {
                 let deadline = self.settings.election_deadline(cx.now, cx.rng);
-                self.become_follower(cx, rpc, epoch, leader, why);
+                self.become_follower(cx, rpc, epoch, leader, reason);
                 if let Role::Follower(follower) = &mut self.role {
                     follower.deadline = follower.deadline.min(deadline);
                 }
             }
             None => {
-                if let Role::Prospective(nominee) = &mut self.role {
-                    nominee.deadline = self.settings.election_deadline(cx.now, cx.rng);
+                if let Role::Prospective(state) = &mut self.role {
+                    state.deadline = self.settings.election_deadline(cx.now, cx.rng);
                 }
-                self.become_unattached(cx, epoch, why);
+                self.become_unattached(cx, epoch, reason);
             }
         }
     }
@@ -199,15 +199,15 @@ impl Quorum {
         }
         let majority = self.voters.majority();
         let voters = self.voters.current().len();
-        let nominee = match &mut self.role {
-            Role::Prospective(nominee) if pre_vote => nominee,
-            Role::Candidate(nominee) if !pre_vote => nominee,
+        let state = match &mut self.role {
+            Role::Prospective(state) if pre_vote => state,
+            Role::Candidate(state) if !pre_vote => state,
             _ => return,
         };
         if response.vote_granted && response.error.is_none() {
-            nominee.refused.remove(&from);
-            nominee.granted.insert(from);
-            if nominee.granted.len() >= majority {
+            state.rejected.remove(&from);
+            state.granted.insert(from);
+            if state.granted.len() >= majority {
                 if pre_vote {
                     self.become_candidate(cx, "majority of pre-votes");
                 } else {
@@ -216,12 +216,12 @@ impl Quorum {
             }
             return;
         }
-        if !nominee.granted.contains(&from) {
-            nominee.refused.insert(from);
+        if !state.granted.contains(&from) {
+            state.rejected.insert(from);
         }
-        if voters - nominee.refused.len() < majority && !nominee.is_lost {
+        if voters - state.rejected.len() < majority && !state.is_lost {
             if pre_vote {
-                self.give_up_pre_vote(cx, rpc, "pre-votes refused");
+                self.abandon_pre_vote(cx, rpc, "pre-votes refused");
             } else {
                 self.lose_election(cx);
             }
@@ -233,42 +233,48 @@ impl Quorum {
         let error = if request.voter_directory.is_some_and(|directory| directory != self.directory) {
             // The request is for a voter with another disk.
             ErrorCode::InvalidVoterKey
-        } else if request.candidate != from || !self.may_vote(request.candidate) {
+        } else if request.candidate != from || !self.is_initial_voter(request.candidate) {
             ErrorCode::InconsistentVoterSet
         } else if request.epoch < self.epoch() {
             ErrorCode::FencedLeaderEpoch
         } else {
             ErrorCode::None
         };
-        let refusal = match error {
-            ErrorCode::InvalidVoterKey => Some(VoteRefusal::OtherDirectory),
-            ErrorCode::InconsistentVoterSet => Some(VoteRefusal::NotAVoter),
-            ErrorCode::FencedLeaderEpoch => Some(VoteRefusal::StaleEpoch { epoch: self.epoch() }),
+        let rejection = match error {
+            ErrorCode::InvalidVoterKey => Some(VoteRejection::OtherDirectory),
+            ErrorCode::InconsistentVoterSet => Some(VoteRejection::NotAVoter),
+            ErrorCode::FencedLeaderEpoch => Some(VoteRejection::StaleEpoch { epoch: self.epoch() }),
             _ => {
                 if request.epoch > self.epoch() {
                     self.become_unattached(cx, request.epoch, "vote in a higher epoch");
                 }
-                self.consider(cx, request)
+                self.decide_vote(cx, request)
             }
         };
         let (candidate, is_pre_vote) = (request.candidate, request.pre_vote);
-        self.answers.note(VoteAnswer { at: cx.now, epoch: request.epoch, candidate, is_pre_vote, refusal });
-        let vote_granted = refusal.is_none();
+        self.vote_decisions.record(VoteDecision {
+            at: cx.now,
+            epoch: request.epoch,
+            candidate,
+            is_pre_vote,
+            rejection,
+        });
+        let vote_granted = rejection.is_none();
         let (epoch, leader) = (self.epoch(), self.leader());
         let response = PeerResponse::Vote(VoteResponse { error, epoch, leader, vote_granted });
-        self.respond_when_safe(cx, from, correlation_id, response);
+        self.respond_when_persisted(cx, from, correlation_id, response);
     }
 
     /// Grants the vote, unless it is a pre-vote or there is a reason to refuse. Returns that reason.
-    fn consider(&mut self, cx: &mut Ctx, request: &VoteRequest) -> Option<VoteRefusal> {
+    fn decide_vote(&mut self, cx: &mut Ctx, request: &VoteRequest) -> Option<VoteRejection> {
         let candidate = ReplicaKey { broker: request.candidate, directory: request.candidate_directory };
-        let refusal = self.refusal(cx, request);
-        if refusal.is_some() || request.pre_vote || self.election.voted_for == Some(candidate) {
-            return refusal;
+        let rejection = self.vote_rejection(cx, request);
+        if rejection.is_some() || request.pre_vote || self.election.voted_for == Some(candidate) {
+            return rejection;
         }
-        self.trust_own_vote();
+        self.resume_voting();
         self.election.voted_for = Some(candidate);
-        if !cx.has(Mutant::VoteNotPersisted) {
+        if !cx.has_mutant(Mutant::VoteNotPersisted) {
             self.write_election(cx);
         }
         cx.emit(EventKind::Voted { epoch: request.epoch, candidate: candidate.broker });
@@ -285,28 +291,28 @@ impl Quorum {
     }
 
     /// The reason to refuse a vote (`EpochState.canGrantVote` of each role).
-    fn refusal(&self, cx: &Ctx, request: &VoteRequest) -> Option<VoteRefusal> {
+    fn vote_rejection(&self, cx: &Ctx, request: &VoteRequest) -> Option<VoteRejection> {
         if self.withholds_vote(cx, request) {
-            return Some(VoteRefusal::InDoubt);
+            return Some(VoteRejection::Recovering);
         }
         let theirs = (request.last_epoch, request.last_epoch_end_offset);
         let ours = (self.log.last_epoch(), self.log.end());
-        let is_behind = theirs < ours && !cx.has(Mutant::VoteForShorterLog);
-        let behind = is_behind.then_some(VoteRefusal::LogBehind { theirs, ours });
+        let is_behind = theirs < ours && !cx.has_mutant(Mutant::VoteForShorterLog);
+        let behind = is_behind.then_some(VoteRejection::LogBehind { theirs, ours });
         if request.pre_vote {
             let leader = match &self.role {
                 Role::Leader(_) => Some(self.me),
                 Role::Follower(follower) if !follower.leader_resigned && follower.has_fetched => Some(follower.leader),
                 _ => None,
             };
-            return leader.map(VoteRefusal::HasLeader).or(behind);
+            return leader.map(VoteRejection::HasLeader).or(behind);
         }
         let candidate = ReplicaKey { broker: request.candidate, directory: request.candidate_directory };
-        let leader = self.election.leader.map(VoteRefusal::HasLeader);
+        let leader = self.election.leader.map(VoteRejection::HasLeader);
         if self.election.voted_for == Some(candidate) {
             return leader;
         }
-        let spent = leader.or(self.election.voted_for.map(|key| VoteRefusal::VotedFor(key.broker)));
-        spent.filter(|_| !cx.has(Mutant::TwoVotesInAnEpoch)).or(behind)
+        let already_decided = leader.or(self.election.voted_for.map(|key| VoteRejection::VotedFor(key.broker)));
+        already_decided.filter(|_| !cx.has_mutant(Mutant::TwoVotesInAnEpoch)).or(behind)
     }
 }

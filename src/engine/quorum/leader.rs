@@ -12,9 +12,9 @@ use crate::engine::controller::record::MetadataRecord;
 use crate::engine::io::{Ctx, ReadError, Wake};
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::EventKind;
-use crate::engine::quorum::log::{Position, voter_change};
+use crate::engine::quorum::log::{FetchValidation, voter_change};
 use crate::engine::quorum::voters::{VoterChangeError, VoterHistory, VoterSet};
-use crate::engine::quorum::{Quorum, Role, Sent, Settings, log};
+use crate::engine::quorum::{Quorum, QuorumConfig, Role, SentRequest, log};
 use crate::engine::rpc::Rpc;
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
@@ -34,10 +34,10 @@ pub(super) const FETCH_MAX_BYTES: usize = 8 * 1024 * 1024;
 /// (`LeaderState.OBSERVER_SESSION_TIMEOUT_MS`).
 const OBSERVER_SESSION_TIMEOUT_MS: u64 = 300_000;
 
-/// Only the leader appends.
+/// The error for an append on a broker that does not lead the quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("this broker does not lead the metadata quorum")]
-pub struct NotLeader {
+pub struct NotLeaderError {
     /// The leader, as far as this broker knows.
     pub leader: Option<BrokerId>,
     pub epoch: i32,
@@ -71,7 +71,7 @@ pub struct QuorumReplica {
 }
 
 #[derive(Debug, Clone)]
-struct Progress {
+struct ReplicaProgress {
     directory: DirectoryId,
     end_offset: i64,
     last_fetch: Instant,
@@ -81,47 +81,47 @@ struct Progress {
 }
 
 #[derive(Debug, Clone)]
-struct Parked {
+struct ParkedFetch {
     correlation_id: u64,
     request: QuorumFetchRequest,
     deadline: Instant,
 }
 
-/// The role's state.
+/// The state of the quorum's leader.
 #[derive(Debug, Clone)]
-pub(super) struct Leader {
+pub(super) struct LeaderState {
     /// The offset of the LeaderChange record.
     pub(super) epoch_start: i64,
     since: Instant,
-    progress: SortedMap<BrokerId, Progress>,
+    progress: SortedMap<BrokerId, ReplicaProgress>,
     /// One Fetch per replica: a new request replaces the last one.
-    parked: SortedMap<BrokerId, Parked>,
+    parked: SortedMap<BrokerId, ParkedFetch>,
     /// When the epoch was announced to each voter.
-    told: SortedMap<BrokerId, Instant>,
+    announced_at: SortedMap<BrokerId, Instant>,
     /// The snapshot that replicas fetch in parts.
-    pub(super) serving: Option<(SnapshotId, Bytes)>,
+    pub(super) served_snapshot: Option<(SnapshotId, Bytes)>,
     /// Appended records that are not applied yet, by first offset, so that they are not read again.
     unapplied: VecDeque<(i64, Vec<MetadataRecord>)>,
 }
 
-impl Leader {
-    fn new(epoch_start: i64, since: Instant) -> Leader {
-        Leader {
+impl LeaderState {
+    fn new(epoch_start: i64, since: Instant) -> LeaderState {
+        LeaderState {
             epoch_start,
             since,
             progress: SortedMap::new(),
             parked: SortedMap::new(),
-            told: SortedMap::new(),
-            serving: None,
+            announced_at: SortedMap::new(),
+            served_snapshot: None,
             unapplied: VecDeque::new(),
         }
     }
 
     /// The records of a batch that is committed, if they were kept.
-    pub(super) fn take_kept(&mut self, first: i64) -> Option<Vec<MetadataRecord>> {
-        while self.unapplied.front().is_some_and(|(kept, _)| *kept <= first) {
-            let (kept, records) = self.unapplied.pop_front()?;
-            if kept == first {
+    pub(super) fn take_cached_records(&mut self, first: i64) -> Option<Vec<MetadataRecord>> {
+        while self.unapplied.front().is_some_and(|(offset, _)| *offset <= first) {
+            let (offset, records) = self.unapplied.pop_front()?;
+            if offset == first {
                 return Some(records);
             }
         }
@@ -129,16 +129,16 @@ impl Leader {
     }
 
     /// The progress of a voter, if its log directory is the one that votes.
-    fn of_voter(&self, voter: BrokerId, directory: DirectoryId) -> Option<&Progress> {
+    fn voter_progress(&self, voter: BrokerId, directory: DirectoryId) -> Option<&ReplicaProgress> {
         self.progress.get(&voter).filter(|progress| progress.directory == directory)
     }
 
     fn last_contact(&self, voter: BrokerId, directory: DirectoryId) -> Instant {
-        self.of_voter(voter, directory).map_or(self.since, |progress| progress.last_fetch)
+        self.voter_progress(voter, directory).map_or(self.since, |progress| progress.last_fetch)
     }
 
-    /// Notes a sign of life other than a Fetch.
-    pub(super) fn note_contact(&mut self, from: BrokerId, now: Instant) {
+    /// Records a request other than a Fetch, which shows that the replica is alive.
+    pub(super) fn record_contact(&mut self, from: BrokerId, now: Instant) {
         if let Some(progress) = self.progress.get_mut(&from) {
             progress.last_fetch = now;
         }
@@ -146,19 +146,19 @@ impl Leader {
 
     /// A replica fetches, but has to truncate its log or load a snapshot first. That may take longer than a leader may be without a majority
     /// (`LeaderState.updateCheckQuorumForFollowingVoter`).
-    fn note_visit(&mut self, from: BrokerId, directory: DirectoryId, now: Instant, leader_end: i64) {
-        let first = Progress { directory, end_offset: 0, last_fetch: now, last_caught_up: None, leader_end };
+    fn record_invalid_fetch(&mut self, from: BrokerId, directory: DirectoryId, now: Instant, leader_end: i64) {
+        let first = ReplicaProgress { directory, end_offset: 0, last_fetch: now, last_caught_up: None, leader_end };
         self.progress.entry(from).or_insert(first).last_fetch = now;
     }
 
     /// A replica has lost data, and does not know what it acknowledged: none of that counts any more.
-    fn note_doubt(&mut self, from: BrokerId, directory: DirectoryId, now: Instant, leader_end: i64) {
-        let nothing = Progress { directory, end_offset: 0, last_fetch: now, last_caught_up: None, leader_end };
+    fn reset_progress(&mut self, from: BrokerId, directory: DirectoryId, now: Instant, leader_end: i64) {
+        let nothing = ReplicaProgress { directory, end_offset: 0, last_fetch: now, last_caught_up: None, leader_end };
         self.progress.insert(from, nothing);
     }
 
     /// A replica has everything before `offset` on its disk (`LeaderState.updateReplicaState`).
-    fn note_fetch(&mut self, from: BrokerId, directory: DirectoryId, offset: i64, now: Instant, leader_end: i64) {
+    fn record_fetch(&mut self, from: BrokerId, directory: DirectoryId, offset: i64, now: Instant, leader_end: i64) {
         let before = self.progress.get(&from).filter(|progress| progress.directory == directory);
         let caught_up = match before {
             _ if offset >= leader_end => Some(now),
@@ -169,7 +169,8 @@ impl Leader {
         // A delayed request does not lower the offset: within an epoch a follower does not lose what it has
         // acknowledged.
         let end_offset = before.map_or(offset, |before| before.end_offset.max(offset));
-        let progress = Progress { directory, end_offset, last_fetch: now, last_caught_up: caught_up, leader_end };
+        let progress =
+            ReplicaProgress { directory, end_offset, last_fetch: now, last_caught_up: caught_up, leader_end };
         self.progress.insert(from, progress);
     }
 
@@ -177,7 +178,7 @@ impl Leader {
     fn majority_end(&self, me: BrokerId, persisted_end: i64, voters: &VoterHistory) -> i64 {
         let end_of = |(id, directory): (&BrokerId, &DirectoryId)| match *id == me {
             true => persisted_end,
-            false => self.of_voter(*id, *directory).map_or(0, |progress| progress.end_offset),
+            false => self.voter_progress(*id, *directory).map_or(0, |progress| progress.end_offset),
         };
         let mut ends: Vec<i64> = voters.current().iter().map(end_of).collect();
         ends.sort_unstable_by_key(|end| Reverse(*end));
@@ -185,34 +186,39 @@ impl Leader {
     }
 
     /// When it has to resign if no voter fetches until then; never if it is a majority by itself.
-    fn resigns_at(&self, me: BrokerId, voters: &VoterHistory, settings: &Settings) -> Option<Instant> {
+    fn resigns_at(&self, me: BrokerId, voters: &VoterHistory, settings: &QuorumConfig) -> Option<Instant> {
         let others = voters.current().iter().filter(|(id, _)| **id != me);
         let mut contacts: Vec<Instant> = others.map(|(id, directory)| self.last_contact(*id, *directory)).collect();
         contacts.sort_unstable_by_key(|at| Reverse(*at));
         let needed = voters.majority().checked_sub(2)?;
-        Some(contacts.get(needed)?.plus_millis(settings.silence_limit_ms()))
+        Some(contacts.get(needed)?.plus_millis(settings.check_quorum_timeout_ms()))
     }
 
-    /// The same as a timer.
-    pub(super) fn silence(&self, me: BrokerId, voters: &VoterHistory, settings: &Settings) -> Option<Wake> {
-        self.resigns_at(me, voters, settings).map(|at| Wake { at, why: "a majority is silent" })
+    /// The timer for [`LeaderState::resigns_at`].
+    pub(super) fn check_quorum_timer(
+        &self,
+        me: BrokerId,
+        voters: &VoterHistory,
+        settings: &QuorumConfig,
+    ) -> Option<Wake> {
+        self.resigns_at(me, voters, settings).map(|at| Wake { at, reason: "a majority is silent" })
     }
 
     /// When to announce the epoch (again) to a voter that does not fetch.
-    fn tell_at(&self, voter: BrokerId, directory: DirectoryId, settings: &Settings) -> Instant {
+    fn next_announcement(&self, voter: BrokerId, directory: DirectoryId, settings: &QuorumConfig) -> Instant {
         let contact = self.last_contact(voter, directory);
-        let heard = self.told.get(&voter).map_or(contact, |told| contact.max(*told));
-        heard.plus_millis((settings.fetch_timeout_ms / 2).max(1))
+        let latest = self.announced_at.get(&voter).map_or(contact, |announced| contact.max(*announced));
+        latest.plus_millis((settings.fetch_timeout_ms / 2).max(1))
     }
 
-    pub(super) fn next_wake(&self, me: BrokerId, voters: &VoterHistory, settings: &Settings) -> Option<Wake> {
+    pub(super) fn next_wake(&self, me: BrokerId, voters: &VoterHistory, settings: &QuorumConfig) -> Option<Wake> {
         let parked = self.parked.values().map(|parked| parked.deadline).min();
-        let parked = parked.map(|at| Wake { at, why: "answers an idle metadata fetch" });
-        let silence = self.silence(me, voters, settings);
+        let parked = parked.map(|at| Wake { at, reason: "answers an idle metadata fetch" });
+        let check_quorum_timer = self.check_quorum_timer(me, voters, settings);
         let others = voters.current().iter().filter(|(id, _)| **id != me);
-        let tell = others.map(|(id, directory)| self.tell_at(*id, *directory, settings)).min();
-        let tell = tell.map(|at| Wake { at, why: "announces its epoch to a voter" });
-        Wake::earlier(parked, Wake::earlier(silence, tell))
+        let announcement = others.map(|(id, directory)| self.next_announcement(*id, *directory, settings)).min();
+        let announcement = announcement.map(|at| Wake { at, reason: "announces its epoch to a voter" });
+        Wake::earlier(parked, Wake::earlier(check_quorum_timer, announcement))
     }
 
     pub(super) fn followers(&self) -> Vec<(BrokerId, i64, Instant)> {
@@ -221,7 +227,8 @@ impl Leader {
 
     /// The other voters, the furthest in the log first.
     pub(super) fn preferred_successors(&self, me: BrokerId, voters: &VoterHistory) -> Vec<BrokerId> {
-        let end_of = |id: BrokerId, directory| self.of_voter(id, directory).map_or(-1, |progress| progress.end_offset);
+        let end_of =
+            |id: BrokerId, directory| self.voter_progress(id, directory).map_or(-1, |progress| progress.end_offset);
         let others = voters.current().iter().filter(|(id, _)| **id != me);
         let mut others: Vec<_> = others.map(|(id, directory)| (Reverse(end_of(*id, *directory)), *id)).collect();
         others.sort_unstable();
@@ -229,9 +236,9 @@ impl Leader {
     }
 }
 
-impl Settings {
+impl QuorumConfig {
     /// How long a majority may be silent before the leader resigns (`LeaderState.CHECK_QUORUM_TIMEOUT_FACTOR`).
-    fn silence_limit_ms(&self) -> u64 {
+    fn check_quorum_timeout_ms(&self) -> u64 {
         self.fetch_timeout_ms + self.fetch_timeout_ms / 2
     }
 }
@@ -244,29 +251,29 @@ impl Quorum {
     ///
     /// # Panics
     /// If there is no record.
-    pub fn append(&mut self, cx: &mut Ctx, records: &[MetadataRecord]) -> Result<Range<i64>, NotLeader> {
+    pub fn append(&mut self, cx: &mut Ctx, records: &[MetadataRecord]) -> Result<Range<i64>, NotLeaderError> {
         if !self.is_leader() {
-            return Err(NotLeader { leader: self.leader(), epoch: self.epoch() });
+            return Err(NotLeaderError { leader: self.leader(), epoch: self.epoch() });
         }
         let first = self.log.end();
         let batch = log::encode(first, self.epoch(), cx.wall.0, records);
         let change = voter_change(&batch).expect("a batch that was just written is readable");
         let sync = self.must_sync();
         self.log.append(cx, batch, sync);
-        self.recent.note(first, self.epoch(), records);
+        self.recent_records.add(first, self.epoch(), records);
         if let Some(change) = change {
-            let is_news = change.voters != *self.voters.current();
+            let is_changed = change.voters != *self.voters.current();
             self.voters.push(change);
-            if is_news {
-                self.voters_changed(cx);
+            if is_changed {
+                self.on_voters_changed(cx);
             }
         }
-        self.answer_parked(cx);
+        self.complete_parked(cx);
         Ok(first..self.log.end())
     }
 
     /// Keeps the records that were appended at an offset until they are committed, so that they are not read again.
-    pub fn keep(&mut self, first: i64, records: Vec<MetadataRecord>) {
+    pub fn cache_records(&mut self, first: i64, records: Vec<MetadataRecord>) {
         if let Role::Leader(leader) = &mut self.role {
             leader.unapplied.push_back((first, records));
         }
@@ -284,21 +291,21 @@ impl Quorum {
         voter: BrokerId,
         directory: DirectoryId,
     ) -> Result<i64, VoterChangeError> {
-        let leader = self.leader_of_changes()?;
+        let leader = self.leader_for_voter_change()?;
         let mut voters = self.voters.current().clone();
         match voters.get(&voter) {
             Some(current) if *current == directory => return Err(VoterChangeError::NoChange),
             Some(_) => voters.remove(&voter),
-            None if self.may_vote(voter) => voters.insert(voter, directory),
+            None if self.is_initial_voter(voter) => voters.insert(voter, directory),
             None => return Err(VoterChangeError::NoSuchVoter),
         };
-        let has_committed = |progress: &&Progress| {
+        let has_committed = |progress: &&ReplicaProgress| {
             progress.end_offset >= self.high_watermark && progress.last_caught_up >= Some(progress.last_fetch)
         };
-        if leader.of_voter(voter, directory).filter(has_committed).is_none() {
+        if leader.voter_progress(voter, directory).filter(has_committed).is_none() {
             return Err(VoterChangeError::NotCaughtUp);
         }
-        if self.intact_voters_but(leader, voter, cx.now) < self.voters.majority() {
+        if self.intact_voters_except(leader, voter, cx.now) < self.voters.majority() {
             return Err(VoterChangeError::NoIntactMajority);
         }
         self.append_voters(cx, voters)
@@ -314,7 +321,7 @@ impl Quorum {
         voter: BrokerId,
         directory: DirectoryId,
     ) -> Result<i64, VoterChangeError> {
-        if self.leader_of_changes().is_ok() && self.voters.current().contains_key(&voter) {
+        if self.leader_for_voter_change().is_ok() && self.voters.current().contains_key(&voter) {
             return Err(VoterChangeError::NoChange);
         }
         self.request_voter_change(cx, voter, directory)
@@ -330,7 +337,7 @@ impl Quorum {
         voter: BrokerId,
         directory: DirectoryId,
     ) -> Result<i64, VoterChangeError> {
-        let leader = self.leader_of_changes()?;
+        let leader = self.leader_for_voter_change()?;
         if !self.voters.is_voter(voter, directory) {
             return Err(VoterChangeError::NoSuchVoter);
         }
@@ -339,17 +346,17 @@ impl Quorum {
         if voters.is_empty() {
             return Err(VoterChangeError::LastVoter);
         }
-        if self.intact_voters_but(leader, voter, cx.now) <= voters.len() / 2 {
+        if self.intact_voters_except(leader, voter, cx.now) <= voters.len() / 2 {
             return Err(VoterChangeError::NoIntactMajority);
         }
         if voter == self.me {
-            return Err(VoterChangeError::Leads);
+            return Err(VoterChangeError::IsLeader);
         }
         self.append_voters(cx, voters)
     }
 
     /// The leader, if it may change the voters now: it knows what is committed, and no other change is pending.
-    fn leader_of_changes(&self) -> Result<&Leader, VoterChangeError> {
+    fn leader_for_voter_change(&self) -> Result<&LeaderState, VoterChangeError> {
         let Role::Leader(leader) = &self.role else { return Err(VoterChangeError::NotLeader) };
         let has_open_change = self.voters.last_change().is_some_and(|offset| offset >= self.high_watermark);
         if !self.is_leader_caught_up() || has_open_change {
@@ -359,11 +366,11 @@ impl Quorum {
     }
 
     /// How many voters except one have fetched recently, with the directory that votes.
-    fn intact_voters_but(&self, leader: &Leader, voter: BrokerId, now: Instant) -> usize {
-        let silence_limit_ms = self.settings.silence_limit_ms();
+    fn intact_voters_except(&self, leader: &LeaderState, voter: BrokerId, now: Instant) -> usize {
+        let check_quorum_timeout_ms = self.settings.check_quorum_timeout_ms();
         let is_intact = |id: BrokerId, directory: DirectoryId| {
-            let progress = leader.of_voter(id, directory);
-            id == self.me || progress.is_some_and(|p| now < p.last_fetch.plus_millis(silence_limit_ms))
+            let progress = leader.voter_progress(id, directory);
+            id == self.me || progress.is_some_and(|p| now < p.last_fetch.plus_millis(check_quorum_timeout_ms))
         };
         let others = self.voters.current().iter().filter(|(id, _)| **id != voter);
         others.filter(|(id, directory)| is_intact(**id, **directory)).count()
@@ -378,7 +385,7 @@ impl Quorum {
     pub fn describe(&self, now: Instant) -> Option<QuorumDescription> {
         let Role::Leader(leader) = &self.role else { return None };
         let replica = |broker: BrokerId, directory: DirectoryId| {
-            let progress = leader.of_voter(broker, directory);
+            let progress = leader.voter_progress(broker, directory);
             QuorumReplica {
                 broker,
                 directory,
@@ -413,24 +420,24 @@ impl Quorum {
         self.failed_elections = 0;
         self.election.leader = Some(self.me);
         self.write_election(cx);
-        self.lead_in_doubt(cx);
-        self.enter(cx, Role::Leader(Leader::new(self.log.end(), cx.now)), "majority of votes");
+        self.lead_with_loss(cx);
+        self.transition_to(cx, Role::Leader(LeaderState::new(self.log.end(), cx.now)), "majority of votes");
         let mut records = vec![MetadataRecord::LeaderChange { leader: self.me, epoch }];
         if !self.voters.is_recorded() {
             records.push(MetadataRecord::Voters { voters: self.voters.current().clone() });
         }
         self.append(cx, &records).expect("it leads");
         for voter in self.other_voters() {
-            self.tell(cx, rpc, voter);
+            self.announce_epoch(cx, rpc, voter);
         }
     }
 
-    fn tell(&mut self, cx: &mut Ctx, rpc: &mut Rpc, voter: BrokerId) {
+    fn announce_epoch(&mut self, cx: &mut Ctx, rpc: &mut Rpc, voter: BrokerId) {
         let request = BeginQuorumEpochRequest { epoch: self.epoch(), leader: self.me };
         let timeout_ms = self.settings.request_timeout_ms;
-        self.send(cx, rpc, voter, PeerRequest::BeginQuorumEpoch(request), timeout_ms, Sent::Begin);
+        self.send(cx, rpc, voter, PeerRequest::BeginQuorumEpoch(request), timeout_ms, SentRequest::Begin);
         if let Role::Leader(leader) = &mut self.role {
-            leader.told.insert(voter, cx.now);
+            leader.announced_at.insert(voter, cx.now);
         }
     }
 
@@ -441,71 +448,72 @@ impl Quorum {
             return;
         }
         let is_due = |(id, directory): &(&BrokerId, &DirectoryId)| {
-            **id != self.me && cx.now >= leader.tell_at(**id, **directory, &self.settings)
+            **id != self.me && cx.now >= leader.next_announcement(**id, **directory, &self.settings)
         };
         let silent: Vec<BrokerId> = self.voters.current().iter().filter(is_due).map(|(id, _)| *id).collect();
         for voter in silent {
-            self.tell(cx, rpc, voter);
+            self.announce_epoch(cx, rpc, voter);
         }
-        self.answer_parked(cx);
+        self.complete_parked(cx);
     }
 
     pub(super) fn on_fetch(&mut self, cx: &mut Ctx, from: BrokerId, correlation_id: u64, request: QuorumFetchRequest) {
-        let error = self.leader_error(request.epoch);
+        let error = self.validate_leader_request(request.epoch);
         if !error.is_none() || request.replica != from {
             let error = if error.is_none() { ErrorCode::InvalidRequest } else { error };
             Rpc::respond(cx, from, correlation_id, PeerResponse::QuorumFetch(self.fetch_response(error)));
             return;
         }
-        let is_valid = self.log.judge(request.fetch_offset, request.last_fetched_epoch) == Position::Valid;
+        let is_valid =
+            self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch) == FetchValidation::Valid;
         let (end, wait_ms) = (self.log.end(), u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms));
-        let (directory, is_in_doubt) = (request.directory, request.is_in_doubt);
+        let (directory, is_recovering) = (request.directory, request.is_in_doubt);
         // Its doubt ends with a record written after its request.
-        let awaits_record = is_valid && is_in_doubt && request.fetch_offset == end && self.high_watermark == end;
+        let awaits_record = is_valid && is_recovering && request.fetch_offset == end && self.high_watermark == end;
         let Role::Leader(leader) = &mut self.role else { return };
-        if is_in_doubt {
-            leader.note_doubt(from, directory, cx.now, end);
+        if is_recovering {
+            leader.reset_progress(from, directory, cx.now, end);
         } else if is_valid {
-            leader.note_fetch(from, directory, request.fetch_offset, cx.now, end);
+            leader.record_fetch(from, directory, request.fetch_offset, cx.now, end);
         } else {
-            leader.note_visit(from, directory, cx.now, end);
+            leader.record_invalid_fetch(from, directory, cx.now, end);
         }
-        leader.parked.insert(from, Parked { correlation_id, request, deadline: cx.now.plus_millis(wait_ms) });
+        leader.parked.insert(from, ParkedFetch { correlation_id, request, deadline: cx.now.plus_millis(wait_ms) });
         if awaits_record {
             // The role was just checked.
             let _ = self.append(cx, &[MetadataRecord::NoOp]);
-        } else if is_valid && !is_in_doubt {
-            self.advance(cx);
-            if self.may_vote(from) && !self.voters.is_voter(from, directory) {
+        } else if is_valid && !is_recovering {
+            self.advance_high_watermark(cx);
+            if self.is_initial_voter(from) && !self.voters.is_voter(from, directory) {
                 // If this is refused, the next fetch tries again.
                 let _ = self.request_voter_change(cx, from, directory);
             }
         }
-        self.answer_parked(cx);
+        self.complete_parked(cx);
     }
 
     /// Commits what a majority has on the disk, once that includes a record of the leader's own epoch.
-    pub(super) fn advance(&mut self, cx: &mut Ctx) {
+    pub(super) fn advance_high_watermark(&mut self, cx: &mut Ctx) {
         let Role::Leader(leader) = &self.role else { return };
         let end = leader.majority_end(self.me, self.log.persisted_end(), &self.voters);
-        let is_own = end > leader.epoch_start || cx.has(Mutant::FormerEpochCommitted);
+        let is_own = end > leader.epoch_start || cx.has_mutant(Mutant::FormerEpochCommitted);
         if end <= self.high_watermark || !is_own {
             return;
         }
         self.high_watermark = end;
         cx.emit(EventKind::MetadataCommitted { offset: end });
-        self.answer_parked(cx);
+        self.complete_parked(cx);
     }
 
     /// Answers the parked fetches that can be answered or have waited long enough.
-    fn answer_parked(&mut self, cx: &mut Ctx) {
+    fn complete_parked(&mut self, cx: &mut Ctx) {
         let Role::Leader(leader) = &self.role else { return };
         let waiting: Vec<BrokerId> = leader.parked.keys().copied().collect();
         for from in waiting {
             let Role::Leader(leader) = &self.role else { return };
             let parked = &leader.parked[&from];
             let is_over = cx.now >= parked.deadline;
-            let response = match self.answer(cx, &parked.request) {
+            let response = match self.try_complete_fetch(cx, &parked.request) {
                 Ok(Some(response)) => response,
                 Ok(None) if is_over => self.fetch_response(ErrorCode::None),
                 Ok(None) => continue,
@@ -522,20 +530,24 @@ impl Quorum {
     }
 
     /// The response to a Fetch; `None` if there is nothing new yet.
-    fn answer(&self, cx: &Ctx, request: &QuorumFetchRequest) -> Result<Option<QuorumFetchResponse>, ReadError> {
+    fn try_complete_fetch(
+        &self,
+        cx: &Ctx,
+        request: &QuorumFetchRequest,
+    ) -> Result<Option<QuorumFetchResponse>, ReadError> {
         let mut response = self.fetch_response(ErrorCode::None);
-        match self.log.judge(request.fetch_offset, request.last_fetched_epoch) {
-            Position::Diverging(end) => response.diverging_epoch = Some(end),
-            Position::NeedsSnapshot => {
+        match self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch) {
+            FetchValidation::Diverging(end) => response.diverging_epoch = Some(end),
+            FetchValidation::NeedsSnapshot => {
                 response.snapshot = self.snapshots.last().copied();
                 assert!(response.snapshot.is_some(), "a log that was trimmed starts at a snapshot");
             }
-            Position::Valid if request.fetch_offset < self.log.end() => {
+            FetchValidation::Valid if request.fetch_offset < self.log.end() => {
                 response.batches =
                     cx.log().read(LogId::METADATA, request.fetch_offset, self.settings.fetch_max_bytes)?;
             }
-            Position::Valid if request.high_watermark < self.high_watermark => {}
-            Position::Valid => return Ok(None),
+            FetchValidation::Valid if request.high_watermark < self.high_watermark => {}
+            FetchValidation::Valid => return Ok(None),
         }
         Ok(Some(response))
     }
@@ -555,7 +567,7 @@ impl Quorum {
     }
 
     /// It no longer leads: refuses the waiting fetches at once.
-    pub(super) fn refuse_parked(&mut self, cx: &mut Ctx, leader: Leader) {
+    pub(super) fn fail_parked(&mut self, cx: &mut Ctx, leader: LeaderState) {
         for (from, parked) in leader.parked {
             let response = self.fetch_response(ErrorCode::NotLeaderOrFollower);
             Rpc::respond(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));

@@ -22,9 +22,9 @@ use std::ops::ControlFlow;
 /// The topic's name in Kafka.
 const TOPIC: &str = "__cluster_metadata";
 
-/// What a fetch position means to a leader.
+/// The result of a leader's validation of a fetch position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Position {
+pub(super) enum FetchValidation {
     /// The fetcher's log is a prefix of ours.
     Valid,
     /// The logs differ before it: the fetcher truncates.
@@ -42,7 +42,7 @@ pub(super) struct VoterChange {
     pub(super) voters: VoterSet,
 }
 
-/// The log's bounds, epochs and safety. The batches are in the store.
+/// The metadata log's bounds, epochs and persisted end. The batches are in the store.
 #[derive(Debug, Clone)]
 pub(super) struct MetadataLog {
     start: i64,
@@ -73,19 +73,19 @@ impl MetadataLog {
             let create = StorageOp::CreateLog { log, partition: PartitionId::METADATA, topic: TOPIC.to_owned() };
             return Ok((MetadataLog::empty(Some(create)), Vec::new()));
         };
-        let is_cut = limit < info.end_offset;
+        let is_truncated = limit < info.end_offset;
         info.end_offset = info.end_offset.min(limit);
         if let Some(snapshot) =
             latest.filter(|snapshot| !(info.start_offset..=info.end_offset).contains(&snapshot.end_offset))
         {
-            return Ok((MetadataLog::behind(snapshot), Vec::new()));
+            return Ok((MetadataLog::after_snapshot(snapshot), Vec::new()));
         }
         if latest.is_none() && info.start_offset > 0 {
             // The snapshot that it starts at is lost: others have one.
             let reset = StorageOp::Reset { log: LogId::METADATA, offset: 0 };
             return Ok((MetadataLog::empty(Some(reset)), Vec::new()));
         }
-        let cut = is_cut.then_some(StorageOp::Truncate { log: LogId::METADATA, end_offset: info.end_offset });
+        let cut = is_truncated.then_some(StorageOp::Truncate { log: LogId::METADATA, end_offset: info.end_offset });
         let mut log = MetadataLog::empty(cut);
         (log.start, log.end) = (info.start_offset, info.end_offset);
         if let Some(base) = snapshots.iter().find(|snapshot| snapshot.end_offset == log.start) {
@@ -93,13 +93,13 @@ impl MetadataLog {
         }
         let mut controls = Vec::new();
         let (start, end) = (log.start, log.end);
-        let mut note = |header: &BatchHeader| {
+        let mut visit = |header: &BatchHeader| {
             if header.next_offset() > end {
                 return ControlFlow::Break(());
             }
-            log.note_epoch(header.leader_epoch, header.base_offset);
+            log.assign_epoch(header.leader_epoch, header.base_offset);
             if header.next_offset() > latest.map_or(0, |snapshot| snapshot.end_offset) {
-                log.bytes += bytes_of(header);
+                log.bytes += batch_size(header);
             }
             if header.is_control() {
                 controls.push(header.base_offset);
@@ -108,10 +108,10 @@ impl MetadataLog {
             if header.next_offset() == end { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
         if start < end {
-            read.scan(LogId::METADATA, start, &mut note)?;
+            read.scan(LogId::METADATA, start, &mut visit)?;
         }
         if let Some(snapshot) = latest.filter(|snapshot| log.epoch_before(snapshot.end_offset) != snapshot.epoch) {
-            return Ok((MetadataLog::behind(snapshot), Vec::new()));
+            return Ok((MetadataLog::after_snapshot(snapshot), Vec::new()));
         }
         let mut changes = Vec::new();
         for offset in controls {
@@ -125,7 +125,7 @@ impl MetadataLog {
     }
 
     /// The log after a crash between the arrival of a snapshot and the reset of the log to its end.
-    fn behind(snapshot: SnapshotId) -> MetadataLog {
+    fn after_snapshot(snapshot: SnapshotId) -> MetadataLog {
         let offset = snapshot.end_offset;
         let mut log = MetadataLog::empty(Some(StorageOp::Reset { log: LogId::METADATA, offset }));
         log.restart_at(snapshot);
@@ -199,22 +199,23 @@ impl MetadataLog {
         }
     }
 
-    /// Judges the position of a fetcher whose last record has `last_epoch` (`KafkaRaftClient.validateOffsetAndEpoch`).
-    pub(super) fn judge(&self, fetch_offset: i64, last_epoch: i32) -> Position {
+    /// Validates the position of a fetcher whose last record has `last_epoch`
+    /// (`KafkaRaftClient.validateOffsetAndEpoch`).
+    pub(super) fn validate_fetch(&self, fetch_offset: i64, last_epoch: i32) -> FetchValidation {
         if fetch_offset < self.start {
-            return Position::NeedsSnapshot;
+            return FetchValidation::NeedsSnapshot;
         }
         if fetch_offset == self.start {
             let is_same = self.start == 0 || self.epoch_before(self.start) == last_epoch;
-            return if is_same { Position::Valid } else { Position::NeedsSnapshot };
+            return if is_same { FetchValidation::Valid } else { FetchValidation::NeedsSnapshot };
         }
         let ours = self.end_of_epoch(last_epoch);
         if ours.epoch == last_epoch && ours.end_offset >= fetch_offset {
-            Position::Valid
+            FetchValidation::Valid
         } else if ours.end_offset < self.start || (ours.end_offset == self.start && self.start > 0) {
-            Position::NeedsSnapshot
+            FetchValidation::NeedsSnapshot
         } else {
-            Position::Diverging(ours)
+            FetchValidation::Diverging(ours)
         }
     }
 
@@ -226,12 +227,12 @@ impl MetadataLog {
 
     /// Creates the log at the first start, or completes what a crash interrupted. Returns whether that wrote anything.
     /// What was read at the recovery becomes safe with the next write, if that is synced.
-    pub(super) fn begin(&mut self, cx: &mut Ctx, sync: bool) -> bool {
-        self.note_unpersisted(cx);
+    pub(super) fn create_or_repair(&mut self, cx: &mut Ctx, sync: bool) -> bool {
+        self.track_pending_write(cx);
         match self.repair.take() {
             // A new log is empty: its first write makes it safe too.
-            Some(op @ StorageOp::CreateLog { .. }) => put(cx, op, false),
-            Some(op) => put(cx, op, sync),
+            Some(op @ StorageOp::CreateLog { .. }) => write_op(cx, op, false),
+            Some(op) => write_op(cx, op, sync),
             None => return false,
         }
         true
@@ -242,11 +243,11 @@ impl MetadataLog {
         let header = batch.header;
         assert_eq!(header.base_offset, self.end, "a batch of the metadata log follows the one before");
         assert!(header.leader_epoch >= self.last_epoch(), "epochs of the metadata log do not fall");
-        self.note_epoch(header.leader_epoch, header.base_offset);
+        self.assign_epoch(header.leader_epoch, header.base_offset);
         self.end = header.next_offset();
-        self.bytes += bytes_of(&header);
-        put(cx, StorageOp::Append { log: LogId::METADATA, batch }, sync);
-        self.note_unpersisted(cx);
+        self.bytes += batch_size(&header);
+        write_op(cx, StorageOp::Append { log: LogId::METADATA, batch }, sync);
+        self.track_pending_write(cx);
     }
 
     /// Removes everything from an offset on.
@@ -255,13 +256,13 @@ impl MetadataLog {
         self.end = end;
         self.persisted_end = self.persisted_end.min(end);
         let base = usize::from(self.start > 0).min(self.epochs.len());
-        let kept = base + self.epochs[base..].partition_point(|&(_, first)| first < end);
-        self.epochs.truncate(kept);
+        let retained = base + self.epochs[base..].partition_point(|&(_, first)| first < end);
+        self.epochs.truncate(retained);
         for (_, unpersisted) in &mut self.unpersisted {
             *unpersisted = end.min(*unpersisted);
         }
-        put(cx, StorageOp::Truncate { log: LogId::METADATA, end_offset: end }, sync);
-        self.note_unpersisted(cx);
+        write_op(cx, StorageOp::Truncate { log: LogId::METADATA, end_offset: end }, sync);
+        self.track_pending_write(cx);
     }
 
     /// Lets the log start at the end of a snapshot that was just written.
@@ -274,15 +275,15 @@ impl MetadataLog {
         self.start = start;
         self.persisted_end = self.persisted_end.max(start);
         self.bytes = 0;
-        put(cx, StorageOp::Trim { log: LogId::METADATA, start_offset: start }, sync);
-        self.note_unpersisted(cx);
+        write_op(cx, StorageOp::Trim { log: LogId::METADATA, start_offset: start }, sync);
+        self.track_pending_write(cx);
     }
 
     /// Empties the log, which continues after a snapshot from the leader.
     pub(super) fn reset(&mut self, cx: &mut Ctx, snapshot: SnapshotId, sync: bool) {
         self.restart_at(snapshot);
-        put(cx, StorageOp::Reset { log: LogId::METADATA, offset: snapshot.end_offset }, sync);
-        self.note_unpersisted(cx);
+        write_op(cx, StorageOp::Reset { log: LogId::METADATA, offset: snapshot.end_offset }, sync);
+        self.track_pending_write(cx);
     }
 
     fn restart_at(&mut self, snapshot: SnapshotId) {
@@ -306,13 +307,13 @@ impl MetadataLog {
         }
     }
 
-    fn note_epoch(&mut self, epoch: i32, first: i64) {
+    fn assign_epoch(&mut self, epoch: i32, first: i64) {
         if self.last_epoch() < epoch {
             self.epochs.push((epoch, first));
         }
     }
 
-    fn note_unpersisted(&mut self, cx: &Ctx) {
+    fn track_pending_write(&mut self, cx: &Ctx) {
         let seq = cx.persist_seq();
         match self.unpersisted.back_mut().filter(|(last, _)| *last == seq) {
             Some((_, end)) => *end = self.end,
@@ -321,11 +322,11 @@ impl MetadataLog {
     }
 }
 
-fn put(cx: &mut Ctx, op: StorageOp, sync: bool) {
+fn write_op(cx: &mut Ctx, op: StorageOp, sync: bool) {
     if sync { cx.write_synced(op) } else { cx.write(op) }
 }
 
-fn bytes_of(header: &BatchHeader) -> u64 {
+fn batch_size(header: &BatchHeader) -> u64 {
     u64::try_from(header.size()).expect("a size fits 64 bits")
 }
 
@@ -348,7 +349,7 @@ pub(super) fn encode(base_offset: i64, epoch: i32, timestamp: i64, records: &[Me
 }
 
 pub(super) fn decode(batch: &Batch) -> Result<Vec<MetadataRecord>, ReadError> {
-    let unreadable = |reason: String| ReadError::of_disk(LogId::METADATA, reason);
+    let unreadable = |reason: String| ReadError::disk_failure(LogId::METADATA, reason);
     records::decode(batch)
         .map_err(|error| unreadable(error.to_string()))?
         .iter()
@@ -375,10 +376,10 @@ mod tests {
     use super::*;
     use crate::engine::testing::{Harness, MemoryStore};
 
-    fn log_of(harness: &mut Harness, epochs: &[i32]) -> MetadataLog {
+    fn create_log(harness: &mut Harness, epochs: &[i32]) -> MetadataLog {
         let (mut log, _) = MetadataLog::recover(&harness.store, &[], i64::MAX).expect("readable");
         harness.step(|cx| {
-            log.begin(cx, true);
+            log.create_or_repair(cx, true);
             for epoch in epochs {
                 log.append(cx, encode(log.end(), *epoch, 1, &[MetadataRecord::NoOp, MetadataRecord::NoOp]), true);
             }
@@ -389,7 +390,7 @@ mod tests {
     #[test]
     fn a_log_that_is_cut_before_a_damaged_batch_needs_nothing_of_it() {
         let mut harness = Harness::new(1);
-        log_of(&mut harness, &[1, 1, 1]);
+        create_log(&mut harness, &[1, 1, 1]);
         for damaged in [2..4, 0..2] {
             harness.store.are_headers_damaged = true;
             harness.store.damaged = Some((LogId::METADATA, damaged.clone()));
@@ -405,16 +406,16 @@ mod tests {
     }
 
     #[test]
-    fn positions_are_judged_by_epoch_and_offset() {
+    fn fetch_positions_are_validated_by_epoch_and_offset() {
         let mut harness = Harness::new(1);
-        let log = log_of(&mut harness, &[1, 1, 3, 5]);
-        assert_eq!(log.judge(0, 0), Position::Valid);
-        assert_eq!(log.judge(8, 5), Position::Valid);
-        assert_eq!(log.judge(4, 1), Position::Valid);
-        assert_eq!(log.judge(6, 1), Position::Diverging(EpochEnd { epoch: 1, end_offset: 4 }));
-        assert_eq!(log.judge(6, 2), Position::Diverging(EpochEnd { epoch: 1, end_offset: 4 }));
-        assert_eq!(log.judge(9, 5), Position::Diverging(EpochEnd { epoch: 5, end_offset: 8 }));
-        assert_eq!(log.judge(3, 0), Position::Diverging(EpochEnd { epoch: 0, end_offset: 0 }));
+        let log = create_log(&mut harness, &[1, 1, 3, 5]);
+        assert_eq!(log.validate_fetch(0, 0), FetchValidation::Valid);
+        assert_eq!(log.validate_fetch(8, 5), FetchValidation::Valid);
+        assert_eq!(log.validate_fetch(4, 1), FetchValidation::Valid);
+        assert_eq!(log.validate_fetch(6, 1), FetchValidation::Diverging(EpochEnd { epoch: 1, end_offset: 4 }));
+        assert_eq!(log.validate_fetch(6, 2), FetchValidation::Diverging(EpochEnd { epoch: 1, end_offset: 4 }));
+        assert_eq!(log.validate_fetch(9, 5), FetchValidation::Diverging(EpochEnd { epoch: 5, end_offset: 8 }));
+        assert_eq!(log.validate_fetch(3, 0), FetchValidation::Diverging(EpochEnd { epoch: 0, end_offset: 0 }));
         assert_eq!(log.truncation_point(EpochEnd { epoch: 3, end_offset: 5 }), 5);
         assert_eq!(log.truncation_point(EpochEnd { epoch: 4, end_offset: 9 }), 6);
     }
@@ -422,15 +423,15 @@ mod tests {
     #[test]
     fn a_trimmed_log_knows_the_epoch_before_its_start_and_reads_back_the_same() {
         let mut harness = Harness::new(1);
-        let mut log = log_of(&mut harness, &[1, 3, 3, 5]);
+        let mut log = create_log(&mut harness, &[1, 3, 3, 5]);
         let snapshot = SnapshotId { end_offset: 4, epoch: 3 };
         harness.step(|cx| log.trim(cx, snapshot, true));
         for log in [&log, &recovered(&harness.store, &[snapshot])] {
             assert_eq!((log.start(), log.end(), log.last_epoch(), log.epoch_before(4)), (4, 8, 5, 3));
-            assert_eq!(log.judge(4, 3), Position::Valid);
-            assert_eq!(log.judge(4, 1), Position::NeedsSnapshot);
-            assert_eq!(log.judge(3, 3), Position::NeedsSnapshot);
-            assert_eq!(log.judge(6, 2), Position::NeedsSnapshot);
+            assert_eq!(log.validate_fetch(4, 3), FetchValidation::Valid);
+            assert_eq!(log.validate_fetch(4, 1), FetchValidation::NeedsSnapshot);
+            assert_eq!(log.validate_fetch(3, 3), FetchValidation::NeedsSnapshot);
+            assert_eq!(log.validate_fetch(6, 2), FetchValidation::NeedsSnapshot);
         }
         harness.step(|cx| log.truncate(cx, 4, true));
         assert_eq!((log.last_epoch(), log.end()), (3, 4), "an empty log still knows what comes before it");
@@ -439,20 +440,20 @@ mod tests {
     #[test]
     fn a_crash_between_a_snapshots_arrival_and_the_new_log_is_repaired() {
         let mut harness = Harness::new(1);
-        log_of(&mut harness, &[1, 1]);
+        create_log(&mut harness, &[1, 1]);
         for snapshot in [SnapshotId { end_offset: 9, epoch: 4 }, SnapshotId { end_offset: 2, epoch: 4 }] {
             let mut log = recovered(&harness.store, &[snapshot]);
             assert_eq!((log.start(), log.end(), log.last_epoch()), (snapshot.end_offset, snapshot.end_offset, 4));
             let mut copy = harness.clone();
-            copy.step(|cx| assert!(log.begin(cx, true)));
+            copy.step(|cx| assert!(log.create_or_repair(cx, true)));
             assert_eq!(copy.store.logs()[0].start_offset, snapshot.end_offset);
         }
     }
 
     #[test]
-    fn only_a_persist_makes_the_log_safe_and_a_truncation_takes_back_what_it_promised() {
+    fn only_a_persist_raises_the_persisted_end_and_a_truncation_lowers_it() {
         let mut harness = Harness::new(1);
-        let mut log = log_of(&mut harness, &[1, 1]);
+        let mut log = create_log(&mut harness, &[1, 1]);
         assert_eq!((log.persisted_end(), log.is_persisted()), (0, false));
         harness.step(|cx| log.append(cx, encode(4, 1, 1, &[MetadataRecord::NoOp]), true));
         harness.step(|cx| log.truncate(cx, 2, true));

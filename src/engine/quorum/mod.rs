@@ -14,14 +14,14 @@
 //!
 //! Not here: the meaning of the records (the controller).
 
-mod account;
-mod call;
 mod candidate;
-mod doubt;
 mod follower;
 mod leader;
 mod log;
+mod recovering_voter;
 mod recovery;
+mod report;
+mod request;
 mod resigned;
 mod snapshot;
 mod unattached;
@@ -30,29 +30,29 @@ mod voters;
 #[cfg(test)]
 mod tests;
 
-pub use account::{QuorumRequest, RecentRecord, VoteAnswer, VoteRefusal};
-pub use call::QuorumCall;
-pub use leader::{NotLeader, QuorumDescription, QuorumReplica};
-pub use snapshot::Committed;
+pub use leader::{NotLeaderError, QuorumDescription, QuorumReplica};
+pub use report::{PendingQuorumRequest, RecentRecord, VoteDecision, VoteRejection};
+pub use request::QuorumRequest;
+pub use snapshot::CommittedMetadata;
 pub use voters::{VoterChangeError, VoterSet};
 
 use crate::engine::config::BrokerConfig;
 use crate::engine::controller::image::MetadataImage;
+use crate::engine::data_loss::StoreLosses;
 use crate::engine::io::{Ctx, LogRead, ReadError, StorageOp, Wake};
-use crate::engine::lost::Losses;
 use crate::engine::observe::{EventKind, QuorumRole};
 use crate::engine::prng::Prng;
-use crate::engine::quorum::account::{Answers, Recent};
-use crate::engine::quorum::candidate::Nominee;
-use crate::engine::quorum::doubt::Doubt;
-use crate::engine::quorum::follower::{Fetch, Follower};
-use crate::engine::quorum::leader::Leader;
+use crate::engine::quorum::candidate::CandidateState;
+use crate::engine::quorum::follower::{FetchState, FollowerState};
+use crate::engine::quorum::leader::LeaderState;
 use crate::engine::quorum::log::MetadataLog;
-use crate::engine::quorum::recovery::Recovered;
-use crate::engine::quorum::resigned::Resigned;
-use crate::engine::quorum::unattached::Unattached;
+use crate::engine::quorum::recovering_voter::RecoveringVoter;
+use crate::engine::quorum::recovery::RecoveredQuorum;
+use crate::engine::quorum::report::{RecentRecords, VoteDecisions};
+use crate::engine::quorum::resigned::ResignedState;
+use crate::engine::quorum::unattached::UnattachedState;
 use crate::engine::quorum::voters::{ReplicaKey, VoterHistory};
-use crate::engine::rpc::{Purpose, Rpc, RpcResult};
+use crate::engine::rpc::{Rpc, RpcPurpose, RpcResult};
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, DirectoryId};
@@ -69,7 +69,7 @@ const RETRY_BACKOFF_MS: u64 = 20;
 
 /// What must survive a crash: the epoch, with its vote and leader.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Election {
+struct ElectionState {
     epoch: i32,
     voted_for: Option<ReplicaKey>,
     leader: Option<BrokerId>,
@@ -77,17 +77,17 @@ struct Election {
 
 #[derive(Debug, Clone)]
 enum Role {
-    Unattached(Unattached),
-    Prospective(Nominee),
-    Candidate(Nominee),
-    Follower(Follower),
-    Leader(Leader),
-    Resigned(Resigned),
+    Unattached(UnattachedState),
+    Prospective(CandidateState),
+    Candidate(CandidateState),
+    Follower(FollowerState),
+    Leader(LeaderState),
+    Resigned(ResignedState),
 }
 
 /// The content of a pending request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Sent {
+enum SentRequest {
     Vote { epoch: i32, pre_vote: bool },
     Begin,
     End,
@@ -97,7 +97,7 @@ enum Sent {
 
 /// The quorum's settings, in milliseconds and bytes.
 #[derive(Debug, Clone, Copy)]
-struct Settings {
+struct QuorumConfig {
     election_timeout_ms: u64,
     fetch_timeout_ms: u64,
     backoff_max_ms: u64,
@@ -109,7 +109,7 @@ struct Settings {
 
 /// A response that waits for a write to be on the disk.
 #[derive(Debug, Clone)]
-struct Deferred {
+struct DeferredResponse {
     seq: u64,
     to: BrokerId,
     correlation_id: u64,
@@ -122,8 +122,8 @@ pub struct Quorum {
     me: BrokerId,
     directory: DirectoryId,
     initial_voters: VoterSet,
-    settings: Settings,
-    election: Election,
+    settings: QuorumConfig,
+    election: ElectionState,
     /// The persist that makes `election` safe, while it is pending.
     election_seq: Option<u64>,
     log: MetadataLog,
@@ -138,20 +138,20 @@ pub struct Quorum {
     /// The offset after the last committed record that was returned.
     applied: i64,
     /// A snapshot that has to be returned.
-    arrived: Option<MetadataImage>,
-    sent: LargeMap<u64, (BrokerId, Sent)>,
-    deferred: VecDeque<Deferred>,
+    pending_snapshot: Option<MetadataImage>,
+    sent: LargeMap<u64, (BrokerId, SentRequest)>,
+    deferred: VecDeque<DeferredResponse>,
     /// Lost elections in a row.
     failed_elections: u32,
     /// The last requested votes and the newest records, for reports.
-    answers: Answers,
-    recent: Recent,
+    vote_decisions: VoteDecisions,
+    recent_records: RecentRecords,
     is_stopping: bool,
     failure: Option<ReadError>,
     /// Its disk has lost data that a voter needs.
-    doubt: Option<Doubt>,
+    recovering: Option<RecoveringVoter>,
     /// It has become the leader with a log that lacks records.
-    has_led_in_doubt: bool,
+    has_led_with_loss: bool,
 }
 
 impl Quorum {
@@ -162,22 +162,23 @@ impl Quorum {
     pub fn recover(
         config: &BrokerConfig,
         read: &dyn LogRead,
-        losses: &Losses,
+        losses: &StoreLosses,
         now: Instant,
         rng: &mut Prng,
     ) -> Result<Quorum, ReadError> {
         let has_others = config.initial_voters.keys().any(|voter| *voter != config.broker);
-        let Recovered { mut election, snapshots, arrived, log, mut changes, unreadable } =
-            Recovered::read(read, has_others)?;
-        let doubt = Doubt::of(losses, unreadable, now);
+        let RecoveredQuorum { mut election, snapshots, latest_image: pending_snapshot, log, mut changes, unreadable } =
+            RecoveredQuorum::read(read, has_others)?;
+        let recovering = RecoveringVoter::from_losses(losses, unreadable, now);
         if election.epoch < log.last_epoch() {
-            election = Election { epoch: log.last_epoch(), ..Election::default() };
+            election = ElectionState { epoch: log.last_epoch(), ..ElectionState::default() };
         }
-        let committed = arrived.as_ref().map_or(0, |image| image.end_offset);
+        let committed = pending_snapshot.as_ref().map_or(0, |image| image.end_offset);
         changes.retain(|change| change.offset >= committed);
-        let voters = VoterHistory::new(&config.initial_voters, arrived.as_ref().map(|image| &image.voters), changes);
+        let voters =
+            VoterHistory::new(&config.initial_voters, pending_snapshot.as_ref().map(|image| &image.voters), changes);
         let cluster = &config.cluster;
-        let settings = Settings {
+        let settings = QuorumConfig {
             election_timeout_ms: cluster.quorum_election_timeout_ms.max(1),
             fetch_timeout_ms: cluster.quorum_fetch_timeout_ms,
             backoff_max_ms: cluster.quorum_election_backoff_max_ms.max(1),
@@ -186,7 +187,7 @@ impl Quorum {
             snapshot_bytes: cluster.metadata_snapshot_bytes,
             fetch_max_bytes: leader::FETCH_MAX_BYTES,
         };
-        let role = Role::recovered(config.broker, &election, &voters, &settings, doubt.is_some(), now, rng);
+        let role = Role::recovered(config.broker, &election, &voters, &settings, recovering.is_some(), now, rng);
         Ok(Quorum {
             me: config.broker,
             directory: config.directory,
@@ -202,26 +203,26 @@ impl Quorum {
             role,
             high_watermark: committed,
             applied: committed,
-            arrived,
+            pending_snapshot,
             sent: LargeMap::new(),
             deferred: VecDeque::new(),
             failed_elections: 0,
-            answers: Answers::default(),
-            recent: Recent::default(),
+            vote_decisions: VoteDecisions::default(),
+            recent_records: RecentRecords::default(),
             is_stopping: false,
             failure: None,
-            doubt,
-            has_led_in_doubt: false,
+            recovering,
+            has_led_with_loss: false,
         })
     }
 
     /// The first step after [`Quorum::recover`]: creates a missing log, and starts an election at once if it is the
     /// only voter, or the first one of a new cluster.
     pub fn start(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        self.begin_doubt(cx);
-        let is_fresh = self.election == Election::default() && self.log.end() == 0 && !self.is_in_doubt();
+        self.begin_recovery(cx);
+        let is_fresh = self.election == ElectionState::default() && self.log.end() == 0 && !self.is_recovering();
         let sync = self.must_sync();
-        if !self.log.begin(cx, sync) {
+        if !self.log.create_or_repair(cx, sync) {
             // A synced write makes safe what the last process had not synced.
             self.write_election(cx);
         }
@@ -244,48 +245,48 @@ impl Quorum {
         rpc: &mut Rpc,
         from: BrokerId,
         correlation_id: u64,
-        request: QuorumCall,
+        request: QuorumRequest,
     ) {
-        if let Some(standing) = request.standing() {
-            self.note_heard(from, standing, cx.now);
+        if let Some(position) = request.sender_position() {
+            self.record_voter_position(from, position, cx.now);
         }
         match request {
-            QuorumCall::Vote(request) => self.on_vote(cx, from, correlation_id, &request),
-            QuorumCall::BeginEpoch(request) => self.on_begin(cx, rpc, from, correlation_id, &request),
-            QuorumCall::EndEpoch(request) => self.on_end(cx, rpc, from, correlation_id, &request),
-            QuorumCall::Fetch(request) => self.on_fetch(cx, from, correlation_id, request),
-            QuorumCall::FetchSnapshot(request) => self.on_fetch_snapshot(cx, from, correlation_id, request),
+            QuorumRequest::Vote(request) => self.on_vote(cx, from, correlation_id, &request),
+            QuorumRequest::BeginEpoch(request) => self.on_begin_epoch(cx, rpc, from, correlation_id, &request),
+            QuorumRequest::EndEpoch(request) => self.on_end_epoch(cx, rpc, from, correlation_id, &request),
+            QuorumRequest::Fetch(request) => self.on_fetch(cx, from, correlation_id, request),
+            QuorumRequest::FetchSnapshot(request) => self.on_fetch_snapshot(cx, from, correlation_id, request),
         }
     }
 
-    /// How a request of [`Purpose::Quorum`] ended.
+    /// How a request of [`RpcPurpose::Quorum`] ended.
     pub fn on_result(&mut self, cx: &mut Ctx, rpc: &mut Rpc, result: RpcResult) {
         let id = result.request.id;
         let Some((_, sent)) = self.sent.remove(&id) else { return };
         let from = result.request.to;
         let Ok(response) = result.outcome else {
-            if matches!(sent, Sent::Fetch { .. } | Sent::Snapshot { .. }) {
+            if matches!(sent, SentRequest::Fetch { .. } | SentRequest::Snapshot { .. }) {
                 self.on_fetch_failed(cx, id);
             }
             return;
         };
         if let Some((epoch, leader)) = sender_state(&response) {
-            self.observe(cx, rpc, from, epoch, leader);
+            self.maybe_transition(cx, rpc, from, epoch, leader);
         }
         match (sent, response) {
-            (Sent::Vote { epoch, pre_vote }, PeerResponse::Vote(response)) => {
+            (SentRequest::Vote { epoch, pre_vote }, PeerResponse::Vote(response)) => {
                 self.on_vote_response(cx, rpc, from, epoch, pre_vote, &response);
             }
-            (Sent::Fetch { epoch, offset }, PeerResponse::QuorumFetch(response)) => {
+            (SentRequest::Fetch { epoch, offset }, PeerResponse::QuorumFetch(response)) => {
                 self.on_fetch_response(cx, rpc, id, from, epoch, offset, response);
             }
-            (Sent::Snapshot { epoch }, PeerResponse::FetchSnapshot(response))
-                if epoch == self.epoch() && self.is_fetch(id) =>
+            (SentRequest::Snapshot { epoch }, PeerResponse::FetchSnapshot(response))
+                if epoch == self.epoch() && self.is_current_fetch(id) =>
             {
-                self.on_piece(cx, rpc, response);
+                self.on_snapshot_chunk(cx, rpc, response);
             }
-            (Sent::End, PeerResponse::EndQuorumEpoch(_)) => self.on_end_acknowledged(from),
-            (Sent::Fetch { .. } | Sent::Snapshot { .. }, _) => self.on_fetch_failed(cx, id),
+            (SentRequest::End, PeerResponse::EndQuorumEpoch(_)) => self.on_end_acknowledged(from),
+            (SentRequest::Fetch { .. } | SentRequest::Snapshot { .. }, _) => self.on_fetch_failed(cx, id),
             _ => {}
         }
     }
@@ -293,16 +294,17 @@ impl Quorum {
     /// What was written up to a sequence number is safe.
     pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc, seq: u64) {
         self.log.on_persisted(seq);
-        self.end_doubt_if_persisted(cx, seq);
+        self.end_recovery_if_persisted(cx, seq);
         self.election_seq = self.election_seq.filter(|waits_for| *waits_for > seq);
         while self.deferred.front().is_some_and(|deferred| deferred.seq <= seq) {
-            let Deferred { to, correlation_id, response, .. } = self.deferred.pop_front().expect("there is one");
+            let DeferredResponse { to, correlation_id, response, .. } =
+                self.deferred.pop_front().expect("there is one");
             Rpc::respond(cx, to, correlation_id, response);
         }
         match &self.role {
-            Role::Candidate(_) => self.candidate_persisted(cx, rpc),
-            Role::Leader(_) => self.advance(cx),
-            Role::Follower(_) | Role::Unattached(_) => self.fetch_persisted(cx, rpc),
+            Role::Candidate(_) => self.on_candidate_persisted(cx, rpc),
+            Role::Leader(_) => self.advance_high_watermark(cx),
+            Role::Follower(_) | Role::Unattached(_) => self.on_fetch_persisted(cx, rpc),
             Role::Prospective(_) | Role::Resigned(_) => {}
         }
     }
@@ -311,7 +313,7 @@ impl Quorum {
     pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
         match &self.role {
             Role::Unattached(_) => self.wake_unattached(cx, rpc),
-            Role::Prospective(_) | Role::Candidate(_) => self.wake_nominee(cx, rpc),
+            Role::Prospective(_) | Role::Candidate(_) => self.wake_candidate(cx, rpc),
             Role::Follower(_) => self.wake_follower(cx, rpc),
             Role::Leader(_) => self.wake_leader(cx, rpc),
             Role::Resigned(_) => self.wake_resigned(cx, rpc),
@@ -320,15 +322,15 @@ impl Quorum {
 
     /// When [`Quorum::on_wake`] has to be called at the latest, and why.
     pub fn next_wake(&self) -> Option<Wake> {
-        let elects = self.elects();
-        let may_stand = elects && !self.is_stopping;
+        let elects = self.takes_part_in_elections();
+        let can_be_candidate = elects && !self.is_stopping;
         match &self.role {
-            Role::Unattached(unattached) => unattached.next_wake(elects, may_stand),
-            Role::Prospective(nominee) => Some(nominee.next_wake(true)),
-            Role::Candidate(nominee) => Some(nominee.next_wake(self.election_seq.is_none())),
-            Role::Follower(follower) => follower.next_wake(elects, may_stand),
+            Role::Unattached(unattached) => unattached.next_wake(elects, can_be_candidate),
+            Role::Prospective(candidate) => Some(candidate.next_wake(true)),
+            Role::Candidate(candidate) => Some(candidate.next_wake(self.election_seq.is_none())),
+            Role::Follower(follower) => follower.next_wake(elects, can_be_candidate),
             Role::Leader(leader) => leader.next_wake(self.me, &self.voters, &self.settings),
-            Role::Resigned(resigned) => resigned.next_wake(may_stand),
+            Role::Resigned(resigned) => resigned.next_wake(can_be_candidate),
         }
     }
 
@@ -336,7 +338,7 @@ impl Quorum {
     pub fn set_election_timer(&mut self, at: Instant) {
         match &mut self.role {
             Role::Unattached(unattached) => unattached.deadline = at,
-            Role::Prospective(nominee) | Role::Candidate(nominee) => nominee.deadline = at,
+            Role::Prospective(candidate) | Role::Candidate(candidate) => candidate.deadline = at,
             Role::Follower(follower) => follower.deadline = at,
             Role::Resigned(resigned) => resigned.deadline = at,
             Role::Leader(_) => {}
@@ -414,16 +416,16 @@ impl Quorum {
     }
 
     /// Whether a broker is a voter, even if it has a new disk and does not vote yet.
-    fn may_vote(&self, broker: BrokerId) -> bool {
+    fn is_initial_voter(&self, broker: BrokerId) -> bool {
         self.initial_voters.contains_key(&broker)
     }
 
     /// Whether its writes have to survive a power loss: it is a voter, or will be again.
     fn must_sync(&self) -> bool {
-        self.may_vote(self.me)
+        self.is_initial_voter(self.me)
     }
 
-    fn key(&self) -> ReplicaKey {
+    fn replica_key(&self) -> ReplicaKey {
         ReplicaKey { broker: self.me, directory: self.directory }
     }
 
@@ -438,9 +440,9 @@ impl Quorum {
     }
 
     /// Responds when the vote and the epoch in the response are safe.
-    fn respond_when_safe(&mut self, cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
+    fn respond_when_persisted(&mut self, cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
         match self.election_seq {
-            Some(seq) => self.deferred.push_back(Deferred { seq, to, correlation_id, response }),
+            Some(seq) => self.deferred.push_back(DeferredResponse { seq, to, correlation_id, response }),
             None => Rpc::respond(cx, to, correlation_id, response),
         }
     }
@@ -452,15 +454,15 @@ impl Quorum {
         to: BrokerId,
         request: PeerRequest,
         timeout_ms: u64,
-        sent: Sent,
+        sent: SentRequest,
     ) -> u64 {
-        let id = rpc.send(cx, to, Purpose::Quorum, request, timeout_ms);
+        let id = rpc.send(cx, to, RpcPurpose::Quorum, request, timeout_ms);
         self.sent.insert(id, (to, sent));
         id
     }
 
     /// Why a request that only the leader answers is refused (`KafkaRaftClient.validateLeaderOnlyRequest`).
-    fn leader_error(&self, epoch: i32) -> ErrorCode {
+    fn validate_leader_request(&self, epoch: i32) -> ErrorCode {
         if epoch < self.epoch() {
             ErrorCode::FencedLeaderEpoch
         } else if epoch > self.epoch() {
@@ -472,8 +474,9 @@ impl Quorum {
         }
     }
 
-    /// Another broker is in this epoch and knows this leader.
-    fn observe(&mut self, cx: &mut Ctx, rpc: &mut Rpc, from: BrokerId, epoch: i32, leader: Option<BrokerId>) {
+    /// Changes the role if another broker reports a higher epoch, or the leader of this one
+    /// (`KafkaRaftClient.maybeTransition`).
+    fn maybe_transition(&mut self, cx: &mut Ctx, rpc: &mut Rpc, from: BrokerId, epoch: i32, leader: Option<BrokerId>) {
         let leader = leader.filter(|leader| *leader != self.me);
         if epoch > self.epoch() {
             match leader {
@@ -494,56 +497,60 @@ impl Quorum {
         }
     }
 
-    fn become_unattached(&mut self, cx: &mut Ctx, epoch: i32, why: &'static str) {
+    fn become_unattached(&mut self, cx: &mut Ctx, epoch: i32, reason: &'static str) {
         // Keeps the time of the next election: a candidate that cannot win could delay the others forever.
         let deadline = match &self.role {
-            Role::Unattached(Unattached { deadline, .. }) => *deadline,
-            Role::Prospective(nominee) => nominee.deadline,
+            Role::Unattached(UnattachedState { deadline, .. }) => *deadline,
+            Role::Prospective(candidate) => candidate.deadline,
             _ => self.settings.election_deadline(cx.now, cx.rng),
         };
-        let asked = match &self.role {
-            Role::Unattached(unattached) => unattached.asked,
+        let last_queried = match &self.role {
+            Role::Unattached(unattached) => unattached.last_queried,
             Role::Follower(follower) => Some(follower.leader),
             _ => None,
         };
         if epoch > self.epoch() {
-            self.election = Election { epoch, ..Election::default() };
+            self.election = ElectionState { epoch, ..ElectionState::default() };
             self.write_election(cx);
         }
-        self.enter(cx, Role::Unattached(Unattached { deadline, fetch: Fetch::At(cx.now), asked }), why);
+        self.transition_to(
+            cx,
+            Role::Unattached(UnattachedState { deadline, fetch: FetchState::DueAt(cx.now), last_queried }),
+            reason,
+        );
     }
 
-    fn become_follower(&mut self, cx: &mut Ctx, rpc: &mut Rpc, epoch: i32, leader: BrokerId, why: &'static str) {
+    fn become_follower(&mut self, cx: &mut Ctx, rpc: &mut Rpc, epoch: i32, leader: BrokerId, reason: &'static str) {
         assert!(leader != self.me, "nobody follows itself");
         let before = self.election;
         if epoch > self.epoch() {
-            self.election = Election { epoch, ..Election::default() };
+            self.election = ElectionState { epoch, ..ElectionState::default() };
         }
         self.election.leader = Some(leader);
         if self.election != before {
             self.write_election(cx);
         }
         let deadline = cx.now.plus_millis(self.settings.fetch_timeout_ms);
-        self.enter(cx, Role::Follower(Follower::new(leader, cx.now, deadline)), why);
+        self.transition_to(cx, Role::Follower(FollowerState::new(leader, cx.now, deadline)), reason);
         self.send_fetch(cx, rpc);
     }
 
-    fn enter(&mut self, cx: &mut Ctx, role: Role, why: &'static str) {
+    fn transition_to(&mut self, cx: &mut Ctx, role: Role, reason: &'static str) {
         let from = self.quorum_role();
         let before = std::mem::replace(&mut self.role, role);
-        self.emit_role(cx, from, why);
+        self.emit_role(cx, from, reason);
         if let Role::Leader(leader) = before {
-            self.refuse_parked(cx, leader);
+            self.fail_parked(cx, leader);
         }
     }
 
-    fn emit_role(&mut self, cx: &mut Ctx, from: QuorumRole, why: &'static str) {
+    fn emit_role(&mut self, cx: &mut Ctx, from: QuorumRole, reason: &'static str) {
         let (to, epoch, leader) = (self.quorum_role(), self.epoch(), self.leader());
-        cx.emit(EventKind::QuorumRole { from, to, epoch, leader, why });
+        cx.emit(EventKind::QuorumRole { from, to, epoch, leader, reason });
     }
 
     /// The voters in the log have changed.
-    fn voters_changed(&mut self, cx: &mut Ctx) {
+    fn on_voters_changed(&mut self, cx: &mut Ctx) {
         cx.emit(EventKind::VotersChanged { voters: self.voters.current().keys().copied().collect() });
         let from = self.quorum_role();
         self.is_voter = self.voters.is_voter(self.me, self.directory);
@@ -557,32 +564,32 @@ impl Role {
     /// A broker's role at its start, from its stored state.
     fn recovered(
         me: BrokerId,
-        election: &Election,
+        election: &ElectionState,
         voters: &VoterHistory,
-        settings: &Settings,
-        is_in_doubt: bool,
+        settings: &QuorumConfig,
+        is_recovering: bool,
         now: Instant,
         rng: &mut Prng,
     ) -> Role {
         let deadline = settings.election_deadline(now, rng);
-        let unattached = Unattached { deadline, fetch: Fetch::AwaitsPersist, asked: None };
+        let unattached = UnattachedState { deadline, fetch: FetchState::AwaitsPersist, last_queried: None };
         match election.leader {
-            _ if is_in_doubt => Role::Unattached(unattached),
+            _ if is_recovering => Role::Unattached(unattached),
             // It has led this epoch and must not continue: others may have what it lost in the crash.
             Some(leader) if leader == me => {
                 let others = voters.current().keys().copied().filter(|id| *id != leader).collect();
-                Role::Resigned(Resigned::new(now, deadline, others))
+                Role::Resigned(ResignedState::new(now, deadline, others))
             }
-            Some(leader) => Role::Follower(Follower {
-                fetch: Fetch::AwaitsPersist,
-                ..Follower::new(leader, now, now.plus_millis(settings.fetch_timeout_ms))
+            Some(leader) => Role::Follower(FollowerState {
+                fetch: FetchState::AwaitsPersist,
+                ..FollowerState::new(leader, now, now.plus_millis(settings.fetch_timeout_ms))
             }),
             None => Role::Unattached(unattached),
         }
     }
 }
 
-impl Settings {
+impl QuorumConfig {
     /// A random moment between one and two election timeouts from now (`QuorumState.randomElectionTimeoutMs`).
     fn election_deadline(&self, now: Instant, rng: &mut Prng) -> Instant {
         now.plus_millis(self.election_timeout_ms + rng.below(self.election_timeout_ms))

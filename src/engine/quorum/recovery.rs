@@ -6,45 +6,45 @@
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::io::{LogRead, ReadError, StorageOp};
 use crate::engine::quorum::log::{MetadataLog, VoterChange};
-use crate::engine::quorum::{Election, STATE_KEY, snapshot};
+use crate::engine::quorum::{ElectionState, STATE_KEY, snapshot};
 use crate::protocol::ids::LogId;
 use crate::protocol::peer::SnapshotId;
 
-/// See the module.
-pub(super) struct Recovered {
-    pub(super) election: Election,
+/// The quorum's state as read from the store: election, snapshots, log and voter changes.
+pub(super) struct RecoveredQuorum {
+    pub(super) election: ElectionState,
     /// The snapshots that can be read, the latest last.
     pub(super) snapshots: Vec<SnapshotId>,
     /// The latest of them.
-    pub(super) arrived: Option<MetadataImage>,
+    pub(super) latest_image: Option<MetadataImage>,
     pub(super) log: MetadataLog,
     pub(super) changes: Vec<VoterChange>,
     /// What could not be read, and why.
-    pub(super) unreadable: Option<Unreadable>,
+    pub(super) unreadable: Option<UnreadableData>,
 }
 
 /// Data that others have to provide again.
 #[derive(Debug, Clone)]
-pub(super) struct Unreadable {
-    pub(super) why: String,
+pub(super) struct UnreadableData {
+    pub(super) reason: String,
     /// Removes what is unreadable from the store.
     pub(super) repairs: Vec<StorageOp>,
     /// It was already reported.
-    pub(super) is_told: bool,
+    pub(super) is_reported: bool,
 }
 
-impl Recovered {
+impl RecoveredQuorum {
     /// Reads everything.
     ///
     /// # Errors
     /// If the disk fails, or votes or a snapshot cannot be read and there is no other voter.
-    pub(super) fn read(read: &dyn LogRead, has_others: bool) -> Result<Recovered, ReadError> {
-        let mut unreadable: Option<Unreadable> = None;
-        let mut leave_out = |error: ReadError, repair: Option<StorageOp>| {
+    pub(super) fn read(read: &dyn LogRead, has_others: bool) -> Result<RecoveredQuorum, ReadError> {
+        let mut unreadable: Option<UnreadableData> = None;
+        let mut skip_unreadable = |error: ReadError, repair: Option<StorageOp>| {
             if !has_others && error.damaged.is_none() {
                 return Err(error);
             }
-            let first = || Unreadable { why: error.reason, repairs: Vec::new(), is_told: false };
+            let first = || UnreadableData { reason: error.reason, repairs: Vec::new(), is_reported: false };
             let so_far = unreadable.get_or_insert_with(first);
             so_far.repairs.extend(repair);
             Ok(())
@@ -52,19 +52,19 @@ impl Recovered {
         let election = match read.meta(STATE_KEY).map(|bytes| serde_json::from_slice(&bytes)) {
             Some(Ok(election)) => election,
             Some(Err(error)) => {
-                leave_out(ReadError::of_disk(LogId::METADATA, format!("{STATE_KEY}: {error}")), None)?;
-                Election::default()
+                skip_unreadable(ReadError::disk_failure(LogId::METADATA, format!("{STATE_KEY}: {error}")), None)?;
+                ElectionState::default()
             }
-            None => Election::default(),
+            None => ElectionState::default(),
         };
-        let (mut snapshots, mut arrived) = (snapshot::list(read), None);
+        let (mut snapshots, mut latest_image) = (snapshot::list(read), None);
         while let Some(latest) = snapshots.last().copied() {
             match snapshot::load(read, latest) {
                 Ok(image) => {
-                    arrived = Some(image);
+                    latest_image = Some(image);
                     break;
                 }
-                Err(error) => leave_out(error, Some(StorageOp::DeleteMeta { key: snapshot::key(latest) }))?,
+                Err(error) => skip_unreadable(error, Some(StorageOp::DeleteMeta { key: snapshot::key(latest) }))?,
             }
             snapshots.pop();
         }
@@ -73,14 +73,14 @@ impl Recovered {
             match MetadataLog::recover(read, &snapshots, end) {
                 Ok(recovered) => break recovered,
                 Err(error) => match &error.damaged {
-                    Some(stretch) if stretch.start < end => {
-                        end = stretch.start;
-                        leave_out(error, None)?;
+                    Some(range) if range.start < end => {
+                        end = range.start;
+                        skip_unreadable(error, None)?;
                     }
                     _ => return Err(error),
                 },
             }
         };
-        Ok(Recovered { election, snapshots, arrived, log, changes, unreadable })
+        Ok(RecoveredQuorum { election, snapshots, latest_image, log, changes, unreadable })
     }
 }

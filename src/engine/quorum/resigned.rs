@@ -5,56 +5,56 @@
 //! It votes for no other broker in the epoch that it led, because it has voted for itself.
 
 use crate::engine::io::{Ctx, Wake};
-use crate::engine::quorum::{Quorum, Role, Sent};
+use crate::engine::quorum::{Quorum, Role, SentRequest};
 use crate::engine::rpc::Rpc;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::{EndQuorumEpochRequest, PeerRequest};
 use crate::sorted::SortedSet;
 
-/// The role's state.
+/// The state of a leader that has resigned.
 #[derive(Debug, Clone)]
-pub(super) struct Resigned {
+pub(super) struct ResignedState {
     /// Its preferred successors, best first.
     preferred: Vec<BrokerId>,
     /// Those that have not acknowledged.
     unacknowledged: SortedSet<BrokerId>,
     /// When they are notified (again), until the deadline.
-    tell_at: Instant,
+    notify_at: Instant,
     /// When it starts an election.
     pub(super) deadline: Instant,
 }
 
-impl Resigned {
-    pub(super) fn new(now: Instant, deadline: Instant, preferred: Vec<BrokerId>) -> Resigned {
+impl ResignedState {
+    pub(super) fn new(now: Instant, deadline: Instant, preferred: Vec<BrokerId>) -> ResignedState {
         let unacknowledged = preferred.iter().copied().collect();
-        Resigned { preferred, unacknowledged, tell_at: now, deadline }
+        ResignedState { preferred, unacknowledged, notify_at: now, deadline }
     }
 
-    pub(super) fn next_wake(&self, may_stand: bool) -> Option<Wake> {
-        let tells = !self.unacknowledged.is_empty() && self.tell_at < self.deadline;
-        let tell = tells.then_some(Wake { at: self.tell_at, why: "reports the end of its epoch" });
-        let stand = may_stand.then_some(Wake { at: self.deadline, why: "election timeout" });
-        Wake::earlier(tell, stand)
+    pub(super) fn next_wake(&self, can_be_candidate: bool) -> Option<Wake> {
+        let notifies = !self.unacknowledged.is_empty() && self.notify_at < self.deadline;
+        let notification = notifies.then_some(Wake { at: self.notify_at, reason: "reports the end of its epoch" });
+        let election = can_be_candidate.then_some(Wake { at: self.deadline, reason: "election timeout" });
+        Wake::earlier(notification, election)
     }
 }
 
 impl Quorum {
     /// Lets another voter lead.
-    pub fn hand_over(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub fn hand_over_leadership(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
         if self.is_leader() {
             self.become_resigned(cx, rpc, "another is to lead");
         }
     }
 
     /// Ends its leadership.
-    pub(super) fn become_resigned(&mut self, cx: &mut Ctx, rpc: &mut Rpc, why: &'static str) {
+    pub(super) fn become_resigned(&mut self, cx: &mut Ctx, rpc: &mut Rpc, reason: &'static str) {
         let preferred = match &self.role {
             Role::Leader(leader) => leader.preferred_successors(self.me, &self.voters),
             _ => self.other_voters(),
         };
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
-        self.enter(cx, Role::Resigned(Resigned::new(cx.now, deadline, preferred)), why);
+        self.transition_to(cx, Role::Resigned(ResignedState::new(cx.now, deadline, preferred)), reason);
         self.wake_resigned(cx, rpc);
     }
 
@@ -68,15 +68,15 @@ impl Quorum {
             }
             return;
         }
-        if cx.now < resigned.tell_at {
+        if cx.now < resigned.notify_at {
             return;
         }
-        resigned.tell_at = cx.now.plus_millis(again_ms);
+        resigned.notify_at = cx.now.plus_millis(again_ms);
         let preferred_candidates = resigned.preferred.clone();
         let request = EndQuorumEpochRequest { epoch, leader: me, preferred_candidates };
         for voter in resigned.unacknowledged.clone() {
             let timeout_ms = self.settings.request_timeout_ms;
-            self.send(cx, rpc, voter, PeerRequest::EndQuorumEpoch(request.clone()), timeout_ms, Sent::End);
+            self.send(cx, rpc, voter, PeerRequest::EndQuorumEpoch(request.clone()), timeout_ms, SentRequest::End);
         }
     }
 

@@ -11,10 +11,10 @@ use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::MetadataRecord;
 use crate::engine::io::{Ctx, LogRead, ReadError, StorageOp};
 use crate::engine::observe::{EventKind, TruncationReason};
-use crate::engine::quorum::follower::Fetch;
+use crate::engine::quorum::follower::FetchState;
 use crate::engine::quorum::log;
 use crate::engine::quorum::voters::VoterHistory;
-use crate::engine::quorum::{Quorum, Role, Sent};
+use crate::engine::quorum::{Quorum, Role, SentRequest};
 use crate::engine::rpc::Rpc;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, LogId, PartitionId};
@@ -22,18 +22,18 @@ use crate::protocol::peer::{FetchSnapshotRequest, FetchSnapshotResponse, PeerReq
 use bytes::{Bytes, BytesMut};
 
 /// The largest piece of a snapshot in one response, in bytes.
-const PIECE_BYTES: u32 = 1024 * 1024;
+const CHUNK_BYTES: u32 = 1024 * 1024;
 /// How much of the log is read at once to be applied, in bytes.
 const READ_BYTES: usize = 256 * 1024;
 /// The least growth of the log that is worth a snapshot, in bytes.
-const EARLY_BYTES: u64 = 4 * 1024 * 1024;
+const SNAPSHOT_MIN_BYTES: u64 = 4 * 1024 * 1024;
 /// How much of the log a controlled shutdown leaves to be read at the next start, in bytes.
-const LEFT_BYTES: u64 = 1024 * 1024;
+const SHUTDOWN_SNAPSHOT_BYTES: u64 = 1024 * 1024;
 const PREFIX: &str = "snapshot/";
 
 /// What is committed and was not returned before.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Committed {
+pub enum CommittedMetadata {
     /// The records of one batch.
     Records {
         /// The offset of the first; the others follow one by one.
@@ -48,7 +48,7 @@ pub enum Committed {
 
 /// A snapshot that is being fetched.
 #[derive(Debug, Clone)]
-pub(super) struct Download {
+pub(super) struct SnapshotDownload {
     pub(super) snapshot: SnapshotId,
     pub(super) bytes: BytesMut,
 }
@@ -58,13 +58,13 @@ pub(super) fn key(snapshot: SnapshotId) -> String {
     format!("{PREFIX}{:020}-{:010}", snapshot.end_offset, snapshot.epoch)
 }
 
-fn size_of(bytes: &[u8]) -> u64 {
+fn byte_count(bytes: &[u8]) -> u64 {
     u64::try_from(bytes.len()).expect("a size fits 64 bits")
 }
 
 /// The size of the latest of these, in bytes; 0 if there is none.
 pub(super) fn latest_size(snapshots: &[SnapshotId], read: &dyn LogRead) -> u64 {
-    snapshots.last().and_then(|latest| read.meta(&key(*latest))).map_or(0, |bytes| size_of(&bytes))
+    snapshots.last().and_then(|latest| read.meta(&key(*latest))).map_or(0, |bytes| byte_count(&bytes))
 }
 
 /// The snapshots in the store, the latest last.
@@ -79,9 +79,9 @@ pub(super) fn list(read: &dyn LogRead) -> Vec<SnapshotId> {
 /// A snapshot's image.
 pub(super) fn load(read: &dyn LogRead, snapshot: SnapshotId) -> Result<MetadataImage, ReadError> {
     let key = key(snapshot);
-    let refused = |reason: String| ReadError::of_disk(LogId::METADATA, reason);
-    let bytes = read.meta(&key).ok_or_else(|| refused(format!("{key} is gone")))?;
-    MetadataImage::from_bytes(&bytes).map_err(|error| refused(format!("{key}: {error}")))
+    let read_error = |reason: String| ReadError::disk_failure(LogId::METADATA, reason);
+    let bytes = read.meta(&key).ok_or_else(|| read_error(format!("{key} is gone")))?;
+    MetadataImage::from_bytes(&bytes).map_err(|error| read_error(format!("{key}: {error}")))
 }
 
 impl Quorum {
@@ -89,14 +89,18 @@ impl Quorum {
     ///
     /// # Errors
     /// If the store cannot read the log, or a record is not of this release.
-    pub fn take_committed(&mut self, read: &dyn LogRead, portion: usize) -> Result<Vec<Committed>, ReadError> {
+    pub fn take_committed(
+        &mut self,
+        read: &dyn LogRead,
+        max_records: usize,
+    ) -> Result<Vec<CommittedMetadata>, ReadError> {
         let mut taken = Vec::new();
         let mut count = 0;
-        if let Some(image) = self.arrived.take() {
+        if let Some(image) = self.pending_snapshot.take() {
             self.applied = image.end_offset;
-            taken.push(Committed::Snapshot(image));
+            taken.push(CommittedMetadata::Snapshot(image));
         }
-        while self.applied < self.high_watermark && count < portion {
+        while self.applied < self.high_watermark && count < max_records {
             let batches = match read.read(LogId::METADATA, self.applied, READ_BYTES) {
                 Ok(batches) => batches,
                 // Returns what was read; the next call fails again.
@@ -105,7 +109,7 @@ impl Quorum {
             };
             assert!(!batches.is_empty(), "the log holds what is committed: {}", self.applied);
             for batch in batches {
-                if count >= portion {
+                if count >= max_records {
                     break;
                 }
                 if batch.header.next_offset() > self.high_watermark {
@@ -115,11 +119,15 @@ impl Quorum {
                 assert_eq!(batch.header.base_offset, self.applied, "committed batches follow each other");
                 self.applied = batch.header.next_offset();
                 let (base_offset, epoch) = (batch.header.base_offset, batch.header.leader_epoch);
-                let kept = if let Role::Leader(leader) = &mut self.role { leader.take_kept(base_offset) } else { None };
-                let records = kept.map_or_else(|| log::decode(&batch), Ok)?;
-                self.recent.note(base_offset, epoch, &records);
+                let cached = if let Role::Leader(leader) = &mut self.role {
+                    leader.take_cached_records(base_offset)
+                } else {
+                    None
+                };
+                let records = cached.map_or_else(|| log::decode(&batch), Ok)?;
+                self.recent_records.add(base_offset, epoch, &records);
                 count += records.len();
-                taken.push(Committed::Records { base_offset, epoch, records });
+                taken.push(CommittedMetadata::Records { base_offset, epoch, records });
             }
         }
         Ok(taken)
@@ -131,7 +139,7 @@ impl Quorum {
     }
 
     /// Whether more is committed than was taken.
-    pub fn has_committed(&self) -> bool {
+    pub fn has_unapplied(&self) -> bool {
         self.applied < self.high_watermark
     }
 
@@ -142,21 +150,20 @@ impl Quorum {
     /// If the image is ahead of what is committed.
     pub fn maybe_snapshot(&mut self, cx: &mut Ctx, image: &MetadataImage) {
         // A start reads the log after the snapshot, which should take no longer than reading the snapshot itself.
-        let worth_it = EARLY_BYTES.max(2 * self.snapshot_size);
-        self.snapshot_after(cx, image, worth_it);
+        let worth_it = SNAPSHOT_MIN_BYTES.max(2 * self.snapshot_size);
+        self.snapshot_if_grown(cx, image, worth_it);
     }
 
     /// The last snapshot in a controlled shutdown, so that the next start has little to read.
-    pub fn snapshot_to_stop(&mut self, cx: &mut Ctx, image: &MetadataImage) {
-        self.snapshot_after(cx, image, LEFT_BYTES);
+    pub fn snapshot_for_shutdown(&mut self, cx: &mut Ctx, image: &MetadataImage) {
+        self.snapshot_if_grown(cx, image, SHUTDOWN_SNAPSHOT_BYTES);
     }
 
-    fn snapshot_after(&mut self, cx: &mut Ctx, image: &MetadataImage, bytes: u64) {
+    fn snapshot_if_grown(&mut self, cx: &mut Ctx, image: &MetadataImage, bytes: u64) {
         let latest = self.snapshots.last().map_or(0, |snapshot| snapshot.end_offset);
         // Unreadable records that others request are in the image, if they were applied.
-        let is_unreadable = self
-            .failure
-            .take_if(|failure| failure.damaged.as_ref().is_some_and(|stretch| stretch.end <= image.end_offset));
+        let is_unreadable =
+            self.failure.take_if(|failure| failure.damaged.as_ref().is_some_and(|range| range.end <= image.end_offset));
         let is_due =
             self.log.bytes_since_snapshot() >= self.settings.snapshot_bytes.min(bytes) || is_unreadable.is_some();
         if !is_due || image.end_offset <= latest {
@@ -166,18 +173,18 @@ impl Quorum {
         let snapshot = SnapshotId { end_offset: image.end_offset, epoch: image.epoch };
         let sync = self.must_sync();
         let value = image.to_bytes();
-        self.snapshot_size = size_of(&value);
-        put(cx, StorageOp::PutMeta { key: key(snapshot), value }, sync);
+        self.snapshot_size = byte_count(&value);
+        write_op(cx, StorageOp::PutMeta { key: key(snapshot), value }, sync);
         self.log.trim(cx, snapshot, sync);
         self.voters.trim(snapshot.end_offset);
-        self.remember_snapshot(cx, snapshot);
+        self.add_snapshot(cx, snapshot);
         cx.emit(EventKind::SnapshotWritten { end_offset: snapshot.end_offset });
     }
 
-    fn remember_snapshot(&mut self, cx: &mut Ctx, snapshot: SnapshotId) {
+    fn add_snapshot(&mut self, cx: &mut Ctx, snapshot: SnapshotId) {
         self.snapshots.push(snapshot);
-        let gone = self.snapshots.len().saturating_sub(2);
-        for old in self.snapshots.drain(..gone) {
+        let excess = self.snapshots.len().saturating_sub(2);
+        for old in self.snapshots.drain(..excess) {
             cx.write(StorageOp::DeleteMeta { key: key(old) });
         }
     }
@@ -190,7 +197,7 @@ impl Quorum {
         request: FetchSnapshotRequest,
     ) {
         let mut response = FetchSnapshotResponse {
-            error: self.leader_error(request.epoch),
+            error: self.validate_leader_request(request.epoch),
             epoch: self.epoch(),
             leader: self.leader(),
             snapshot: request.snapshot,
@@ -201,19 +208,19 @@ impl Quorum {
         if response.error.is_none()
             && let Role::Leader(leader) = &mut self.role
         {
-            leader.note_contact(from, cx.now);
-            let held = leader.serving.take().filter(|(id, _)| *id == request.snapshot);
+            leader.record_contact(from, cx.now);
+            let held = leader.served_snapshot.take().filter(|(id, _)| *id == request.snapshot);
             let is_known = self.snapshots.contains(&request.snapshot);
             let held = held.or_else(|| Some((request.snapshot, cx.log().meta(&key(request.snapshot))?)));
             match held.filter(|_| is_known) {
                 None => response.error = ErrorCode::SnapshotNotFound,
                 Some((id, bytes)) => {
-                    response.size = size_of(&bytes);
-                    match piece(&bytes, request.position, request.max_bytes) {
-                        Some(piece) => response.bytes = piece,
+                    response.size = byte_count(&bytes);
+                    match chunk(&bytes, request.position, request.max_bytes) {
+                        Some(chunk) => response.bytes = chunk,
                         None => response.error = ErrorCode::PositionOutOfRange,
                     }
-                    leader.serving = Some((id, bytes));
+                    leader.served_snapshot = Some((id, bytes));
                 }
             }
         }
@@ -221,30 +228,30 @@ impl Quorum {
     }
 
     /// Fetches the next piece from the leader.
-    pub(super) fn fetch_piece(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn fetch_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
         let Role::Follower(follower) = &self.role else { return };
         let Some(download) = &follower.download else { return };
-        let position = size_of(&download.bytes);
+        let position = byte_count(&download.bytes);
         let (to, snapshot) = (follower.leader, download.snapshot);
         let request = PeerRequest::FetchSnapshot(FetchSnapshotRequest {
             epoch: self.epoch(),
             replica: self.me,
             snapshot,
             position,
-            max_bytes: PIECE_BYTES,
+            max_bytes: CHUNK_BYTES,
         });
         let timeout_ms = self.settings.request_timeout_ms;
-        let id = self.send(cx, rpc, to, request, timeout_ms, Sent::Snapshot { epoch: self.epoch() });
-        self.set_fetch(Fetch::InFlight(id));
+        let id = self.send(cx, rpc, to, request, timeout_ms, SentRequest::Snapshot { epoch: self.epoch() });
+        self.set_fetch(FetchState::InFlight(id));
     }
 
     /// A piece has arrived from the current leader, in its epoch.
-    pub(super) fn on_piece(&mut self, cx: &mut Ctx, rpc: &mut Rpc, response: FetchSnapshotResponse) {
+    pub(super) fn on_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut Rpc, response: FetchSnapshotResponse) {
         let retry_at = cx.now.plus_millis(super::RETRY_BACKOFF_MS);
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         let Role::Follower(follower) = &mut self.role else { return };
         let Some(download) = &mut follower.download else { return };
-        let position = size_of(&download.bytes);
+        let position = byte_count(&download.bytes);
         let fits = response.error.is_none()
             && response.snapshot == download.snapshot
             && response.position == position
@@ -252,41 +259,41 @@ impl Quorum {
         if !fits {
             // The snapshot was deleted or replaced: the next Fetch returns the new one.
             follower.download = None;
-            follower.fetch = Fetch::At(retry_at);
+            follower.fetch = FetchState::DueAt(retry_at);
             return;
         }
         follower.deadline = cx.now.plus_millis(fetch_timeout_ms);
         download.bytes.extend_from_slice(&response.bytes);
         let length = u64::try_from(download.bytes.len()).expect("a size fits 64 bits");
         if length < response.size {
-            self.fetch_piece(cx, rpc);
+            self.fetch_snapshot_chunk(cx, rpc);
             return;
         }
         let download = follower.download.take().expect("a download is under way");
-        follower.fetch = Fetch::At(retry_at);
+        follower.fetch = FetchState::DueAt(retry_at);
         let bytes = download.bytes.freeze();
         match MetadataImage::from_bytes(&bytes) {
             Ok(image) if image.end_offset == download.snapshot.end_offset => {
-                self.install(cx, download.snapshot, bytes, image);
-                self.set_fetch(Fetch::At(cx.now));
+                self.install_snapshot(cx, download.snapshot, bytes, image);
+                self.set_fetch(FetchState::DueAt(cx.now));
                 self.send_fetch(cx, rpc);
             }
             _ => {}
         }
     }
 
-    fn install(&mut self, cx: &mut Ctx, snapshot: SnapshotId, bytes: Bytes, image: MetadataImage) {
+    fn install_snapshot(&mut self, cx: &mut Ctx, snapshot: SnapshotId, bytes: Bytes, image: MetadataImage) {
         // A snapshot has only committed records: one that ends below the high watermark is of no use.
         if snapshot.end_offset < self.high_watermark {
             return;
         }
         let (from, to) = (self.log.end(), snapshot.end_offset);
-        self.snapshot_size = size_of(&bytes);
-        put(cx, StorageOp::PutMeta { key: key(snapshot), value: bytes }, true);
+        self.snapshot_size = byte_count(&bytes);
+        write_op(cx, StorageOp::PutMeta { key: key(snapshot), value: bytes }, true);
         self.log.reset(cx, snapshot, true);
-        self.recent.truncate(0);
+        self.recent_records.truncate(0);
         if self.snapshots.last() != Some(&snapshot) {
-            self.remember_snapshot(cx, snapshot);
+            self.add_snapshot(cx, snapshot);
         }
         if from > to {
             let reason = TruncationReason::Snapshot;
@@ -295,21 +302,21 @@ impl Quorum {
         self.high_watermark = snapshot.end_offset;
         let before = self.voters.current().clone();
         self.voters = VoterHistory::new(&self.initial_voters, Some(&image.voters), Vec::new());
-        self.arrived = Some(image);
+        self.pending_snapshot = Some(image);
         cx.emit(EventKind::SnapshotLoaded { end_offset: snapshot.end_offset });
         if *self.voters.current() != before {
-            self.voters_changed(cx);
+            self.on_voters_changed(cx);
         }
     }
 }
 
-fn put(cx: &mut Ctx, op: StorageOp, sync: bool) {
+fn write_op(cx: &mut Ctx, op: StorageOp, sync: bool) {
     if sync { cx.write_synced(op) } else { cx.write(op) }
 }
 
 /// A piece of a snapshot; `None` if it starts beyond the end.
-fn piece(bytes: &Bytes, position: u64, max_bytes: u32) -> Option<Bytes> {
+fn chunk(bytes: &Bytes, position: u64, max_bytes: u32) -> Option<Bytes> {
     let from = usize::try_from(position).ok().filter(|from| *from < bytes.len())?;
-    let size = usize::try_from(max_bytes.min(PIECE_BYTES)).ok()?.min(bytes.len() - from);
+    let size = usize::try_from(max_bytes.min(CHUNK_BYTES)).ok()?.min(bytes.len() - from);
     Some(bytes.slice(from..from + size))
 }

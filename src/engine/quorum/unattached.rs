@@ -4,52 +4,52 @@
 //! It may have voted in this epoch: the election has that state, not the role.
 
 use crate::engine::io::{Ctx, Wake};
-use crate::engine::quorum::follower::Fetch;
+use crate::engine::quorum::follower::FetchState;
 use crate::engine::quorum::{Quorum, Role};
 use crate::engine::rpc::Rpc;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 
-/// The role's state.
+/// The state of a broker that knows no leader in its epoch.
 #[derive(Debug, Clone)]
-pub(super) struct Unattached {
+pub(super) struct UnattachedState {
     /// When a voter starts an election.
     pub(super) deadline: Instant,
     /// An observer's request for the leader.
-    pub(super) fetch: Fetch,
+    pub(super) fetch: FetchState,
     /// The voter that the observer asked last. It asks others first, because a dead one costs a timeout each time.
-    pub(super) asked: Option<BrokerId>,
+    pub(super) last_queried: Option<BrokerId>,
 }
 
-impl Unattached {
-    pub(super) fn next_wake(&self, is_voter: bool, may_stand: bool) -> Option<Wake> {
+impl UnattachedState {
+    pub(super) fn next_wake(&self, is_voter: bool, can_be_candidate: bool) -> Option<Wake> {
         if is_voter {
-            return may_stand.then_some(Wake { at: self.deadline, why: "election timeout" });
+            return can_be_candidate.then_some(Wake { at: self.deadline, reason: "election timeout" });
         }
-        self.fetch.due().map(|at| Wake { at, why: "looks for the leader" })
+        self.fetch.due().map(|at| Wake { at, reason: "looks for the leader" })
     }
 }
 
 impl Quorum {
     /// The voter to ask next.
-    pub(super) fn next_to_ask(&mut self, cx: &mut Ctx) -> Option<BrokerId> {
+    pub(super) fn next_voter_to_query(&mut self, cx: &mut Ctx) -> Option<BrokerId> {
         let mut voters = self.other_voters();
         let Role::Unattached(unattached) = &mut self.role else { return None };
         if voters.len() > 1 {
-            voters.retain(|voter| unattached.asked != Some(*voter));
+            voters.retain(|voter| unattached.last_queried != Some(*voter));
         }
-        unattached.asked = cx.rng.pick(&voters).copied();
-        unattached.asked
+        unattached.last_queried = cx.rng.pick(&voters).copied();
+        unattached.last_queried
     }
 
     pub(super) fn wake_unattached(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
         let Role::Unattached(unattached) = &self.role else { return };
-        if self.elects() {
+        if self.takes_part_in_elections() {
             if cx.now >= unattached.deadline && !self.is_stopping {
                 self.become_prospective(cx, rpc, "election timeout");
             }
         } else if unattached.fetch.due().is_some_and(|at| cx.now >= at) {
-            if self.overrules_doubt(cx) {
+            if self.try_resume_candidacy(cx) {
                 self.become_prospective(cx, rpc, "there is no leader, and no voter with complete data");
             } else {
                 self.send_fetch(cx, rpc);

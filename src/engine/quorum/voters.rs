@@ -50,7 +50,7 @@ pub enum VoterChangeError {
     LastVoter,
     /// It is the leader itself, which has to hand the leadership over first.
     #[error("the voter leads the quorum")]
-    Leads,
+    IsLeader,
 }
 
 /// The voters over the length of the log.
@@ -110,8 +110,8 @@ impl VoterHistory {
 
     /// The log was trimmed: what is below its start has become the base.
     pub(super) fn trim(&mut self, start: i64) {
-        let kept = self.changes.partition_point(|change| change.offset < start);
-        if let Some(last) = self.changes.drain(..kept).next_back() {
+        let trimmed = self.changes.partition_point(|change| change.offset < start);
+        if let Some(last) = self.changes.drain(..trimmed).next_back() {
             self.base = last.voters;
             self.base_is_recorded = true;
         }

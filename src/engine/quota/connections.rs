@@ -3,36 +3,37 @@
 //!
 //! The host that accepts connections asks this module first. The engine sees a connection only after that.
 
-use crate::engine::quota::image::{Limit, QuotaImage};
-use crate::engine::quota::rate::{Rate, Windows};
+use crate::engine::quota::image::{QuotaImage, QuotaLimit};
+use crate::engine::quota::rate::{QuotaWindows, Rate};
 use crate::engine::time::Instant;
 use crate::sorted::LargeMap;
 use core::net::IpAddr;
 
-/// Of more addresses those are forgotten that have opened nothing lately.
+/// Above this number of addresses, those without recent connections are removed.
 const ADDRESSES_MAX: usize = 1_024;
 
 /// The rates of new connections to a broker.
 #[derive(Debug, Clone, Default)]
-pub struct Connections {
+pub struct ConnectionQuotas {
     rates: LargeMap<IpAddr, Rate>,
 }
 
-impl Connections {
+impl ConnectionQuotas {
     /// Counts a new connection. Returns the delay before it is closed, in milliseconds; `None` if it is accepted.
-    pub fn open(&mut self, quotas: &QuotaImage, windows: Windows, now: Instant, address: IpAddr) -> Option<u64> {
-        let limit = quotas.of_address(address)?;
+    pub fn open(&mut self, quotas: &QuotaImage, windows: QuotaWindows, now: Instant, address: IpAddr) -> Option<u64> {
+        let limit = quotas.for_address(address)?;
         let now_ms = now.as_millis();
         if self.rates.len() >= ADDRESSES_MAX {
-            self.rates.retain(|_, rate| rate.is_used(windows, now_ms));
+            self.rates.retain(|_, rate| rate.has_recent_usage(windows, now_ms));
         }
-        let (rate, one) = (self.rates.entry(address.to_canonical()).or_default(), Limit::whole(1).parts());
+        let (rate, one) =
+            (self.rates.entry(address.to_canonical()).or_default(), QuotaLimit::from_integer(1).billionths());
         rate.record(windows, now_ms, one);
-        let excess_ms = rate.excess_ms(windows, now_ms, limit).min(windows.size_ms());
+        let excess_ms = rate.throttle_time_ms(windows, now_ms, limit).min(windows.size_ms());
         if excess_ms == 0 {
             return None;
         }
-        rate.take_back(one);
+        rate.unrecord(one);
         Some(excess_ms)
     }
 }
@@ -44,14 +45,14 @@ mod tests {
     use crate::engine::quota::image::{QuotaEntity, QuotaKey};
 
     #[test]
-    fn only_the_address_that_opens_too_many_is_held() {
+    fn only_the_address_that_exceeds_its_quota_is_delayed() {
         let (mut quotas, mut connections, windows) =
-            (QuotaImage::default(), Connections::default(), Windows::default());
+            (QuotaImage::default(), ConnectionQuotas::default(), QuotaWindows::default());
         let [loud, calm] = ["10.0.0.7", "10.0.0.8"].map(|address| address.parse().expect("an address"));
         let now = Instant::from_millis(1_000);
         assert_eq!(connections.open(&quotas, windows, now, loud), None);
         let entity = QuotaEntity { ip: Some(String::new()), ..QuotaEntity::default() };
-        let (key, value) = (QuotaKey::ConnectionCreationRate, Some(Limit::whole(2)));
+        let (key, value) = (QuotaKey::ConnectionCreationRate, Some(QuotaLimit::from_integer(2)));
         quotas.apply(&MetadataRecord::ClientQuota { entity, key, value });
         let held = (0..25).filter_map(|_| connections.open(&quotas, windows, now, loud)).collect::<Vec<_>>();
         assert_eq!(held, [500; 5], "twenty in ten seconds, and then each waits for its turn");

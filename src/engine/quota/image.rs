@@ -53,12 +53,12 @@ impl QuotaKey {
     }
 
     /// Whether it applies to addresses; the others apply to users and clients.
-    pub fn is_of_address(self) -> bool {
+    pub fn is_ip_quota(self) -> bool {
         self == QuotaKey::ConnectionCreationRate
     }
 
     /// The largest integer that it can have; `None` if it may have a fraction.
-    pub fn whole_max(self) -> Option<u64> {
+    pub fn integer_max(self) -> Option<u64> {
         match self {
             QuotaKey::ProducerByteRate | QuotaKey::ConsumerByteRate => Some(1 << 63),
             QuotaKey::ConnectionCreationRate => Some(i32::MAX.unsigned_abs().into()),
@@ -73,11 +73,11 @@ pub const ONE: u128 = 1_000_000_000;
 /// A limit per second, in billionths. Clients send a floating-point number, and the engine does not calculate with these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
-pub struct Limit(u128);
+pub struct QuotaLimit(u128);
 
-impl Limit {
+impl QuotaLimit {
     /// Reads a client's value; `None` if it is not a number above 0.
-    pub fn from_wire(value: f64) -> Option<Limit> {
+    pub fn from_wire(value: f64) -> Option<QuotaLimit> {
         value.to_string().parse().ok()
     }
 
@@ -87,22 +87,22 @@ impl Limit {
     }
 
     /// An integer limit.
-    pub fn whole(number: u64) -> Limit {
-        Limit(u128::from(number) * ONE)
+    pub fn from_integer(number: u64) -> QuotaLimit {
+        QuotaLimit(u128::from(number) * ONE)
     }
 
     /// The value in billionths; never 0.
-    pub fn parts(self) -> u128 {
+    pub fn billionths(self) -> u128 {
         self.0.max(1)
     }
 
     /// Whether its fraction is negligible (`getErrorForIntegralQuotaValue`).
-    pub fn is_whole(self) -> bool {
+    pub fn is_integer(self) -> bool {
         self.0 % ONE <= ONE / 1_000_000
     }
 }
 
-impl fmt::Display for Limit {
+impl fmt::Display for QuotaLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.0 / ONE)?;
         match self.0 % ONE {
@@ -115,39 +115,39 @@ impl fmt::Display for Limit {
 /// A text that is not a valid limit: limits are numbers above 0.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is no number above 0")]
-pub struct NoLimit(String);
+pub struct ParseLimitError(String);
 
-impl FromStr for Limit {
-    type Err = NoLimit;
+impl FromStr for QuotaLimit {
+    type Err = ParseLimitError;
 
-    fn from_str(text: &str) -> Result<Limit, NoLimit> {
+    fn from_str(text: &str) -> Result<QuotaLimit, ParseLimitError> {
         let read = || {
-            let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
+            let (integer, fraction) = text.split_once('.').unwrap_or((text, "0"));
             let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
-            if !is_number(whole) || !is_number(fraction) {
+            if !is_number(integer) || !is_number(fraction) {
                 return None;
             }
             // A number of more than 64 bits means no limit.
-            let whole = whole.parse::<u64>().unwrap_or(u64::MAX);
+            let integer = integer.parse::<u64>().unwrap_or(u64::MAX);
             let fraction: String = fraction.chars().chain("000000000".chars()).take(9).collect();
-            let parts = u128::from(whole) * ONE + fraction.parse::<u128>().ok()?;
-            let is_zero = parts == 0 && text.bytes().all(|digit| matches!(digit, b'0' | b'.'));
-            (!is_zero).then_some(Limit(parts.max(1)))
+            let billionths = u128::from(integer) * ONE + fraction.parse::<u128>().ok()?;
+            let is_zero = billionths == 0 && text.bytes().all(|digit| matches!(digit, b'0' | b'.'));
+            (!is_zero).then_some(QuotaLimit(billionths.max(1)))
         };
-        read().ok_or_else(|| NoLimit(text.to_owned()))
+        read().ok_or_else(|| ParseLimitError(text.to_owned()))
     }
 }
 
-impl From<Limit> for String {
-    fn from(limit: Limit) -> String {
+impl From<QuotaLimit> for String {
+    fn from(limit: QuotaLimit) -> String {
         limit.to_string()
     }
 }
 
-impl TryFrom<String> for Limit {
-    type Error = NoLimit;
+impl TryFrom<String> for QuotaLimit {
+    type Error = ParseLimitError;
 
-    fn try_from(text: String) -> Result<Limit, NoLimit> {
+    fn try_from(text: String) -> Result<QuotaLimit, ParseLimitError> {
         text.parse()
     }
 }
@@ -166,7 +166,7 @@ pub struct QuotaEntity {
 
 impl QuotaEntity {
     /// Its names, with Kafka's entity type for each.
-    pub fn parts(&self) -> impl Iterator<Item = (&'static str, &str)> {
+    pub fn components(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let parts = [("user", &self.user), ("client-id", &self.client_id), ("ip", &self.ip)];
         parts.into_iter().filter_map(|(kind, name)| Some((kind, name.as_deref()?)))
     }
@@ -174,8 +174,8 @@ impl QuotaEntity {
 
 impl fmt::Display for QuotaEntity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, (kind, name)) in self.parts().enumerate() {
-            let (gap, name) = (if place == 0 { "" } else { ", " }, if name.is_empty() { "*" } else { name });
+        for (index, (kind, name)) in self.components().enumerate() {
+            let (gap, name) = (if index == 0 { "" } else { ", " }, if name.is_empty() { "*" } else { name });
             write!(f, "{gap}{kind} {name}")?;
         }
         Ok(())
@@ -185,7 +185,7 @@ impl fmt::Display for QuotaEntity {
 /// Clients whose usage is counted together: with the same user, the same client id, or both. Empty names match all.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "named for what they are")]
-pub struct Payer {
+pub struct QuotaGroup {
     pub user: String,
     pub client_id: String,
 }
@@ -193,7 +193,7 @@ pub struct Payer {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuotaImage {
     #[serde(with = "pairs")]
-    entities: SortedMap<QuotaEntity, SortedMap<QuotaKey, Limit>>,
+    entities: SortedMap<QuotaEntity, SortedMap<QuotaKey, QuotaLimit>>,
 }
 
 impl QuotaImage {
@@ -206,22 +206,22 @@ impl QuotaImage {
         self.entities.is_empty()
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&QuotaEntity, &SortedMap<QuotaKey, Limit>)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&QuotaEntity, &SortedMap<QuotaKey, QuotaLimit>)> {
         self.entities.iter()
     }
 
     /// The limit that is set for exactly this entity.
-    pub fn get(&self, entity: &QuotaEntity, key: QuotaKey) -> Option<Limit> {
+    pub fn get(&self, entity: &QuotaEntity, key: QuotaKey) -> Option<QuotaLimit> {
         self.entities.get(entity)?.get(&key).copied()
     }
 
     /// Whether any entity has a quota of a type.
-    pub fn has(&self, key: QuotaKey) -> bool {
+    pub fn has_quota(&self, key: QuotaKey) -> bool {
         self.entities.values().any(|quotas| quotas.contains_key(&key))
     }
 
     /// The quota that applies to a client, and the clients that share it. Brokers have no user name, and no quota.
-    pub fn of_client(&self, key: QuotaKey, user: &str, client_id: &str) -> Option<(Payer, Limit)> {
+    pub fn for_client(&self, key: QuotaKey, user: &str, client_id: &str) -> Option<(QuotaGroup, QuotaLimit)> {
         if user.is_empty() {
             return None;
         }
@@ -245,14 +245,16 @@ impl QuotaImage {
                 QuotaEntity { user: of_user.map(str::to_owned), client_id: of_client.map(str::to_owned), ip: None };
             let limit = self.get(&entity, key)?;
             let counted = |name: &str, counts: bool| if counts { name.to_owned() } else { String::new() };
-            let payer =
-                Payer { user: counted(user, of_user.is_some()), client_id: counted(client_id, of_client.is_some()) };
-            Some((payer, limit))
+            let group = QuotaGroup {
+                user: counted(user, of_user.is_some()),
+                client_id: counted(client_id, of_client.is_some()),
+            };
+            Some((group, limit))
         })
     }
 
     /// The maximum number of new connections per second from an address.
-    pub fn of_address(&self, address: IpAddr) -> Option<Limit> {
+    pub fn for_address(&self, address: IpAddr) -> Option<QuotaLimit> {
         let named = |ip: String| QuotaEntity { ip: Some(ip), ..QuotaEntity::default() };
         let limit = |entity: &QuotaEntity| self.get(entity, QuotaKey::ConnectionCreationRate);
         limit(&named(address.to_canonical().to_string())).or_else(|| limit(&named(String::new())))
@@ -283,26 +285,27 @@ mod tests {
     }
 
     #[test]
-    fn a_limit_is_kept_as_it_was_set() {
+    fn a_limit_round_trips_exactly() {
         for (value, text) in [(1_000_000.0, "1000000"), (0.5, "0.5"), (12.25, "12.25"), (1e18, "1000000000000000000")] {
-            let limit = Limit::from_wire(value).expect("a limit");
+            let limit = QuotaLimit::from_wire(value).expect("a limit");
             assert_eq!((limit.to_string().as_str(), limit.to_wire()), (text, value));
             let json = serde_json::to_string(&limit).expect("written");
-            assert_eq!(serde_json::from_str::<Limit>(&json).expect("read"), limit);
+            assert_eq!(serde_json::from_str::<QuotaLimit>(&json).expect("read"), limit);
         }
         for value in [0.0, -1.0, f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
-            assert_eq!(Limit::from_wire(value), None, "{value}");
+            assert_eq!(QuotaLimit::from_wire(value), None, "{value}");
         }
-        assert_eq!(Limit::from_wire(1e-30).map(Limit::parts), Some(1));
-        assert_eq!(Limit::from_wire(1e300), Some(Limit::whole(u64::MAX)));
+        assert_eq!(QuotaLimit::from_wire(1e-30).map(QuotaLimit::billionths), Some(1));
+        assert_eq!(QuotaLimit::from_wire(1e300), Some(QuotaLimit::from_integer(u64::MAX)));
         assert!(
-            Limit::from_wire(3.0).is_some_and(Limit::is_whole) && !Limit::from_wire(3.1).is_some_and(Limit::is_whole)
+            QuotaLimit::from_wire(3.0).is_some_and(QuotaLimit::is_integer)
+                && !QuotaLimit::from_wire(3.1).is_some_and(QuotaLimit::is_integer)
         );
     }
 
     /// `ClientQuotaManager.DefaultQuotaCallback`: from the most specific entity to the least.
     #[test]
-    fn the_entity_that_names_a_client_most_exactly_decides() {
+    fn the_most_specific_entity_applies() {
         let order = [
             (entity(None, Some("")), ("", "loud")),
             (entity(None, Some("loud")), ("", "loud")),
@@ -314,17 +317,22 @@ mod tests {
             (entity(Some("app"), Some("loud")), ("app", "loud")),
         ];
         let mut image = QuotaImage::default();
-        assert_eq!(image.of_client(KEY, "app", "loud"), None);
+        assert_eq!(image.for_client(KEY, "app", "loud"), None);
         for (number, (entity, (user, client_id))) in (1..).zip(order) {
-            let record = MetadataRecord::ClientQuota { entity, key: KEY, value: Some(Limit::whole(number)) };
+            let record =
+                MetadataRecord::ClientQuota { entity, key: KEY, value: Some(QuotaLimit::from_integer(number)) };
             image.apply(&record);
-            let payer = Payer { user: user.to_owned(), client_id: client_id.to_owned() };
-            assert_eq!(image.of_client(KEY, "app", "loud"), Some((payer, Limit::whole(number))), "{record:?}");
+            let group = QuotaGroup { user: user.to_owned(), client_id: client_id.to_owned() };
+            assert_eq!(
+                image.for_client(KEY, "app", "loud"),
+                Some((group, QuotaLimit::from_integer(number))),
+                "{record:?}"
+            );
         }
         // It has no client id: the user's quota applies.
-        assert_eq!(image.of_client(KEY, "app", "").map(|(_, limit)| limit), Some(Limit::whole(6)));
-        assert_eq!(image.of_client(KEY, "", "loud"), None, "a broker");
-        assert_eq!(image.of_client(QuotaKey::ConsumerByteRate, "app", "loud"), None);
+        assert_eq!(image.for_client(KEY, "app", "").map(|(_, limit)| limit), Some(QuotaLimit::from_integer(6)));
+        assert_eq!(image.for_client(KEY, "", "loud"), None, "a broker");
+        assert_eq!(image.for_client(QuotaKey::ConsumerByteRate, "app", "loud"), None);
     }
 
     #[test]
@@ -333,10 +341,10 @@ mod tests {
         let mut image = QuotaImage::default();
         for (ip, limit) in [("", 5), ("10.0.0.7", 2)] {
             let entity = QuotaEntity { ip: Some(ip.to_owned()), ..QuotaEntity::default() };
-            image.apply(&MetadataRecord::ClientQuota { entity, key, value: Some(Limit::whole(limit)) });
+            image.apply(&MetadataRecord::ClientQuota { entity, key, value: Some(QuotaLimit::from_integer(limit)) });
         }
-        let limit = |address: &str| image.of_address(address.parse().expect("an address"));
-        assert_eq!(limit("::ffff:10.0.0.7"), Some(Limit::whole(2)));
-        assert_eq!(limit("10.0.0.8"), Some(Limit::whole(5)));
+        let limit = |address: &str| image.for_address(address.parse().expect("an address"));
+        assert_eq!(limit("::ffff:10.0.0.7"), Some(QuotaLimit::from_integer(2)));
+        assert_eq!(limit("10.0.0.8"), Some(QuotaLimit::from_integer(5)));
     }
 }

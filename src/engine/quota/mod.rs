@@ -28,8 +28,8 @@ use crate::engine::time::Instant;
 use crate::protocol::codec::{Request, RequestHeader, Response};
 use crate::protocol::ids::ConnectionId;
 use crate::sorted::LargeMap;
-use image::{Limit, ONE, Payer, QuotaImage, QuotaKey};
-use rate::{Rate, Windows};
+use image::{ONE, QuotaGroup, QuotaImage, QuotaKey, QuotaLimit};
+use rate::{QuotaWindows, Rate};
 use std::sync::Arc;
 
 /// The thread time of a request to a simulated broker, in nanoseconds.
@@ -39,110 +39,110 @@ const SWEEP_MS: u64 = 10_000;
 
 /// A quota of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Rule {
-    payer: Arc<Payer>,
-    limit: Limit,
+struct AppliedQuota {
+    group: Arc<QuotaGroup>,
+    limit: QuotaLimit,
 }
 
 /// A connection's client, with its quotas.
 #[derive(Debug, Clone)]
-struct Line {
+struct ClientQuotas {
     user: String,
     client_id: String,
-    producing: Option<Rule>,
-    consuming: Option<Rule>,
-    requests: Option<Rule>,
+    produce: Option<AppliedQuota>,
+    fetch: Option<AppliedQuota>,
+    requests: Option<AppliedQuota>,
 }
 
 /// A request without a response yet.
 #[derive(Debug, Clone)]
-struct Awaited {
+struct InFlightRequest {
     connection: ConnectionId,
-    line: Arc<Line>,
+    client: Arc<ClientQuotas>,
     /// The size of its records, in bytes.
     bytes: usize,
 }
 
 /// The usage of a quota.
 #[derive(Debug, Clone, Default)]
-struct Meter {
+struct QuotaUsage {
     rate: Rate,
     /// The end of the last throttling.
     throttled_until: Option<Instant>,
 }
 
-/// See the module.
+/// Measures the usage of a broker's clients, and throttles those that exceed a quota (Kafka's `ClientQuotaManager`).
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Quotas {
+pub(in crate::engine) struct QuotaManager {
     image: Arc<QuotaImage>,
-    windows: Windows,
-    lines: LargeMap<ConnectionId, Arc<Line>>,
-    awaited: LargeMap<RequestToken, Awaited>,
-    meters: LargeMap<(QuotaKey, Arc<Payer>), Meter>,
-    has_requests: bool,
+    windows: QuotaWindows,
+    clients: LargeMap<ConnectionId, Arc<ClientQuotas>>,
+    in_flight: LargeMap<RequestToken, InFlightRequest>,
+    meters: LargeMap<(QuotaKey, Arc<QuotaGroup>), QuotaUsage>,
+    has_request_quota: bool,
     next_sweep: Instant,
 }
 
-impl Quotas {
+impl QuotaManager {
     /// Applies the metadata's quotas; without any, `quotas` becomes `None`.
-    pub fn follow(quotas: &mut Option<Box<Quotas>>, image: &Arc<QuotaImage>, windows: Windows) {
+    pub fn apply_image(quotas: &mut Option<Box<QuotaManager>>, image: &Arc<QuotaImage>, windows: QuotaWindows) {
         if image.is_empty() {
             *quotas = None;
             return;
         }
-        let quotas = quotas.get_or_insert_with(|| Box::new(Quotas::new(windows)));
+        let quotas = quotas.get_or_insert_with(|| Box::new(QuotaManager::new(windows)));
         if !Arc::ptr_eq(&quotas.image, image) {
             quotas.image = Arc::clone(image);
-            quotas.has_requests = image.has(QuotaKey::RequestPercentage);
-            quotas.lines.clear();
+            quotas.has_request_quota = image.has_quota(QuotaKey::RequestPercentage);
+            quotas.clients.clear();
         }
     }
 
-    fn new(windows: Windows) -> Quotas {
-        Quotas {
+    fn new(windows: QuotaWindows) -> QuotaManager {
+        QuotaManager {
             image: Arc::default(),
             windows,
-            lines: LargeMap::new(),
-            awaited: LargeMap::new(),
+            clients: LargeMap::new(),
+            in_flight: LargeMap::new(),
             meters: LargeMap::new(),
-            has_requests: false,
+            has_request_quota: false,
             next_sweep: Instant::ZERO,
         }
     }
 
     /// Whether the time of requests has to be measured.
-    pub fn has_requests(&self) -> bool {
-        self.has_requests
+    pub fn has_request_quota(&self) -> bool {
+        self.has_request_quota
     }
 
     /// Forgets a closed connection.
-    pub fn closed(&mut self, connection: ConnectionId) {
-        self.lines.remove(&connection);
-        self.awaited.retain(|_, awaited| awaited.connection != connection);
+    pub fn on_connection_closed(&mut self, connection: ConnectionId) {
+        self.clients.remove(&connection);
+        self.in_flight.retain(|_, in_flight| in_flight.connection != connection);
     }
 
-    fn line(&mut self, connection: ConnectionId, user: &str, client_id: &str) -> Arc<Line> {
-        let known = self.lines.get(&connection).filter(|line| line.user == user && line.client_id == client_id);
-        if let Some(line) = known {
-            return Arc::clone(line);
+    fn client_quotas(&mut self, connection: ConnectionId, user: &str, client_id: &str) -> Arc<ClientQuotas> {
+        let known = self.clients.get(&connection).filter(|client| client.user == user && client.client_id == client_id);
+        if let Some(client) = known {
+            return Arc::clone(client);
         }
-        let rule = |key| {
-            let (payer, limit) = self.image.of_client(key, user, client_id)?;
-            Some(Rule { payer: Arc::new(payer), limit })
+        let quota = |key| {
+            let (group, limit) = self.image.for_client(key, user, client_id)?;
+            Some(AppliedQuota { group: Arc::new(group), limit })
         };
-        let line = Arc::new(Line {
-            producing: rule(QuotaKey::ProducerByteRate),
-            consuming: rule(QuotaKey::ConsumerByteRate),
-            requests: rule(QuotaKey::RequestPercentage),
+        let client = Arc::new(ClientQuotas {
+            produce: quota(QuotaKey::ProducerByteRate),
+            fetch: quota(QuotaKey::ConsumerByteRate),
+            requests: quota(QuotaKey::RequestPercentage),
             user: user.to_owned(),
             client_id: client_id.to_owned(),
         });
-        self.lines.insert(connection, Arc::clone(&line));
-        line
+        self.clients.insert(connection, Arc::clone(&client));
+        client
     }
 
-    /// Notes a client's request before it is handled.
-    pub fn asked(
+    /// Records a client's request before it is handled.
+    pub fn on_request(
         &mut self,
         now: Instant,
         (token, connection): (RequestToken, ConnectionId),
@@ -150,8 +150,8 @@ impl Quotas {
         header: &RequestHeader,
         request: &mut Request,
     ) {
-        self.sweep(now);
-        let line = self.line(connection, user, header.client_id.as_deref().unwrap_or_default());
+        self.remove_expired(now);
+        let client = self.client_quotas(connection, user, header.client_id.as_deref().unwrap_or_default());
         let mut bytes = 0;
         match request {
             Request::Produce(produce) => {
@@ -161,8 +161,8 @@ impl Quotas {
             }
             Request::Fetch(fetch) => {
                 // A larger response would always be throttled.
-                if let Some(rule) = &line.consuming {
-                    let most = i32::try_from(self.windows.most_at_once(rule.limit)).unwrap_or(i32::MAX);
+                if let Some(quota) = &client.fetch {
+                    let most = i32::try_from(self.windows.max_in_window(quota.limit)).unwrap_or(i32::MAX);
                     fetch.max_bytes = fetch.max_bytes.min(most.max(1));
                 }
             }
@@ -170,81 +170,83 @@ impl Quotas {
             Request::SaslHandshake(_) | Request::SaslAuthenticate(_) | Request::WriteTxnMarkers(_) => return,
             _ => {}
         }
-        self.awaited.insert(token, Awaited { connection, line, bytes });
+        self.in_flight.insert(token, InFlightRequest { connection, client, bytes });
     }
 
     /// Adds the thread time of a connection's request, in nanoseconds.
-    pub fn spent(&mut self, now: Instant, connection: ConnectionId, nanoseconds: u64) {
-        let Some(rule) = self.lines.get(&connection).and_then(|line| line.requests.clone()) else { return };
+    pub fn record_request_time(&mut self, now: Instant, connection: ConnectionId, nanoseconds: u64) {
+        let Some(quota) = self.clients.get(&connection).and_then(|client| client.requests.clone()) else { return };
         // One percent of a second is 10 ms.
         let (windows, percent) = (self.windows, u128::from(nanoseconds) * ONE / 10_000_000);
-        self.meter(QuotaKey::RequestPercentage, &rule).rate.record(windows, now.as_millis(), percent);
+        self.meter(QuotaKey::RequestPercentage, &quota).rate.record(windows, now.as_millis(), percent);
     }
 
-    fn meter(&mut self, key: QuotaKey, rule: &Rule) -> &mut Meter {
-        self.meters.entry((key, Arc::clone(&rule.payer))).or_default()
+    fn meter(&mut self, key: QuotaKey, quota: &AppliedQuota) -> &mut QuotaUsage {
+        self.meters.entry((key, Arc::clone(&quota.group))).or_default()
     }
 
     /// Charges the requests that a step has answered, before their responses go out.
-    pub fn review(&mut self, cx: &mut Ctx) {
-        let (now, mut muted, mut begun) = (cx.now, Vec::new(), Vec::new());
+    pub fn throttle_responses(&mut self, cx: &mut Ctx) {
+        let (now, mut muted, mut events) = (cx.now, Vec::new(), Vec::new());
         for effect in cx.effects().iter_mut() {
             let (token, mut response) = match effect {
                 Effect::Respond { token, response } => (*token, Some(response)),
                 Effect::NoResponse { token } => (*token, None),
                 _ => continue,
             };
-            let Some(Awaited { connection, line, bytes }) = self.awaited.remove(&token) else { continue };
+            let Some(InFlightRequest { connection, client, bytes }) = self.in_flight.remove(&token) else { continue };
             // The controller has set it for partitions that are created or deleted.
-            let told_ms = response.as_deref().map_or(0, Response::throttled_ms);
-            let charged = self.charge(now, &line, bytes, response.as_deref_mut());
-            let mut throttle_ms = told_ms;
-            if let Some((key, rule, excess_ms)) = charged {
+            let controller_ms = response.as_deref().map_or(0, Response::throttled_ms);
+            let charged = self.charge(now, &client, bytes, response.as_deref_mut());
+            let mut throttle_ms = controller_ms;
+            if let Some((key, quota, excess_ms)) = charged {
                 throttle_ms = throttle_ms.max(excess_ms);
-                begun.extend(self.note(now, &line, (key, &rule), excess_ms));
+                events.extend(self.record_throttling(now, &client, (key, &quota), excess_ms));
             }
             if throttle_ms > 0 {
-                if let Some(told) = response.and_then(Response::throttle_ms) {
-                    *told = i32::try_from(throttle_ms).unwrap_or(i32::MAX);
+                if let Some(field) = response.and_then(Response::throttle_ms) {
+                    *field = i32::try_from(throttle_ms).unwrap_or(i32::MAX);
                 }
                 muted.push(Effect::Mute { connection, milliseconds: throttle_ms });
             }
         }
         // Before the responses, so that no further request arrives in between.
         cx.effects().splice(0..0, muted);
-        begun.into_iter().for_each(|event| cx.emit(event));
+        events.into_iter().for_each(|event| cx.emit(event));
     }
 
     /// Charges a request. Returns the exceeded quota, and its throttle time in milliseconds.
     fn charge(
         &mut self,
         now: Instant,
-        line: &Line,
+        client: &ClientQuotas,
         bytes: usize,
         response: Option<&mut Response>,
-    ) -> Option<(QuotaKey, Rule, u64)> {
+    ) -> Option<(QuotaKey, AppliedQuota, u64)> {
         let (windows, now_ms) = (self.windows, now.as_millis());
         // Requests without a response (acks=0) are not charged for their time.
-        let for_time = line.requests.as_ref().filter(|_| response.is_some()).map(|rule| {
-            let meter = self.meter(QuotaKey::RequestPercentage, rule);
-            let excess_ms = meter.rate.excess_ms(windows, now_ms, rule.limit).min(windows.size_ms());
-            (QuotaKey::RequestPercentage, rule.clone(), excess_ms)
+        let for_time = client.requests.as_ref().filter(|_| response.is_some()).map(|quota| {
+            let meter = self.meter(QuotaKey::RequestPercentage, quota);
+            let excess_ms = meter.rate.throttle_time_ms(windows, now_ms, quota.limit).min(windows.size_ms());
+            (QuotaKey::RequestPercentage, quota.clone(), excess_ms)
         });
         let for_bytes = match response {
             Some(Response::Fetch(reply)) => {
                 let partitions = || reply.topics.iter().flat_map(|topic| &topic.partitions);
-                let amount = Limit::whole(partitions().map(|partition| partition.records_size() as u64).sum()).parts();
+                let amount =
+                    QuotaLimit::from_integer(partitions().map(|partition| partition.records_size() as u64).sum())
+                        .billionths();
                 let is_late = for_time.as_ref().is_some_and(|(_, _, excess_ms)| *excess_ms > 0);
                 let mut excess_ms = 0;
                 let mut is_withheld = is_late;
-                if let Some(rule) = &line.consuming {
-                    let rate = &mut self.meter(QuotaKey::ConsumerByteRate, rule).rate;
-                    let was_used = rate.is_used(windows, now_ms);
+                if let Some(quota) = &client.fetch {
+                    let rate = &mut self.meter(QuotaKey::ConsumerByteRate, quota).rate;
+                    let was_used = rate.has_recent_usage(windows, now_ms);
                     rate.record(windows, now_ms, amount);
-                    excess_ms = rate.excess_ms(windows, now_ms, rule.limit);
+                    excess_ms = rate.throttle_time_ms(windows, now_ms, quota.limit);
                     is_withheld |= excess_ms > 0 && was_used;
                     if is_withheld {
-                        rate.take_back(amount);
+                        rate.unrecord(amount);
                     }
                 }
                 if is_withheld {
@@ -253,40 +255,40 @@ impl Quotas {
                         partition.aborted = partition.aborted.take().map(|_| Vec::new());
                     }
                 }
-                line.consuming.clone().map(|rule| (QuotaKey::ConsumerByteRate, rule, excess_ms))
+                client.fetch.clone().map(|quota| (QuotaKey::ConsumerByteRate, quota, excess_ms))
             }
-            _ if bytes > 0 => line.producing.as_ref().map(|rule| {
-                let rate = &mut self.meter(QuotaKey::ProducerByteRate, rule).rate;
-                rate.record(windows, now_ms, Limit::whole(bytes as u64).parts());
-                (QuotaKey::ProducerByteRate, rule.clone(), rate.excess_ms(windows, now_ms, rule.limit))
+            _ if bytes > 0 => client.produce.as_ref().map(|quota| {
+                let rate = &mut self.meter(QuotaKey::ProducerByteRate, quota).rate;
+                rate.record(windows, now_ms, QuotaLimit::from_integer(bytes as u64).billionths());
+                (QuotaKey::ProducerByteRate, quota.clone(), rate.throttle_time_ms(windows, now_ms, quota.limit))
             }),
             _ => None,
         };
         [for_time, for_bytes].into_iter().flatten().filter(|charge| charge.2 > 0).max_by_key(|charge| charge.2)
     }
 
-    /// Notes a throttled client. Returns an event if it was not throttled for a while.
-    fn note(
+    /// Records that a client is throttled. Returns an event if it was not throttled for a while.
+    fn record_throttling(
         &mut self,
         now: Instant,
-        line: &Line,
-        (key, rule): (QuotaKey, &Rule),
+        client: &ClientQuotas,
+        (key, quota): (QuotaKey, &AppliedQuota),
         throttle_ms: u64,
     ) -> Option<EventKind> {
-        let calm_ms = self.windows.span_ms();
-        let meter = self.meter(key, rule);
-        let is_new = meter.throttled_until.is_none_or(|until| until.plus_millis(calm_ms) < now);
+        let quiet_ms = self.windows.span_ms();
+        let meter = self.meter(key, quota);
+        let is_new = meter.throttled_until.is_none_or(|until| until.plus_millis(quiet_ms) < now);
         meter.throttled_until = Some(now.plus_millis(throttle_ms));
         is_new.then(|| EventKind::ClientThrottled {
-            user: line.user.clone(),
-            client_id: line.client_id.clone(),
+            user: client.user.clone(),
+            client_id: client.client_id.clone(),
             quota: key,
-            limit: rule.limit,
+            limit: quota.limit,
             throttle_ms,
         })
     }
 
-    fn sweep(&mut self, now: Instant) {
+    fn remove_expired(&mut self, now: Instant) {
         if now < self.next_sweep {
             return;
         }
@@ -294,7 +296,7 @@ impl Quotas {
         let windows = self.windows;
         self.meters.retain(|_, meter| {
             let is_muted = meter.throttled_until.is_some_and(|until| until.plus_millis(windows.span_ms()) > now);
-            meter.rate.is_used(windows, now.as_millis()) || is_muted
+            meter.rate.has_recent_usage(windows, now.as_millis()) || is_muted
         });
     }
 }

@@ -3,70 +3,70 @@
 //! Above the limit, newer versions of CreateTopics, DeleteTopics and CreatePartitions are refused with
 //! THROTTLING_QUOTA_EXCEEDED. Older versions succeed, and the broker then stops reading from the client for a while.
 
-use crate::engine::quota::image::{Limit, Payer, QuotaImage, QuotaKey};
-use crate::engine::quota::rate::{Bucket, Windows};
+use crate::engine::quota::image::{QuotaGroup, QuotaImage, QuotaKey, QuotaLimit};
+use crate::engine::quota::rate::{QuotaWindows, TokenBucket};
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::sorted::LargeMap;
 
-/// Of more clients those are forgotten that owe nothing.
-const PAYERS_MAX: usize = 1_024;
+/// Above this number of buckets, those without a negative balance are removed.
+const BUCKETS_MAX: usize = 1_024;
 
-/// The changes of clients so far. They are lost with the controller, as in Kafka.
+/// The token buckets of clients that create and delete partitions. They are lost with the controller, as in Kafka.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct Mutations {
-    buckets: LargeMap<Payer, Bucket>,
+pub(in crate::engine) struct MutationQuotas {
+    buckets: LargeMap<QuotaGroup, TokenBucket>,
 }
 
-impl Mutations {
+impl MutationQuotas {
     /// The number of changes that a client may make now.
     pub fn permits(
         &mut self,
         quotas: &QuotaImage,
         (user, client_id): (&str, &str),
-        windows: Windows,
+        windows: QuotaWindows,
         now: Instant,
-    ) -> Permits<'_> {
+    ) -> MutationPermits<'_> {
         let now_ms = now.as_millis();
-        let quota = quotas.of_client(QuotaKey::ControllerMutationRate, user, client_id);
-        if quota.is_some() && self.buckets.len() >= PAYERS_MAX {
-            self.buckets.retain(|payer, bucket| {
-                let limit = quotas.of_client(QuotaKey::ControllerMutationRate, &payer.user, &payer.client_id);
-                limit.is_some_and(|(_, limit)| bucket.debt_ms(windows, now_ms, limit) > 0)
+        let quota = quotas.for_client(QuotaKey::ControllerMutationRate, user, client_id);
+        if quota.is_some() && self.buckets.len() >= BUCKETS_MAX {
+            self.buckets.retain(|group, bucket| {
+                let limit = quotas.for_client(QuotaKey::ControllerMutationRate, &group.user, &group.client_id);
+                limit.is_some_and(|(_, limit)| bucket.throttle_time_ms(windows, now_ms, limit) > 0)
             });
         }
-        let of = quota.map(|(payer, limit)| (self.buckets.entry(payer).or_default(), limit));
-        Permits { of, windows, now_ms, throttle_ms: 0 }
+        let entry = quota.map(|(group, limit)| (self.buckets.entry(group).or_default(), limit));
+        MutationPermits { bucket: entry, windows, now_ms, throttle_ms: 0 }
     }
 }
 
-/// See [`Mutations::permits`].
+/// The partitions that a client may create or delete in one request, and its throttle time.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct Permits<'a> {
+pub(in crate::engine) struct MutationPermits<'a> {
     /// `None`: unlimited.
-    of: Option<(&'a mut Bucket, Limit)>,
-    windows: Windows,
+    bucket: Option<(&'a mut TokenBucket, QuotaLimit)>,
+    windows: QuotaWindows,
     now_ms: u64,
     /// The throttle time of the client for this request, in milliseconds.
     pub throttle_ms: u64,
 }
 
-impl Permits<'_> {
+impl MutationPermits<'_> {
     /// Takes tokens for partitions. With `is_strict` it fails while the balance is negative.
     ///
     /// # Errors
     /// Why the request is refused.
-    pub fn take(&mut self, partitions: usize, is_strict: bool) -> Result<(), (ErrorCode, String)> {
-        let Some((bucket, limit)) = &mut self.of else { return Ok(()) };
-        let debt_ms = bucket.debt_ms(self.windows, self.now_ms, *limit);
+    pub fn acquire(&mut self, partitions: usize, is_strict: bool) -> Result<(), (ErrorCode, String)> {
+        let Some((bucket, limit)) = &mut self.bucket else { return Ok(()) };
+        let debt_ms = bucket.throttle_time_ms(self.windows, self.now_ms, *limit);
         if is_strict && debt_ms > 0 {
             self.throttle_ms = self.throttle_ms.max(debt_ms);
             let message = "The throttling quota has been exceeded.";
             return Err((ErrorCode::ThrottlingQuotaExceeded, message.to_owned()));
         }
-        bucket.take(Limit::whole(partitions as u64).parts());
+        bucket.take(QuotaLimit::from_integer(partitions as u64).billionths());
         if !is_strict {
-            self.throttle_ms = self.throttle_ms.max(bucket.debt_ms(self.windows, self.now_ms, *limit));
+            self.throttle_ms = self.throttle_ms.max(bucket.throttle_time_ms(self.windows, self.now_ms, *limit));
         }
         Ok(())
     }

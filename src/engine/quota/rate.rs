@@ -3,26 +3,26 @@
 //!
 //! Invariant: the memory depends only on the number of windows.
 
-use crate::engine::quota::image::{Limit, ONE};
+use crate::engine::quota::image::{ONE, QuotaLimit};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
 /// The windows in which usage is measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Windows {
+pub struct QuotaWindows {
     /// `quota.window.num`, with the current window.
     pub count: u64,
     /// `quota.window.size.seconds`.
     pub seconds: u64,
 }
 
-impl Default for Windows {
-    fn default() -> Windows {
-        Windows { count: 11, seconds: 1 }
+impl Default for QuotaWindows {
+    fn default() -> QuotaWindows {
+        QuotaWindows { count: 11, seconds: 1 }
     }
 }
 
-impl Windows {
+impl QuotaWindows {
     /// The length of a window, in milliseconds.
     pub fn size_ms(self) -> u64 {
         self.seconds.saturating_mul(1_000)
@@ -34,9 +34,9 @@ impl Windows {
     }
 
     /// The maximum usage at once without throttling, as an integer (`getMaxValueInQuotaWindow`).
-    pub fn most_at_once(self, limit: Limit) -> u64 {
+    pub fn max_in_window(self, limit: QuotaLimit) -> u64 {
         let seconds = self.count.saturating_sub(1).max(1).saturating_mul(self.seconds);
-        u64::try_from(limit.parts().saturating_mul(seconds.into()) / ONE).unwrap_or(u64::MAX)
+        u64::try_from(limit.billionths().saturating_mul(seconds.into()) / ONE).unwrap_or(u64::MAX)
     }
 }
 
@@ -47,7 +47,7 @@ struct Sample {
     amount: u128,
 }
 
-/// See the module.
+/// A rate of usage, measured in samples of one window each (Kafka's `Rate`).
 #[derive(Debug, Clone, Default)]
 pub struct Rate {
     samples: VecDeque<Sample>,
@@ -55,7 +55,7 @@ pub struct Rate {
 
 impl Rate {
     /// Adds usage.
-    pub fn record(&mut self, windows: Windows, now_ms: u64, amount: u128) {
+    pub fn record(&mut self, windows: QuotaWindows, now_ms: u64, amount: u128) {
         let is_complete = |sample: &Sample| now_ms.saturating_sub(sample.start_ms) >= windows.size_ms();
         if self.samples.back().is_none_or(is_complete) {
             self.samples.push_back(Sample { start_ms: now_ms, last_ms: now_ms, amount: 0 });
@@ -69,14 +69,14 @@ impl Rate {
     }
 
     /// Removes usage from the last sample.
-    pub fn take_back(&mut self, amount: u128) {
+    pub fn unrecord(&mut self, amount: u128) {
         if let Some(sample) = self.samples.back_mut() {
             sample.amount = sample.amount.saturating_sub(amount);
         }
     }
 
     /// Drops old samples, and returns whether any are left.
-    pub fn is_used(&mut self, windows: Windows, now_ms: u64) -> bool {
+    pub fn has_recent_usage(&mut self, windows: QuotaWindows, now_ms: u64) -> bool {
         self.samples.retain(|sample| now_ms.saturating_sub(sample.last_ms) < windows.span_ms());
         self.samples.iter().any(|sample| sample.amount > 0)
     }
@@ -86,58 +86,62 @@ impl Rate {
     }
 
     /// The time for the rate, in milliseconds: at least all windows except the current one.
-    fn elapsed_ms(&self, windows: Windows, now_ms: u64) -> u64 {
+    fn elapsed_ms(&self, windows: QuotaWindows, now_ms: u64) -> u64 {
         let elapsed_ms = self.samples.front().map_or(0, |oldest| now_ms.saturating_sub(oldest.start_ms));
         let full = elapsed_ms / windows.size_ms().max(1);
         let missing = windows.count.saturating_sub(1).saturating_sub(full);
         elapsed_ms.saturating_add(missing.saturating_mul(windows.size_ms())).max(1)
     }
 
-    pub fn per_second(&mut self, windows: Windows, now_ms: u64) -> u128 {
-        self.is_used(windows, now_ms);
+    pub fn per_second(&mut self, windows: QuotaWindows, now_ms: u64) -> u128 {
+        self.has_recent_usage(windows, now_ms);
         self.total().saturating_mul(1_000) / u128::from(self.elapsed_ms(windows, now_ms))
     }
 
     /// How long to wait until the rate is within a limit, in milliseconds (`QuotaUtils.throttleTime`).
-    pub fn excess_ms(&mut self, windows: Windows, now_ms: u64, limit: Limit) -> u64 {
-        self.is_used(windows, now_ms);
-        let allowed_for_ms = rounded(self.total().saturating_mul(1_000), limit.parts());
+    pub fn throttle_time_ms(&mut self, windows: QuotaWindows, now_ms: u64, limit: QuotaLimit) -> u64 {
+        self.has_recent_usage(windows, now_ms);
+        let allowed_for_ms = div_rounded(self.total().saturating_mul(1_000), limit.billionths());
         allowed_for_ms.saturating_sub(self.elapsed_ms(windows, now_ms))
     }
 }
 
-fn rounded(amount: u128, by: u128) -> u64 {
+fn div_rounded(amount: u128, by: u128) -> u64 {
     u64::try_from(amount.saturating_add(by / 2) / by).unwrap_or(u64::MAX)
 }
 
 /// A token bucket. Its balance can be negative, and then no tokens are available.
 #[derive(Debug, Clone, Default)]
-pub struct Bucket {
-    permits: i128,
+pub struct TokenBucket {
+    tokens: i128,
     /// When it was last filled. `None`: it was never used, and is full.
     filled_ms: Option<u64>,
 }
 
-impl Bucket {
-    fn fill(&mut self, windows: Windows, now_ms: u64, limit: Limit) {
+impl TokenBucket {
+    fn refill(&mut self, windows: QuotaWindows, now_ms: u64, limit: QuotaLimit) {
         let signed = |amount: u128| i128::try_from(amount).unwrap_or(i128::MAX);
-        let full = signed(limit.parts().saturating_mul(u128::from(windows.span_ms())) / 1_000);
-        self.permits = self.filled_ms.map_or(full, |then| {
-            let back = limit.parts().saturating_mul(u128::from(now_ms.saturating_sub(then))) / 1_000;
-            self.permits.saturating_add(signed(back)).min(full)
+        let full = signed(limit.billionths().saturating_mul(u128::from(windows.span_ms())) / 1_000);
+        self.tokens = self.filled_ms.map_or(full, |then| {
+            let back = limit.billionths().saturating_mul(u128::from(now_ms.saturating_sub(then))) / 1_000;
+            self.tokens.saturating_add(signed(back)).min(full)
         });
         self.filled_ms = Some(now_ms);
     }
 
     /// The time until the balance is not negative, in milliseconds (`ControllerMutationQuotaManager.throttleTimeMs`).
-    pub fn debt_ms(&mut self, windows: Windows, now_ms: u64, limit: Limit) -> u64 {
-        self.fill(windows, now_ms, limit);
-        if self.permits >= 0 { 0 } else { rounded(self.permits.unsigned_abs().saturating_mul(1_000), limit.parts()) }
+    pub fn throttle_time_ms(&mut self, windows: QuotaWindows, now_ms: u64, limit: QuotaLimit) -> u64 {
+        self.refill(windows, now_ms, limit);
+        if self.tokens >= 0 {
+            0
+        } else {
+            div_rounded(self.tokens.unsigned_abs().saturating_mul(1_000), limit.billionths())
+        }
     }
 
     /// Takes tokens, even if there are not enough.
     pub fn take(&mut self, amount: u128) {
-        self.permits = self.permits.saturating_sub(i128::try_from(amount).unwrap_or(i128::MAX));
+        self.tokens = self.tokens.saturating_sub(i128::try_from(amount).unwrap_or(i128::MAX));
     }
 }
 
@@ -145,63 +149,64 @@ impl Bucket {
 mod tests {
     use super::*;
 
-    const WINDOWS: Windows = Windows { count: 11, seconds: 1 };
+    const WINDOWS: QuotaWindows = QuotaWindows { count: 11, seconds: 1 };
 
     fn bytes(number: u64) -> u128 {
-        Limit::whole(number).parts()
+        QuotaLimit::from_integer(number).billionths()
     }
 
     #[test]
     fn a_rate_counts_as_if_all_windows_had_passed() {
-        let (mut rate, limit) = (Rate::default(), Limit::whole(1_000));
+        let (mut rate, limit) = (Rate::default(), QuotaLimit::from_integer(1_000));
         rate.record(WINDOWS, 5_000, bytes(10_000));
-        assert_eq!(rate.excess_ms(WINDOWS, 5_000, limit), 0);
+        assert_eq!(rate.throttle_time_ms(WINDOWS, 5_000, limit), 0);
         assert_eq!(rate.per_second(WINDOWS, 5_000), bytes(1_000));
         rate.record(WINDOWS, 5_000, bytes(2_500));
         // The usage equals the limit for 12.5 s, in 10 s.
-        assert_eq!(rate.excess_ms(WINDOWS, 5_000, limit), 2_500);
-        rate.take_back(bytes(2_500));
-        assert_eq!(rate.excess_ms(WINDOWS, 5_000, limit), 0);
+        assert_eq!(rate.throttle_time_ms(WINDOWS, 5_000, limit), 2_500);
+        rate.unrecord(bytes(2_500));
+        assert_eq!(rate.throttle_time_ms(WINDOWS, 5_000, limit), 0);
     }
 
     #[test]
-    fn what_is_too_long_ago_counts_no_more() {
-        let (mut rate, limit) = (Rate::default(), Limit::whole(10));
+    fn expired_samples_do_not_count() {
+        let (mut rate, limit) = (Rate::default(), QuotaLimit::from_integer(10));
         for second in 0..100 {
             rate.record(WINDOWS, second * 1_000, bytes(20));
         }
         assert!(rate.samples.len() <= 12);
         assert_eq!(rate.per_second(WINDOWS, 99_000), bytes(20) * 11 / 10);
-        assert!(rate.excess_ms(WINDOWS, 99_000, limit) > 10_000);
-        assert!(rate.is_used(WINDOWS, 109_999) && !rate.is_used(WINDOWS, 110_000));
-        assert_eq!(rate.excess_ms(WINDOWS, 110_000, limit), 0);
+        assert!(rate.throttle_time_ms(WINDOWS, 99_000, limit) > 10_000);
+        assert!(rate.has_recent_usage(WINDOWS, 109_999) && !rate.has_recent_usage(WINDOWS, 110_000));
+        assert_eq!(rate.throttle_time_ms(WINDOWS, 110_000, limit), 0);
     }
 
     #[test]
-    fn a_bucket_gives_until_it_owes_and_fills_again() {
-        let (mut bucket, limit) = (Bucket::default(), Limit::whole(5));
-        assert_eq!(bucket.debt_ms(WINDOWS, 7_000, limit), 0);
+    fn a_bucket_throttles_with_a_negative_balance_and_refills() {
+        let (mut bucket, limit) = (TokenBucket::default(), QuotaLimit::from_integer(5));
+        assert_eq!(bucket.throttle_time_ms(WINDOWS, 7_000, limit), 0);
         // It has 55 tokens.
         bucket.take(bytes(60));
-        assert_eq!(bucket.debt_ms(WINDOWS, 7_000, limit), 1_000);
-        assert_eq!(bucket.debt_ms(WINDOWS, 7_600, limit), 400);
-        assert_eq!(bucket.debt_ms(WINDOWS, 8_000, limit), 0);
+        assert_eq!(bucket.throttle_time_ms(WINDOWS, 7_000, limit), 1_000);
+        assert_eq!(bucket.throttle_time_ms(WINDOWS, 7_600, limit), 400);
+        assert_eq!(bucket.throttle_time_ms(WINDOWS, 8_000, limit), 0);
         bucket.take(bytes(1));
-        assert_eq!(bucket.debt_ms(WINDOWS, 1_000_000, limit), 0);
+        assert_eq!(bucket.throttle_time_ms(WINDOWS, 1_000_000, limit), 0);
         bucket.take(bytes(56));
-        assert_eq!(bucket.debt_ms(WINDOWS, 1_000_000, limit), 200, "it is never more than full");
+        assert_eq!(bucket.throttle_time_ms(WINDOWS, 1_000_000, limit), 200, "it is never more than full");
     }
 
     #[test]
     fn no_amount_is_too_large() {
-        let (mut rate, mut bucket, limit) = (Rate::default(), Bucket::default(), Limit::whole(u64::MAX));
-        let windows = Windows { count: u64::MAX, seconds: u64::MAX };
+        let (mut rate, mut bucket, limit) =
+            (Rate::default(), TokenBucket::default(), QuotaLimit::from_integer(u64::MAX));
+        let windows = QuotaWindows { count: u64::MAX, seconds: u64::MAX };
         rate.record(windows, u64::MAX, u128::MAX);
         rate.record(windows, u64::MAX, u128::MAX);
-        rate.excess_ms(windows, 0, limit);
+        rate.throttle_time_ms(windows, 0, limit);
         rate.per_second(windows, u64::MAX);
         bucket.take(u128::MAX);
-        bucket.debt_ms(windows, u64::MAX, limit);
-        windows.most_at_once(limit);
+        bucket.throttle_time_ms(windows, u64::MAX, limit);
+        windows.max_in_window(limit);
     }
 }

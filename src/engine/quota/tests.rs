@@ -2,7 +2,7 @@
 
 use crate::engine::group::tests::{Cluster, text};
 use crate::engine::observe::EventKind;
-use crate::engine::quota::image::{Limit, QuotaKey};
+use crate::engine::quota::image::{QuotaKey, QuotaLimit};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::records::BatchBuilder;
@@ -20,21 +20,21 @@ impl Cluster {
         let op = OpData::default().with_key(text(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none());
         let entry = EntryData::default().with_entity(vec![entity]).with_ops(vec![op]);
         let alter = m::AlterClientQuotasRequest::default().with_entries(vec![entry]);
-        let Response::AlterClientQuotas(altered) = self.ask(1, Request::AlterClientQuotas(alter)) else {
+        let Response::AlterClientQuotas(altered) = self.request(1, Request::AlterClientQuotas(alter)) else {
             panic!("an answer")
         };
         assert_eq!(altered.entries[0].error_code, 0, "{altered:?}");
     }
 
     /// Writes a record with this many bytes. Returns the throttle time in the response, in milliseconds.
-    fn write(&mut self, bytes: usize, acks: i16) -> Option<i32> {
+    fn produce_bytes(&mut self, bytes: usize, acks: i16) -> Option<i32> {
         let batch = BatchBuilder::new().value(1_704_067_200_000, &vec![b'x'; bytes]).build().expect("a batch");
         let partition = PartitionProduceData::default().with_index(0).with_records(Some(batch.to_bytes()));
         let topic =
             TopicProduceData::default().with_name(m::TopicName(text(TOPIC))).with_partition_data(vec![partition]);
         let produce = m::ProduceRequest::default().with_acks(acks).with_timeout_ms(1_000).with_topic_data(vec![topic]);
         let token = self.send(9, Request::Produce(produce));
-        match self.answers.remove(&token) {
+        match self.responses.remove(&token) {
             Some(Response::Produce(produced)) => Some(produced.throttle_time_ms),
             None => None,
             other => panic!("{other:?}"),
@@ -42,23 +42,23 @@ impl Cluster {
     }
 
     /// Reads from the start. Returns the number of bytes, and the throttle time in the response, in milliseconds.
-    fn read(&mut self) -> (usize, i32) {
+    fn fetch_bytes(&mut self) -> (usize, i32) {
         let partition = FetchPartition::default().with_partition(0).with_partition_max_bytes(1 << 20);
         let topic = FetchTopic::default().with_topic(m::TopicName(text(TOPIC))).with_partitions(vec![partition]);
         let fetch = m::FetchRequest::default().with_max_bytes(1 << 20).with_session_epoch(-1).with_topics(vec![topic]);
-        let Response::Fetch(reply) = self.ask(12, Request::Fetch(fetch)) else { panic!("an answer") };
+        let Response::Fetch(reply) = self.request(12, Request::Fetch(fetch)) else { panic!("an answer") };
         let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
         assert!(partitions.clone().all(|partition| partition.error.is_none() && partition.high_watermark > 0));
         (partitions.map(|partition| partition.records_size()).sum(), reply.throttle_time_ms)
     }
 
-    fn create(&mut self, version: i16, name: &str, partitions: i32) -> (ErrorCode, i32) {
+    fn create_throttled(&mut self, version: i16, name: &str, partitions: i32) -> (ErrorCode, i32) {
         let topic = m::create_topics_request::CreatableTopic::default()
             .with_name(m::TopicName(text(name)))
             .with_num_partitions(partitions)
             .with_replication_factor(1);
         let create = m::CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000);
-        let Response::CreateTopics(created) = self.ask(version, Request::CreateTopics(create)) else {
+        let Response::CreateTopics(created) = self.request(version, Request::CreateTopics(create)) else {
             panic!("an answer")
         };
         (ErrorCode::from_code(created.topics[0].error_code), created.throttle_time_ms)
@@ -68,26 +68,26 @@ impl Cluster {
 #[test]
 fn a_producer_beyond_its_quota_waits_and_others_do_not() {
     let mut cluster = Cluster::new();
-    assert_eq!(cluster.write(100_000, 1), Some(0));
+    assert_eq!(cluster.produce_bytes(100_000, 1), Some(0));
     cluster.set_quota(("client-id", Some("client")), "producer_byte_rate", Some(1_000.0));
     // The usage of ten seconds at once.
-    assert_eq!(cluster.write(9_000, 1), Some(0));
+    assert_eq!(cluster.produce_bytes(9_000, 1), Some(0));
     assert!(cluster.muted.is_empty());
-    let told = cluster.write(3_000, 1).expect("an answer");
-    assert!((2_000..2_300).contains(&told), "{told}");
-    assert_eq!(cluster.muted, [u64::try_from(told).expect("positive")]);
+    let throttle_ms = cluster.produce_bytes(3_000, 1).expect("an answer");
+    assert!((2_000..2_300).contains(&throttle_ms), "{throttle_ms}");
+    assert_eq!(cluster.muted, [u64::try_from(throttle_ms).expect("positive")]);
     let [EventKind::ClientThrottled { user, client_id, quota, limit, .. }] = &cluster.throttled[..] else {
         panic!("{:?}", cluster.throttled)
     };
-    let expected = ("ANONYMOUS", "client", QuotaKey::ProducerByteRate, Limit::whole(1_000));
+    let expected = ("ANONYMOUS", "client", QuotaKey::ProducerByteRate, QuotaLimit::from_integer(1_000));
     assert_eq!((user.as_str(), client_id.as_str(), *quota, *limit), expected);
     // A producer with acks=0 is muted too, and continued throttling emits no further event.
-    assert_eq!(cluster.write(1_000, 0), None);
+    assert_eq!(cluster.produce_bytes(1_000, 0), None);
     assert_eq!((cluster.muted.len(), cluster.throttled.len()), (2, 1));
-    cluster.pass(12_000);
-    assert_eq!(cluster.write(1_000, 1), Some(0));
+    cluster.advance(12_000);
+    assert_eq!(cluster.produce_bytes(1_000, 1), Some(0));
     cluster.set_quota(("client-id", Some("client")), "producer_byte_rate", None);
-    assert_eq!(cluster.write(100_000, 1), Some(0));
+    assert_eq!(cluster.produce_bytes(100_000, 1), Some(0));
     assert_eq!(cluster.muted.len(), 2);
 }
 
@@ -96,51 +96,51 @@ fn a_quota_outlives_the_broker() {
     let mut cluster = Cluster::new();
     cluster.set_quota(("user", None), "producer_byte_rate", Some(1_000.0));
     let mut cluster = cluster.restart();
-    assert!(cluster.write(100_000, 1) > Some(80_000));
+    assert!(cluster.produce_bytes(100_000, 1) > Some(80_000));
 }
 
 #[test]
 fn a_consumer_beyond_its_quota_gets_its_records_later() {
     let mut cluster = Cluster::new();
-    cluster.write(8_000, 1);
+    cluster.produce_bytes(8_000, 1);
     cluster.set_quota(("user", Some("ANONYMOUS")), "consumer_byte_rate", Some(1_000.0));
-    let (first, told) = cluster.read();
-    assert!(first > 8_000 && told == 0);
-    let (second, told) = cluster.read();
-    assert!(second == 0 && (6_000..6_300).contains(&told), "{second} {told}");
+    let (first, throttle_ms) = cluster.fetch_bytes();
+    assert!(first > 8_000 && throttle_ms == 0);
+    let (second, throttle_ms) = cluster.fetch_bytes();
+    assert!(second == 0 && (6_000..6_300).contains(&throttle_ms), "{second} {throttle_ms}");
     assert_eq!(cluster.muted.len(), 1);
-    cluster.pass(12_000);
-    assert_eq!(cluster.read(), (first, 0));
+    cluster.advance(12_000);
+    assert_eq!(cluster.fetch_bytes(), (first, 0));
 }
 
 /// Otherwise Kafka's consumers would never progress.
 #[test]
 fn a_batch_beyond_all_windows_comes_once_nothing_else_does() {
     let mut cluster = Cluster::new();
-    cluster.write(50_000, 1);
+    cluster.produce_bytes(50_000, 1);
     cluster.set_quota(("user", None), "consumer_byte_rate", Some(1_000.0));
-    let (bytes, told) = cluster.read();
-    assert!(bytes > 50_000 && told > 40_000, "{bytes} {told}");
-    assert_eq!(cluster.read().0, 0);
+    let (bytes, throttle_ms) = cluster.fetch_bytes();
+    assert!(bytes > 50_000 && throttle_ms > 40_000, "{bytes} {throttle_ms}");
+    assert_eq!(cluster.fetch_bytes().0, 0);
 }
 
 #[test]
-fn requests_that_take_long_are_answered_and_their_client_waits_a_window_at_most() {
+fn slow_requests_throttle_their_client_for_at_most_one_window() {
     let mut cluster = Cluster::new();
-    assert!(!cluster.broker.times_requests());
+    assert!(!cluster.broker.needs_request_times());
     cluster.set_quota(("user", None), "request_percentage", Some(10.0));
-    assert!(cluster.broker.times_requests());
+    assert!(cluster.broker.needs_request_times());
     let metadata = || Request::Metadata(m::MetadataRequest::default());
-    let ask = |cluster: &mut Cluster| match cluster.ask(12, metadata()) {
-        Response::Metadata(answer) => answer.throttle_time_ms,
+    let request_metadata = |cluster: &mut Cluster| match cluster.request(12, metadata()) {
+        Response::Metadata(response) => response.throttle_time_ms,
         other => panic!("{other:?}"),
     };
-    assert_eq!(ask(&mut cluster), 0);
+    assert_eq!(request_metadata(&mut cluster), 0);
     // 1.02 s of usage in ten seconds.
-    cluster.broker.request_took(cluster.now(), cluster.connection, 1_020_000_000);
-    assert_eq!(ask(&mut cluster), 200);
-    cluster.broker.request_took(cluster.now(), cluster.connection, 5_000_000_000);
-    assert_eq!(ask(&mut cluster), 1_000);
+    cluster.broker.record_request_time(cluster.now(), cluster.connection, 1_020_000_000);
+    assert_eq!(request_metadata(&mut cluster), 200);
+    cluster.broker.record_request_time(cluster.now(), cluster.connection, 5_000_000_000);
+    assert_eq!(request_metadata(&mut cluster), 1_000);
     assert_eq!(cluster.muted, [200, 1_000]);
 }
 
@@ -149,12 +149,15 @@ fn requests_that_take_long_are_answered_and_their_client_waits_a_window_at_most(
 fn partitions_beyond_the_quota_are_refused_or_waited_for() {
     let mut cluster = Cluster::new();
     cluster.set_quota(("client-id", None), "controller_mutation_rate", Some(1.0));
-    assert_eq!(cluster.create(7, "a", 13), (ErrorCode::None, 0), "there were permits left");
-    let (error, told) = cluster.create(7, "b", 1);
-    assert!(error == ErrorCode::ThrottlingQuotaExceeded && (1_900..=2_000).contains(&told), "{error:?} {told}");
-    let (error, told) = cluster.create(5, "b", 1);
-    assert!(error.is_none() && (2_900..=3_000).contains(&told), "{error:?} {told}");
+    assert_eq!(cluster.create_throttled(7, "a", 13), (ErrorCode::None, 0), "there were permits left");
+    let (error, throttle_ms) = cluster.create_throttled(7, "b", 1);
+    assert!(
+        error == ErrorCode::ThrottlingQuotaExceeded && (1_900..=2_000).contains(&throttle_ms),
+        "{error:?} {throttle_ms}"
+    );
+    let (error, throttle_ms) = cluster.create_throttled(5, "b", 1);
+    assert!(error.is_none() && (2_900..=3_000).contains(&throttle_ms), "{error:?} {throttle_ms}");
     assert_eq!(cluster.muted.len(), 2);
-    cluster.pass(3_000);
-    assert_eq!(cluster.create(7, "c", 1), (ErrorCode::None, 0));
+    cluster.advance(3_000);
+    assert_eq!(cluster.create_throttled(7, "c", 1), (ErrorCode::None, 0));
 }

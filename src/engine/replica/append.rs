@@ -2,11 +2,11 @@
 //! `ReplicaManager.appendRecords` and `Partition.appendRecordsToLeader`).
 //!
 //! Invariants: only a leader appends, and with acks=all or for a coordinator only if enough replicas are in sync. A
-//! batch in a client's transaction needs the confirmation of its coordinator (`verified.rs`). The log validates batches
+//! batch in a client's transaction needs the confirmation of its coordinator (`verification.rs`). The log validates batches
 //! (`log/append/validation/mod.rs`).
 
-use super::verified::{self, Guard, told_of_produce};
-use super::{Access, ReplicaEnv, Replicas};
+use super::verification::{self, VerificationGuard, produce_error_code};
+use super::{ReplicaAccess, ReplicaEnv, ReplicaManager};
 use crate::engine::io::Ctx;
 use crate::engine::log::{AppendError, RecordError};
 use crate::engine::observe::EventKind;
@@ -21,7 +21,7 @@ const ZSTD_FROM: i16 = 7;
 
 /// The fields of a Produce request for all its partitions.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::engine) struct Terms {
+pub(in crate::engine) struct ProduceParams {
     /// −1 for all in-sync replicas, 1 for the leader, 0 for no response.
     pub acks: i16,
     /// The version of the request.
@@ -32,7 +32,7 @@ pub(in crate::engine) struct Terms {
 
 /// A client's batch that was appended, now or before.
 #[derive(Debug)]
-pub(in crate::engine) struct Written {
+pub(in crate::engine) struct ClientAppendInfo {
     pub first_offset: i64,
     pub next_offset: i64,
     /// −1 if the topic keeps the producers' timestamps.
@@ -44,51 +44,56 @@ pub(in crate::engine) struct Written {
 
 /// Why a client's batch was not appended.
 #[derive(Debug)]
-pub(in crate::engine) struct Refusal {
+pub(in crate::engine) struct ProduceError {
     pub code: ErrorCode,
     pub message: Option<String>,
     /// The records at fault, if the log names them.
-    pub records: Vec<RecordError>,
+    pub record_errors: Vec<RecordError>,
     /// The log start offset, if the response has it; else −1.
     pub log_start: i64,
 }
 
-impl Refusal {
-    /// A refusal with only an error code.
-    pub fn of(code: ErrorCode) -> Refusal {
-        Refusal { code, message: None, records: Vec::new(), log_start: -1 }
+impl ProduceError {
+    /// An error with only a code.
+    pub fn from_code(code: ErrorCode) -> ProduceError {
+        ProduceError { code, message: None, record_errors: Vec::new(), log_start: -1 }
     }
 
-    /// A log's refusal has the log start offset, except for batches that it does not analyse (`ReplicaManager.appendToLocalLog`).
-    fn by_log(error: impl Into<Refusal>, log_start: i64) -> Refusal {
-        let refusal = error.into();
-        match refusal.code {
-            ErrorCode::MessageTooLarge | ErrorCode::CorruptMessage | ErrorCode::NotLeaderOrFollower => refusal,
-            _ => Refusal { log_start, ..refusal },
+    /// The error of a log, with the log start offset, except for batches that it does not analyse
+    /// (`ReplicaManager.appendToLocalLog`).
+    fn from_log_error(error: impl Into<ProduceError>, log_start: i64) -> ProduceError {
+        let produce_error = error.into();
+        match produce_error.code {
+            ErrorCode::MessageTooLarge | ErrorCode::CorruptMessage | ErrorCode::NotLeaderOrFollower => produce_error,
+            _ => ProduceError { log_start, ..produce_error },
         }
     }
 }
 
-impl From<ErrorCode> for Refusal {
-    fn from(code: ErrorCode) -> Refusal {
-        Refusal::of(code)
+impl From<ErrorCode> for ProduceError {
+    fn from(code: ErrorCode) -> ProduceError {
+        ProduceError::from_code(code)
     }
 }
 
-impl From<BatchError> for Refusal {
-    fn from(error: BatchError) -> Refusal {
-        Refusal { message: Some(error.to_string()), ..Refusal::of(error.code()) }
+impl From<BatchError> for ProduceError {
+    fn from(error: BatchError) -> ProduceError {
+        ProduceError { message: Some(error.to_string()), ..ProduceError::from_code(error.code()) }
     }
 }
 
-impl From<AppendError> for Refusal {
-    fn from(error: AppendError) -> Refusal {
-        Refusal { message: Some(error.message), records: error.record_errors, ..Refusal::of(error.code) }
+impl From<AppendError> for ProduceError {
+    fn from(error: AppendError) -> ProduceError {
+        ProduceError {
+            message: Some(error.message),
+            record_errors: error.record_errors,
+            ..ProduceError::from_code(error.code)
+        }
     }
 }
 
-impl Replicas {
-    /// Appends a client's batch. `vouched` is the result of its transaction's coordinator; `None` if it was not asked.
+impl ReplicaManager {
+    /// Appends a client's batch. `verification` is the result of its transaction's coordinator; `None` if it was not asked.
     ///
     /// # Errors
     /// Why this broker refuses it, as in Kafka's `ReplicaManager`.
@@ -98,32 +103,33 @@ impl Replicas {
         env: &ReplicaEnv,
         id: PartitionId,
         records: Option<&Bytes>,
-        terms: Terms,
-        vouched: Result<Option<Guard>, ErrorCode>,
-    ) -> Result<Written, Refusal> {
-        let guard = vouched.map_err(|error| self.not_vouched(cx, id, records, error, terms.version))?;
-        if !(-1..=1).contains(&terms.acks) {
-            return Err(Refusal::of(ErrorCode::InvalidRequiredAcks));
+        params: ProduceParams,
+        verification: Result<Option<VerificationGuard>, ErrorCode>,
+    ) -> Result<ClientAppendInfo, ProduceError> {
+        let guard =
+            verification.map_err(|error| self.on_verification_failed(cx, id, records, error, params.version))?;
+        if !(-1..=1).contains(&params.acks) {
+            return Err(ProduceError::from_code(ErrorCode::InvalidRequiredAcks));
         }
-        if let Err(code) = self.check_leads(cx, env, id, terms.acks) {
-            self.note_refused(cx, id, records, code);
-            return Err(Refusal::of(code));
+        if let Err(code) = self.check_leader(cx, env, id, params.acks) {
+            self.record_rejected(cx, id, records, code);
+            return Err(ProduceError::from_code(code));
         }
         let replica = self.replica_mut(id).expect("just found");
         if replica.is_internal {
             let message = Some(format!("Cannot append to internal topic {}", replica.topic));
-            return Err(Refusal { message, ..Refusal::of(ErrorCode::InvalidTopicException) });
+            return Err(ProduceError { message, ..ProduceError::from_code(ErrorCode::InvalidTopicException) });
         }
-        let batch = batch_of(records, terms.version)?;
+        let batch = parse_batch(records, params.version)?;
         let header = batch.header;
-        if header.is_transactional() && !terms.has_transactional_id {
-            return Err(Refusal::of(ErrorCode::TransactionalIdAuthorizationFailed));
+        if header.is_transactional() && !params.has_transactional_id {
+            return Err(ProduceError::from_code(ErrorCode::TransactionalIdAuthorizationFailed));
         }
-        if let Some(code) = self.refused.reason(cx.now, id, &header) {
-            return Err(Refusal::of(code));
+        if let Some(code) = self.rejected.earlier_error(cx.now, id, &header) {
+            return Err(ProduceError::from_code(code));
         }
         let written = self.append_checked(cx, env, id, batch, guard)?;
-        self.refused.taken(id, &header);
+        self.rejected.on_accepted(id, &header);
         Ok(written)
     }
 
@@ -134,32 +140,32 @@ impl Replicas {
         env: &ReplicaEnv,
         id: PartitionId,
         batch: Batch,
-        guard: Option<Guard>,
-    ) -> Result<Written, Refusal> {
+        guard: Option<VerificationGuard>,
+    ) -> Result<ClientAppendInfo, ProduceError> {
         let (header, size) = (batch.header, batch.size());
         let replica = self.replica_mut(id).expect("just found");
         let log_start = replica.log.start_offset();
         let is_in_transaction = header.is_transactional() && header.has_producer();
-        if is_in_transaction && verified::is_enabled(env) {
-            replica.check_verified(&header, guard).map_err(|code| Refusal::by_log(code, log_start))?;
+        if is_in_transaction && verification::is_enabled(env) {
+            replica.check_verified(&header, guard).map_err(|code| ProduceError::from_log_error(code, log_start))?;
         }
         let old_end = replica.log.end_offset();
         let epoch = replica.leader_epoch;
         let appended = replica.log.append_as_leader(cx, vec![batch], epoch, &replica.config, true);
-        let appended = appended.map_err(|error| Refusal::by_log(error, log_start))?;
+        let appended = appended.map_err(|error| ProduceError::from_log_error(error, log_start))?;
         if is_in_transaction {
-            replica.end_verifying(header.producer_id);
+            replica.end_verification(header.producer_id);
         }
-        if !appended.duplicate {
-            self.count_taken_in(size, header.record_count);
-            self.leader_appended(cx, env, id, old_end);
+        if !appended.is_duplicate {
+            self.count_records_in(size, header.record_count);
+            self.on_leader_appended(cx, env, id, old_end);
         }
-        Ok(Written {
+        Ok(ClientAppendInfo {
             first_offset: appended.first_offset,
             next_offset: appended.last_offset + 1,
             log_append_time_ms: appended.log_append_time_ms.unwrap_or(-1),
             log_start,
-            is_duplicate: appended.duplicate,
+            is_duplicate: appended.is_duplicate,
         })
     }
 
@@ -185,57 +191,57 @@ impl Replicas {
         let old_end = replica.log.end_offset();
         let appended = replica.log.append_as_leader(cx, batches, leader_epoch, &replica.config, false);
         let end = appended.map_err(|error| error.code)?.last_offset + 1;
-        self.leader_appended(cx, env, id, old_end);
+        self.on_leader_appended(cx, env, id, old_end);
         Ok(end)
     }
 
     /// The coordinator did not confirm a transaction's batch. If the error is temporary, the next batches are refused too: none may come first.
-    fn not_vouched(
+    fn on_verification_failed(
         &mut self,
         cx: &Ctx,
         id: PartitionId,
         records: Option<&Bytes>,
         error: ErrorCode,
         version: i16,
-    ) -> Refusal {
-        let code = told_of_produce(error, version);
+    ) -> ProduceError {
+        let code = produce_error_code(error, version);
         if matches!(code, ErrorCode::NotEnoughReplicas | ErrorCode::ConcurrentTransactions) {
-            self.note_refused(cx, id, records, code);
+            self.record_rejected(cx, id, records, code);
         }
-        Refusal::of(code)
+        ProduceError::from_code(code)
     }
 
     /// Whether this broker leads and, for acks=all, enough replicas are in sync.
-    fn check_leads(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, acks: i16) -> Result<(), ErrorCode> {
-        let replica = self.find(env, id, -1, Access::Leader)?;
+    fn check_leader(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, acks: i16) -> Result<(), ErrorCode> {
+        let replica = self.find_replica(env, id, -1, ReplicaAccess::Leader)?;
         let leader = replica.as_leader().expect("a leader was asked for");
         if acks == -1 && leader.is_under_min_isr(&replica.config) {
-            self.tell_not_enough_replicas(cx, id);
+            self.emit_not_enough_replicas(cx, id);
             return Err(ErrorCode::NotEnoughReplicas);
         }
         Ok(())
     }
 
-    fn note_refused(&mut self, cx: &Ctx, id: PartitionId, records: Option<&Bytes>, code: ErrorCode) {
-        if let Some(batch) = records.and_then(|records| Batch::parse_alone(records).ok()) {
-            self.refused.note(cx.now, id, &batch.header, code);
+    fn record_rejected(&mut self, cx: &Ctx, id: PartitionId, records: Option<&Bytes>, code: ErrorCode) {
+        if let Some(batch) = records.and_then(|records| Batch::parse_single(records).ok()) {
+            self.rejected.record(cx.now, id, &batch.header, code);
         }
     }
 
     /// Reported once until enough replicas are in sync again: a producer may retry a thousand times a second.
-    fn tell_not_enough_replicas(&mut self, cx: &mut Ctx, id: PartitionId) {
+    fn emit_not_enough_replicas(&mut self, cx: &mut Ctx, id: PartitionId) {
         let leader = self.replica_mut(id).and_then(|replica| replica.as_leader_mut()).expect("just found");
-        if !std::mem::replace(&mut leader.told_not_enough_replicas, true) {
+        if !std::mem::replace(&mut leader.reported_under_min_isr, true) {
             cx.emit(EventKind::NotEnoughReplicas { partition: id });
         }
     }
 }
 
 /// The batch for a partition, as far as the version of the request allows it (`ProduceRequest.validateRecords`).
-fn batch_of(records: Option<&Bytes>, version: i16) -> Result<Batch, Refusal> {
-    let batch = Batch::parse_alone(records.ok_or(ErrorCode::InvalidRecord)?)?;
+fn parse_batch(records: Option<&Bytes>, version: i16) -> Result<Batch, ProduceError> {
+    let batch = Batch::parse_single(records.ok_or(ErrorCode::InvalidRecord)?)?;
     match batch.header.compression() == ZSTD && version < ZSTD_FROM {
-        true => Err(Refusal::of(ErrorCode::UnsupportedCompressionType)),
+        true => Err(ProduceError::from_code(ErrorCode::UnsupportedCompressionType)),
         false => Ok(batch),
     }
 }

@@ -5,47 +5,47 @@
 //! wait. Leaders and followers compact their own logs, so two replicas can differ in the removed records, but not in
 //! those that both have. A log that cannot be read is skipped until the next start, as in Kafka.
 
-use super::timers::Timer;
-use super::{ReplicaEnv, Replicas};
+use super::timers::ReplicaTimer;
+use super::{ReplicaEnv, ReplicaManager};
 use crate::engine::io::Ctx;
-use crate::engine::log::{Cleaning, Progress};
+use crate::engine::log::{CleaningPass, CleaningProgress};
 use crate::protocol::ids::PartitionId;
 use crate::sorted::LargeSet;
 
 /// The pause after each slice, in milliseconds, so that cleaning takes a small part of a broker's time.
-const REST_MS: u64 = 3;
+const PAUSE_MS: u64 = 3;
 /// The pause while the store has no room for more.
-const NO_ROOM_REST_MS: u64 = 100;
+const STORE_FULL_PAUSE_MS: u64 = 100;
 
 /// The cleaner of a broker.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Cleaner {
-    under_way: Option<(PartitionId, Cleaning)>,
+    in_progress: Option<(PartitionId, CleaningPass)>,
     /// Logs that could not be read.
     unreadable: LargeSet<PartitionId>,
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// Cleans a slice of the current log, or looks for a log to clean.
     pub(super) fn clean_logs(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        let rest_ms = match self.cleaner.under_way.take() {
+        let pause_ms = match self.cleaner.in_progress.take() {
             Some(_) if !env.config.cleaner_enabled => env.config.cleaner_backoff_ms,
-            Some((id, cleaning)) if !cx.log().has_room() => {
-                self.cleaner.under_way = Some((id, cleaning));
-                NO_ROOM_REST_MS
+            Some((id, cleaning)) if !cx.log().has_capacity() => {
+                self.cleaner.in_progress = Some((id, cleaning));
+                STORE_FULL_PAUSE_MS
             }
             Some((id, cleaning)) => match self.clean_slice(cx, id, cleaning) {
-                true => REST_MS,
+                true => PAUSE_MS,
                 false => env.config.cleaner_backoff_ms,
             },
-            None if env.config.cleaner_enabled && self.begin_cleaning(cx) => REST_MS,
+            None if env.config.cleaner_enabled && self.begin_cleaning(cx) => PAUSE_MS,
             None => env.config.cleaner_backoff_ms,
         };
-        self.timers.set(cx.now.plus_millis(rest_ms), Timer::Cleaner);
+        self.timers.set(cx.now.plus_millis(pause_ms), ReplicaTimer::Cleaner);
     }
 
     /// Returns whether to continue at once, with this log or the next.
-    fn clean_slice(&mut self, cx: &mut Ctx, id: PartitionId, mut cleaning: Cleaning) -> bool {
+    fn clean_slice(&mut self, cx: &mut Ctx, id: PartitionId, mut cleaning: CleaningPass) -> bool {
         self.touch_log(id);
         if self.is_moving(id) {
             return true;
@@ -55,11 +55,11 @@ impl Replicas {
         };
         let config = std::sync::Arc::clone(&replica.config);
         match replica.log.clean(cx, &mut cleaning, &config) {
-            Ok(Progress::Goes) => self.cleaner.under_way = Some((id, cleaning)),
-            Ok(Progress::Done(_)) => {}
-            Ok(Progress::GivenUp) => return false,
+            Ok(CleaningProgress::InProgress) => self.cleaner.in_progress = Some((id, cleaning)),
+            Ok(CleaningProgress::Done(_)) => {}
+            Ok(CleaningProgress::Aborted) => return false,
             Err(error) => {
-                Replicas::storage_failed(cx, &error);
+                ReplicaManager::on_read_error(cx, &error);
                 self.cleaner.unreadable.insert(id);
             }
         }
@@ -70,10 +70,10 @@ impl Replicas {
     fn begin_cleaning(&mut self, cx: &Ctx) -> bool {
         while let Some(id) = self.dirtiest_log(cx) {
             if self.cleaner.unreadable.contains(&id) || self.is_moving(id) {
-                self.leave_uncleaned(id);
+                self.skip_cleaning(id);
             } else if let Some(replica) = self.partitions.get(&id) {
                 let cleaning = replica.log.begin_cleaning(cx, replica.high_watermark, &replica.config);
-                self.cleaner.under_way = Some((id, cleaning));
+                self.cleaner.in_progress = Some((id, cleaning));
                 return true;
             }
         }

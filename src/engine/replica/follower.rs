@@ -17,17 +17,17 @@
 //! `replica.fetch.wait.max.ms`.
 
 use super::partition::Role;
-use super::timers::Timer;
-use super::{ReplicaEnv, Replicas};
+use super::timers::ReplicaTimer;
+use super::{ReplicaEnv, ReplicaManager};
 use crate::engine::io::Ctx;
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::TruncationReason;
-use crate::engine::rpc::{Purpose, Rpc, RpcResult};
+use crate::engine::rpc::{Rpc, RpcPurpose, RpcResult};
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, EpochEnd, PartitionId};
 use crate::protocol::peer::{
-    PeerRequest, PeerResponse, ReplicaFetchAnswer, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse,
+    PeerRequest, PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse, ReplicaFetchResult,
 };
 use crate::sorted::{LargeMap, LargeSet};
 use std::collections::VecDeque;
@@ -43,54 +43,54 @@ struct SentPosition {
 
 /// The fetches from one leader.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct Fetcher {
+pub(in crate::engine) struct ReplicaFetcher {
     session_id: i32,
     session_epoch: i32,
     /// Correlation ids and session epochs of the pending requests, in order: one, or a second that completes it.
-    under_way: VecDeque<(u64, i32)>,
+    in_flight: VecDeque<(u64, i32)>,
     not_before: Option<Instant>,
     /// Partitions that are fetched from this leader.
     partitions: LargeSet<PartitionId>,
     /// Those whose position has to be sent.
-    to_tell: LargeSet<PartitionId>,
-    /// Those that are awake in the leader's session, with the position that was sent.
-    told: LargeMap<PartitionId, SentPosition>,
+    to_send: LargeSet<PartitionId>,
+    /// The partitions that are active in the leader's session, with the position that was sent.
+    sent: LargeMap<PartitionId, SentPosition>,
     /// Those that are no longer fetched, and that the leader's session may still have.
     to_forget: LargeSet<PartitionId>,
     /// Those whose records are not persisted yet.
-    unsafe_records: LargeSet<PartitionId>,
+    unpersisted: LargeSet<PartitionId>,
     /// Those that wait after an error.
     paused: LargeSet<PartitionId>,
     /// Consecutive errors of a partition.
     errors: LargeMap<PartitionId, u32>,
 }
 
-impl Fetcher {
-    fn start_over(&mut self) {
+impl ReplicaFetcher {
+    fn reset_session(&mut self) {
         self.session_id = 0;
         self.session_epoch = 0;
-        self.under_way.clear();
-        self.told.clear();
+        self.in_flight.clear();
+        self.sent.clear();
         self.to_forget.clear();
-        self.to_tell = self.partitions.difference(&self.paused).copied().collect();
+        self.to_send = self.partitions.difference(&self.paused).copied().collect();
     }
 
     /// Whether another request may be sent now.
-    fn may_ask(&self) -> bool {
-        match self.under_way.len() {
+    fn can_send(&self) -> bool {
+        match self.in_flight.len() {
             0 => true,
-            1 => self.session_id != 0 && !self.to_tell.is_empty(),
+            1 => self.session_id != 0 && !self.to_send.is_empty(),
             _ => false,
         }
     }
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// Starts to fetch a partition from its leader.
     pub(super) fn start_fetching(&mut self, leader: BrokerId, id: PartitionId) {
         let fetcher = self.fetchers.entry(leader).or_default();
         fetcher.partitions.insert(id);
-        fetcher.to_tell.insert(id);
+        fetcher.to_send.insert(id);
         fetcher.to_forget.remove(&id);
         self.touched_fetchers.insert(leader);
     }
@@ -101,22 +101,22 @@ impl Replicas {
         let Some(leader) = replica.leader else { return };
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
         if fetcher.partitions.remove(&id) {
-            fetcher.to_tell.remove(&id);
-            fetcher.unsafe_records.remove(&id);
+            fetcher.to_send.remove(&id);
+            fetcher.unpersisted.remove(&id);
             fetcher.paused.remove(&id);
             fetcher.errors.remove(&id);
-            fetcher.told.remove(&id);
+            fetcher.sent.remove(&id);
             fetcher.to_forget.insert(id);
             self.touched_fetchers.insert(leader);
         }
     }
 
     /// A pause after an error is over.
-    pub(super) fn fetch_again(&mut self, leader: BrokerId, id: PartitionId) {
+    pub(super) fn resume_fetching(&mut self, leader: BrokerId, id: PartitionId) {
         if let Some(fetcher) = self.fetchers.get_mut(&leader)
             && fetcher.paused.remove(&id)
         {
-            fetcher.to_tell.insert(id);
+            fetcher.to_send.insert(id);
             self.touched_fetchers.insert(leader);
         }
     }
@@ -126,8 +126,8 @@ impl Replicas {
         let Some(replica) = self.partitions.get(&id) else { return };
         let Some(leader) = replica.leader else { return };
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
-        if replica.log.persisted_end() >= replica.log.end_offset() && fetcher.unsafe_records.remove(&id) {
-            fetcher.to_tell.insert(id);
+        if replica.log.persisted_end() >= replica.log.end_offset() && fetcher.unpersisted.remove(&id) {
+            fetcher.to_send.insert(id);
             self.touched_fetchers.insert(leader);
         }
     }
@@ -140,11 +140,11 @@ impl Replicas {
         }
         for leader in std::mem::take(&mut self.touched_fetchers) {
             let Some(mut fetcher) = self.fetchers.remove(&leader) else { continue };
-            if fetcher.partitions.is_empty() && fetcher.under_way.is_empty() {
+            if fetcher.partitions.is_empty() && fetcher.in_flight.is_empty() {
                 continue;
             }
             // Positions that are too many for one request go with the next.
-            while self.send_fetch(cx, rpc, env, leader, &mut fetcher) && !fetcher.to_tell.is_empty() {}
+            while self.send_fetch(cx, rpc, env, leader, &mut fetcher) && !fetcher.to_send.is_empty() {}
             self.fetchers.insert(leader, fetcher);
         }
     }
@@ -156,22 +156,22 @@ impl Replicas {
         rpc: &mut Rpc,
         env: &ReplicaEnv,
         leader: BrokerId,
-        fetcher: &mut Fetcher,
+        fetcher: &mut ReplicaFetcher,
     ) -> bool {
         let Some(broker_epoch) = env.broker_epoch else { return false };
-        let is_resting = fetcher.not_before.is_some_and(|at| at > cx.now);
-        if !fetcher.may_ask() || is_resting || !cx.log().has_room() {
+        let is_backing_off = fetcher.not_before.is_some_and(|at| at > cx.now);
+        if !fetcher.can_send() || is_backing_off || !cx.log().has_capacity() {
             return false;
         }
-        let forgets_epoch = cx.has(Mutant::LastFetchedEpochLost) && fetcher.session_epoch > 0;
-        let mut partitions = Vec::with_capacity(fetcher.to_tell.len().min(env.config.portion));
-        while partitions.len() < env.config.portion
-            && let Some(id) = fetcher.to_tell.pop_first()
+        let forgets_epoch = cx.has_mutant(Mutant::LastFetchedEpochLost) && fetcher.session_epoch > 0;
+        let mut partitions = Vec::with_capacity(fetcher.to_send.len().min(env.config.partitions_per_step));
+        while partitions.len() < env.config.partitions_per_step
+            && let Some(id) = fetcher.to_send.pop_first()
         {
             let Some(replica) = self.partitions.get(&id) else { continue };
             let end = replica.log.end_offset();
             if replica.log.persisted_end() < end {
-                fetcher.unsafe_records.insert(id);
+                fetcher.unpersisted.insert(id);
                 continue;
             }
             partitions.push(ReplicaFetchPartition {
@@ -183,15 +183,15 @@ impl Replicas {
                 max_bytes: env.config.replica_fetch_max_bytes,
             });
         }
-        let has_something = !partitions.is_empty() || (!fetcher.told.is_empty() && fetcher.under_way.is_empty());
-        if !fetcher.unsafe_records.is_empty() || !has_something {
-            fetcher.to_tell.extend(partitions.iter().map(|partition| partition.partition));
+        let has_something = !partitions.is_empty() || (!fetcher.sent.is_empty() && fetcher.in_flight.is_empty());
+        if !fetcher.unpersisted.is_empty() || !has_something {
+            fetcher.to_send.extend(partitions.iter().map(|partition| partition.partition));
             return false;
         }
         for partition in &partitions {
             let (leader_epoch, offset) = (partition.current_leader_epoch, partition.fetch_offset);
-            let told = SentPosition { leader_epoch, offset, since: fetcher.session_epoch };
-            fetcher.told.insert(partition.partition, told);
+            let position = SentPosition { leader_epoch, offset, since: fetcher.session_epoch };
+            fetcher.sent.insert(partition.partition, position);
         }
         let request = ReplicaFetchRequest {
             replica: env.broker,
@@ -205,102 +205,103 @@ impl Replicas {
             forgotten: std::mem::take(&mut fetcher.to_forget).into_iter().collect(),
         };
         let request = PeerRequest::ReplicaFetch(request);
-        let id = rpc.send(cx, leader, Purpose::ReplicaFetch, request, fetch_timeout_ms(env));
-        fetcher.under_way.push_back((id, fetcher.session_epoch));
+        let id = rpc.send(cx, leader, RpcPurpose::ReplicaFetch, request, fetch_timeout_ms(env));
+        fetcher.in_flight.push_back((id, fetcher.session_epoch));
         fetcher.session_epoch = fetcher.session_epoch.checked_add(1).unwrap_or(1);
         true
     }
 
     /// The response to a fetch, or its failure.
-    pub(super) fn take_fetched(&mut self, cx: &mut Ctx, env: &ReplicaEnv, result: RpcResult) {
+    pub(super) fn handle_fetch_result(&mut self, cx: &mut Ctx, env: &ReplicaEnv, result: RpcResult) {
         let leader = result.request.to;
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
-        let Some(at) = fetcher.under_way.iter().position(|(id, _)| *id == result.request.id) else { return };
+        let Some(at) = fetcher.in_flight.iter().position(|(id, _)| *id == result.request.id) else { return };
         self.touched_fetchers.insert(leader);
         if at > 0 && result.outcome.is_ok() {
             // The previous response is lost: starts a new session.
-            fetcher.start_over();
+            fetcher.reset_session();
             return;
         }
-        let (_, asked_in) = fetcher.under_way.remove(at).expect("just found");
+        let (_, request_epoch) = fetcher.in_flight.remove(at).expect("just found");
         match result.outcome {
             Ok(PeerResponse::ReplicaFetch(ReplicaFetchResponse { error: ErrorCode::None, session_id, partitions })) => {
                 fetcher.session_id = session_id;
-                for answer in partitions {
-                    self.on_fetched(cx, env, leader, asked_in, answer);
+                for response in partitions {
+                    self.on_partition_fetched(cx, env, leader, request_epoch, response);
                 }
             }
             Ok(PeerResponse::ReplicaFetch(ReplicaFetchResponse {
                 error: ErrorCode::FetchSessionIdNotFound | ErrorCode::InvalidFetchSessionEpoch,
                 ..
-            })) if fetcher.session_id != 0 => fetcher.start_over(),
+            })) if fetcher.session_id != 0 => fetcher.reset_session(),
             Ok(_) | Err(_) => {
-                fetcher.start_over();
+                fetcher.reset_session();
                 let at = cx.now.plus_millis(env.config.replica_fetch_backoff_ms);
                 fetcher.not_before = Some(at);
-                self.timers.set(at, Timer::Fetcher(leader));
+                self.timers.set(at, ReplicaTimer::Fetcher(leader));
             }
         }
     }
 
     /// The leader's answer for one partition.
-    fn on_fetched(
+    fn on_partition_fetched(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         leader: BrokerId,
-        asked_in: i32,
-        answer: ReplicaFetchAnswer,
+        request_epoch: i32,
+        response: ReplicaFetchResult,
     ) {
-        let id = answer.partition;
+        let id = response.partition;
         let fetcher = self.fetchers.get_mut(&leader).expect("the one that asked");
-        let Some(told) = fetcher.told.get(&id).copied() else { return };
+        let Some(position) = fetcher.sent.get(&id).copied() else { return };
         let Some(replica) = self.partitions.get_mut(&id) else { return };
-        let is_what_was_asked = matches!(replica.role, Role::Follower)
+        let matches_request = matches!(replica.role, Role::Follower)
             && replica.leader == Some(leader)
-            && told.since <= asked_in
-            && replica.leader_epoch == told.leader_epoch
-            && replica.log.end_offset() == told.offset;
-        if !is_what_was_asked {
+            && position.since <= request_epoch
+            && replica.leader_epoch == position.leader_epoch
+            && replica.log.end_offset() == position.offset;
+        if !matches_request {
             return;
         }
-        let sleeps = !answer.error.is_none() || answer.diverging_epoch.is_some() || !answer.batches.is_empty();
-        if sleeps {
-            fetcher.told.remove(&id);
+        let needs_position =
+            !response.error.is_none() || response.diverging_epoch.is_some() || !response.batches.is_empty();
+        if needs_position {
+            fetcher.sent.remove(&id);
         }
-        match answer.error {
-            ErrorCode::None => match answer.diverging_epoch {
+        match response.error {
+            ErrorCode::None => match response.diverging_epoch {
                 Some(diverging) => self.truncate_to_divergence(cx, env, leader, id, diverging),
-                None => self.append_fetched(cx, env, leader, answer),
+                None => self.append_fetched(cx, env, leader, response),
             },
-            ErrorCode::OffsetOutOfRange => self.on_out_of_range(cx, env, leader, &answer),
+            ErrorCode::OffsetOutOfRange => self.on_out_of_range(cx, env, leader, &response),
             // Fenced: this broker will get newer metadata. Unknown epoch or not the leader: the other one will.
-            _ => self.pause(cx, env, leader, id),
+            _ => self.delay_partition(cx, env, leader, id),
         }
-        if sleeps {
-            self.tell_position(leader, id);
+        if needs_position {
+            self.queue_position(leader, id);
         }
     }
 
     /// Sends a partition's position with the next fetch, unless it pauses.
-    fn tell_position(&mut self, leader: BrokerId, id: PartitionId) {
+    fn queue_position(&mut self, leader: BrokerId, id: PartitionId) {
         let Some(replica) = self.partitions.get(&id) else { return };
         let fetcher = self.fetchers.get_mut(&leader).expect("the one that asked");
         if fetcher.paused.contains(&id) {
             return;
         }
         if replica.log.persisted_end() < replica.log.end_offset() {
-            fetcher.unsafe_records.insert(id);
+            fetcher.unpersisted.insert(id);
         } else {
-            fetcher.to_tell.insert(id);
+            fetcher.to_send.insert(id);
         }
     }
 
     /// A follower's log start has moved, by its own retention or with the leader's: the leader may wait for that (DeleteRecords, KIP-107).
-    pub(super) fn tell_own_start(&mut self, id: PartitionId) {
+    pub(super) fn report_log_start(&mut self, id: PartitionId) {
         let leader = self.partitions.get(&id).and_then(|replica| replica.leader);
         if let Some(leader) = leader.filter(|leader| self.is_fetching(*leader, id)) {
-            self.tell_position(leader, id);
+            self.queue_position(leader, id);
             self.touched_fetchers.insert(leader);
         }
     }
@@ -309,35 +310,35 @@ impl Replicas {
         self.fetchers.get(&leader).is_some_and(|fetcher| fetcher.partitions.contains(&id))
     }
 
-    fn append_fetched(&mut self, cx: &mut Ctx, env: &ReplicaEnv, leader: BrokerId, answer: ReplicaFetchAnswer) {
-        let id = answer.partition;
+    fn append_fetched(&mut self, cx: &mut Ctx, env: &ReplicaEnv, leader: BrokerId, response: ReplicaFetchResult) {
+        let id = response.partition;
         let replica = self.partitions.get_mut(&id).expect("checked");
         let end = replica.log.end_offset();
-        let is_within_first = answer.batches.first().is_some_and(|first| first.header.base_offset < end);
-        if is_within_first && end <= answer.log_start_offset && replica.log.start_offset() < end {
+        let is_within_first = response.batches.first().is_some_and(|first| first.header.base_offset < end);
+        if is_within_first && end <= response.log_start_offset && replica.log.start_offset() < end {
             // The leader has deleted all that this log has, and starts within a batch. Only a log that starts there too can append that.
             replica.log.reset(cx, end, TruncationReason::OutOfRange);
-            self.after_cut(cx, id);
+            self.after_truncation(cx, id);
         }
         let replica = self.partitions.get_mut(&id).expect("checked");
-        if !answer.batches.is_empty() {
-            let appended = replica.log.append_as_follower(cx, &answer.batches);
-            self.note_write(cx, id);
+        if !response.batches.is_empty() {
+            let appended = replica.log.append_as_follower(cx, &response.batches);
+            self.record_write(cx, id);
             if appended.is_err() {
-                self.pause(cx, env, leader, id);
+                self.delay_partition(cx, env, leader, id);
                 return;
             }
         }
         if let Some(fetcher) = self.fetchers.get_mut(&leader) {
             fetcher.errors.remove(&id);
         }
-        self.follow_leader(cx, id, answer.high_watermark, answer.log_start_offset);
+        self.apply_leader_offsets(cx, id, response.high_watermark, response.log_start_offset);
     }
 
     /// The high watermark and the log start follow the leader's.
-    fn follow_leader(&mut self, cx: &mut Ctx, id: PartitionId, leader_high_watermark: i64, leader_start: i64) {
+    fn apply_leader_offsets(&mut self, cx: &mut Ctx, id: PartitionId, leader_high_watermark: i64, leader_start: i64) {
         let replica = self.partitions.get_mut(&id).expect("checked");
-        let high_watermark = match cx.has(Mutant::FollowerHighWatermarkBeyondEnd) {
+        let high_watermark = match cx.has_mutant(Mutant::FollowerHighWatermarkBeyondEnd) {
             true => leader_high_watermark,
             false => leader_high_watermark.min(replica.log.end_offset()),
         };
@@ -345,15 +346,15 @@ impl Replicas {
         if high_watermark > replica.high_watermark {
             replica.high_watermark = high_watermark;
             is_changed = true;
-            self.high_watermark_moved(cx.now, id);
+            self.on_high_watermark_moved(cx.now, id);
         }
         let replica = self.partitions.get_mut(&id).expect("checked");
         let start = leader_start.min(replica.high_watermark);
         if start > replica.log.start_offset() {
             replica.log.trim(cx, start);
             is_changed = true;
-            self.note_write(cx, id);
-            self.tell_own_start(id);
+            self.record_write(cx, id);
+            self.report_log_start(id);
         }
         if is_changed {
             self.touch_readers(id);
@@ -378,54 +379,54 @@ impl Replicas {
             _ => replica.log.epoch_end(leader_end.epoch).end_offset,
         };
         let target = if own_end < 0 { leader_end.end_offset } else { own_end.min(leader_end.end_offset) };
-        self.cut(cx, env, leader, id, target);
+        self.truncate_follower(cx, env, leader, id, target);
     }
 
-    fn cut(&mut self, cx: &mut Ctx, env: &ReplicaEnv, leader: BrokerId, id: PartitionId, target: i64) {
+    fn truncate_follower(&mut self, cx: &mut Ctx, env: &ReplicaEnv, leader: BrokerId, id: PartitionId, target: i64) {
         let replica = self.partitions.get_mut(&id).expect("checked");
         if let Err(error) = replica.log.truncate(cx, target, TruncationReason::DivergingEpoch) {
-            Self::storage_failed(cx, &error);
-            self.pause(cx, env, leader, id);
+            Self::on_read_error(cx, &error);
+            self.delay_partition(cx, env, leader, id);
         }
-        self.after_cut(cx, id);
+        self.after_truncation(cx, id);
     }
 
     /// The position is not within the leader's log (`AbstractFetcherThread.fetchOffsetAndTruncate`): beyond its end,
     /// truncates the log; before its start, restarts the log there.
-    fn on_out_of_range(&mut self, cx: &mut Ctx, env: &ReplicaEnv, leader: BrokerId, answer: &ReplicaFetchAnswer) {
-        let id = answer.partition;
+    fn on_out_of_range(&mut self, cx: &mut Ctx, env: &ReplicaEnv, leader: BrokerId, response: &ReplicaFetchResult) {
+        let id = response.partition;
         let replica = self.partitions.get_mut(&id).expect("checked");
         let end = replica.log.end_offset();
-        match answer.diverging_epoch {
+        match response.diverging_epoch {
             Some(leader_end) if leader_end.end_offset < end => {
-                self.cut(cx, env, leader, id, leader_end.end_offset);
+                self.truncate_follower(cx, env, leader, id, leader_end.end_offset);
             }
-            _ if end < answer.log_start_offset => {
-                replica.log.reset(cx, answer.log_start_offset, TruncationReason::OutOfRange);
-                self.after_cut(cx, id);
+            _ if end < response.log_start_offset => {
+                replica.log.reset(cx, response.log_start_offset, TruncationReason::OutOfRange);
+                self.after_truncation(cx, id);
             }
-            _ => self.pause(cx, env, leader, id),
+            _ => self.delay_partition(cx, env, leader, id),
         }
     }
 
     /// The rule before KIP-101, for the mutant that brings it back.
-    pub(super) fn cut_to_high_watermark(&mut self, cx: &mut Ctx, id: PartitionId) {
+    pub(super) fn truncate_to_high_watermark(&mut self, cx: &mut Ctx, id: PartitionId) {
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         let target = replica.high_watermark;
         if let Err(error) = replica.log.truncate(cx, target, TruncationReason::DivergingEpoch) {
-            Self::storage_failed(cx, &error);
+            Self::on_read_error(cx, &error);
         }
-        self.after_cut(cx, id);
+        self.after_truncation(cx, id);
     }
 
     /// A log was truncated: lowers the high watermark to its end, and writes that at once.
-    pub(super) fn after_cut(&mut self, cx: &Ctx, id: PartitionId) {
-        self.note_write(cx, id);
+    pub(super) fn after_truncation(&mut self, cx: &Ctx, id: PartitionId) {
+        self.record_write(cx, id);
         let replica = self.partitions.get_mut(&id).expect("checked");
         let end = replica.log.end_offset();
         if replica.high_watermark > end {
             replica.high_watermark = end;
-            self.checkpoint.lowered(id);
+            self.checkpoint.mark_lowered(id);
         }
         if replica.high_watermark < replica.log.start_offset() {
             replica.high_watermark = replica.log.start_offset();
@@ -433,13 +434,13 @@ impl Replicas {
         self.touch_readers(id);
     }
 
-    fn pause(&mut self, cx: &Ctx, env: &ReplicaEnv, leader: BrokerId, id: PartitionId) {
+    fn delay_partition(&mut self, cx: &Ctx, env: &ReplicaEnv, leader: BrokerId, id: PartitionId) {
         let fetcher = self.fetchers.get_mut(&leader).expect("the one that asked");
         if fetcher.paused.insert(id) {
             let errors = fetcher.errors.entry(id).or_default();
             let at = cx.now.plus_millis(backoff_ms(*errors, env.config.replica_fetch_backoff_ms));
             *errors = errors.saturating_add(1);
-            self.timers.set(at, Timer::FetchPartition(leader, id));
+            self.timers.set(at, ReplicaTimer::FetchPartition(leader, id));
         }
     }
 }

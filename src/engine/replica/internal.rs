@@ -1,48 +1,48 @@
 //! Changes of partitions of internal topics for their coordinators, and of other partitions for the share groups that
 //! read them.
 
-use super::{ReplicaEnv, Replicas};
+use super::{ReplicaEnv, ReplicaManager};
 use crate::engine::io::Ctx;
-use crate::engine::replica::session::Reader;
+use crate::engine::replica::session::PartitionWatcher;
 use crate::engine::rpc::Rpc;
 use crate::protocol::ids::PartitionId;
 use crate::sorted::LargeSet;
 
-impl Replicas {
+impl ReplicaManager {
     /// Coordinators have run: sends what they wrote to waiting followers.
     pub(in crate::engine) fn after_coordinators(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
-        self.settle(cx, rpc, env);
+        self.finish_step(cx, rpc, env);
     }
 
-    /// Notes a change of a partition for its coordinator.
-    pub(super) fn tell_coordinator(&mut self, id: PartitionId) {
+    /// Records a change of a partition for its coordinator.
+    pub(super) fn notify_coordinator(&mut self, id: PartitionId) {
         if self.partitions.get(&id).is_some_and(|replica| replica.is_internal) {
-            self.coordinator_news.insert(id);
+            self.coordinator_changes.insert(id);
         }
     }
 
     /// The partitions whose leadership or high watermark has changed since the last call.
-    pub(in crate::engine) fn take_coordinator_news(&mut self) -> LargeSet<PartitionId> {
-        std::mem::take(&mut self.coordinator_news)
+    pub(in crate::engine) fn take_coordinator_changes(&mut self) -> LargeSet<PartitionId> {
+        std::mem::take(&mut self.coordinator_changes)
     }
 
     /// Share groups start or stop watching a partition.
     pub(in crate::engine) fn watch_for_shares(&mut self, id: PartitionId, is_read: bool) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if is_read {
-            replica.readers.insert(Reader::Shares);
+            replica.readers.insert(PartitionWatcher::Shares);
         } else {
-            replica.readers.remove(&Reader::Shares);
+            replica.readers.remove(&PartitionWatcher::Shares);
         }
     }
 
     /// The partitions that share groups read and that have changed since the last call.
-    pub(in crate::engine) fn take_share_news(&mut self) -> LargeSet<PartitionId> {
-        std::mem::take(&mut self.share_news)
+    pub(in crate::engine) fn take_share_changes(&mut self) -> LargeSet<PartitionId> {
+        std::mem::take(&mut self.share_changes)
     }
 
     /// Whether there are changes that coordinators do not know.
-    pub(in crate::engine) fn has_coordinator_news(&self) -> bool {
-        !self.coordinator_news.is_empty()
+    pub(in crate::engine) fn has_coordinator_changes(&self) -> bool {
+        !self.coordinator_changes.is_empty()
     }
 }

@@ -6,35 +6,35 @@
 //! a success.
 
 use super::partition::Role;
-use super::timers::Timer;
-use super::{ReplicaEnv, Replicas};
+use super::timers::ReplicaTimer;
+use super::{ReplicaEnv, ReplicaManager};
 use crate::engine::io::Ctx;
 use crate::engine::mutant::Mutant;
-use crate::engine::rpc::{Purpose, Rpc, RpcResult};
+use crate::engine::rpc::{Rpc, RpcPurpose, RpcResult};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::protocol::peer::{
-    AlterPartitionAnswer, AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, PeerRequest, PeerResponse,
+    AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlterPartitionResult, PeerRequest, PeerResponse,
 };
 use crate::sorted::{LargeMap, LargeSet};
 
-/// Changes on their way to the controller.
+/// The ISR changes that wait to be sent to the controller, or for its response.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct IsrChanges {
+pub(in crate::engine) struct AlterPartitionManager {
     /// Partitions with a proposal that has to be sent (again).
     queue: LargeSet<PartitionId>,
     /// Partitions in the pending request, with the partition epoch that was sent: a response applies only to that
     /// state.
     sent: LargeMap<PartitionId, i32>,
-    under_way: UnderWay,
+    in_flight: InFlightRequest,
     is_backing_off: bool,
 }
 
 /// The pending request.
 #[derive(Debug, Clone, Default, PartialEq)]
-enum UnderWay {
+enum InFlightRequest {
     #[default]
-    Nothing,
+    None,
     /// To another broker, by its correlation id.
     Remote(u64),
     /// To this broker itself, not picked up yet.
@@ -43,93 +43,93 @@ enum UnderWay {
     LocalTaken,
 }
 
-impl IsrChanges {
+impl AlterPartitionManager {
     /// The pause after an error is over.
-    pub fn may_send(&mut self) {
+    pub fn end_backoff(&mut self) {
         self.is_backing_off = false;
     }
 
     /// Another controller decides: it gets all changes again.
-    pub fn controller_changed(&mut self) {
-        self.under_way = UnderWay::Nothing;
+    pub fn on_controller_changed(&mut self) {
+        self.in_flight = InFlightRequest::None;
         self.queue.extend(std::mem::take(&mut self.sent).into_keys());
         self.is_backing_off = false;
     }
 }
 
-impl Replicas {
-    /// The request for this broker's own controller, once. Its answer goes to [`Replicas::on_alter_partition_answer`].
+impl ReplicaManager {
+    /// The request for this broker's own controller, once. Its answer goes to [`ReplicaManager::on_local_alter_partition`].
     pub fn take_local_alter_partition(&mut self) -> Option<AlterPartitionRequest> {
-        match std::mem::take(&mut self.isr_changes.under_way) {
-            UnderWay::Local(request) => {
-                self.isr_changes.under_way = UnderWay::LocalTaken;
+        match std::mem::take(&mut self.isr_changes.in_flight) {
+            InFlightRequest::Local(request) => {
+                self.isr_changes.in_flight = InFlightRequest::LocalTaken;
                 Some(request)
             }
             other => {
-                self.isr_changes.under_way = other;
+                self.isr_changes.in_flight = other;
                 None
             }
         }
     }
 
     /// The decision of this broker's own controller; `None` if it is no longer the controller.
-    pub fn on_alter_partition_answer(
+    pub fn on_local_alter_partition(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut Rpc,
         env: &ReplicaEnv,
-        answer: Option<PeerResponse>,
+        response: Option<PeerResponse>,
     ) {
-        self.begin(cx, env);
-        if self.isr_changes.under_way == UnderWay::LocalTaken {
-            self.settle_isr_request(cx, env, answer);
+        self.begin_step(cx, env);
+        if self.isr_changes.in_flight == InFlightRequest::LocalTaken {
+            self.handle_isr_response(cx, env, response);
         }
-        self.settle(cx, rpc, env);
+        self.finish_step(cx, rpc, env);
     }
 
     /// The response of the controller on another broker, or its failure.
     pub fn on_alter_partition_result(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv, result: RpcResult) {
-        self.begin(cx, env);
-        if self.isr_changes.under_way == UnderWay::Remote(result.request.id) {
-            self.settle_isr_request(cx, env, result.outcome.ok());
+        self.begin_step(cx, env);
+        if self.isr_changes.in_flight == InFlightRequest::Remote(result.request.id) {
+            self.handle_isr_response(cx, env, result.outcome.ok());
         }
-        self.settle(cx, rpc, env);
+        self.finish_step(cx, rpc, env);
     }
 
-    fn settle_isr_request(&mut self, cx: &mut Ctx, env: &ReplicaEnv, answer: Option<PeerResponse>) {
-        self.isr_changes.under_way = UnderWay::Nothing;
-        let mut unanswered = std::mem::take(&mut self.isr_changes.sent);
+    fn handle_isr_response(&mut self, cx: &mut Ctx, env: &ReplicaEnv, response: Option<PeerResponse>) {
+        self.isr_changes.in_flight = InFlightRequest::None;
+        let mut unhandled = std::mem::take(&mut self.isr_changes.sent);
         if let Some(PeerResponse::AlterPartition(AlterPartitionResponse { error: ErrorCode::None, partitions })) =
-            answer
+            response
         {
             for item in partitions {
-                if let Some(sent_epoch) = unanswered.remove(&item.partition) {
-                    self.settle_isr_item(cx, env, &item, sent_epoch);
+                if let Some(sent_epoch) = unhandled.remove(&item.partition) {
+                    self.handle_isr_result(cx, env, &item, sent_epoch);
                 }
             }
         }
-        if !unanswered.is_empty() {
-            self.isr_changes.queue.extend(unanswered.into_keys());
+        if !unhandled.is_empty() {
+            self.isr_changes.queue.extend(unhandled.into_keys());
             self.back_off_isr(cx, env);
         }
     }
 
     /// The result for one partition (`Partition.handleAlterPartitionUpdate` and `handleAlterPartitionError`).
-    fn settle_isr_item(&mut self, cx: &mut Ctx, env: &ReplicaEnv, answer: &AlterPartitionAnswer, sent_epoch: i32) {
-        let id = answer.partition;
+    fn handle_isr_result(&mut self, cx: &mut Ctx, env: &ReplicaEnv, response: &AlterPartitionResult, sent_epoch: i32) {
+        let id = response.partition;
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if replica.partition_epoch != sent_epoch {
             return;
         }
-        let is_this_term = replica.leader_epoch == answer.leader_epoch && answer.partition_epoch >= sent_epoch;
+        let is_this_term = replica.leader_epoch == response.leader_epoch && response.partition_epoch >= sent_epoch;
         let Some(leader) = replica.as_leader_mut() else { return };
-        match answer.error {
+        match response.error {
             ErrorCode::None if is_this_term => {
-                self.adopt_isr(cx, env, id, answer.partition_epoch, &answer.isr);
+                self.apply_isr(cx, env, id, response.partition_epoch, &response.isr);
             }
             ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted => {
                 leader.pending = None;
-                self.timers.set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), Timer::Isr(id));
+                self.timers.set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), ReplicaTimer::Isr(id));
                 self.raise_high_watermark(cx, env, id);
             }
             // Fenced, outdated, unknown: newer metadata will arrive. It is safe to ask again: the epochs in the request
@@ -143,7 +143,7 @@ impl Replicas {
 
     /// Adopts an ISR that the controller decided in this leader epoch, from its response or the metadata, whichever
     /// comes first.
-    pub(super) fn adopt_isr(
+    pub(super) fn apply_isr(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -157,19 +157,19 @@ impl Replicas {
         replica.partition_epoch = partition_epoch;
         leader.isr = isr.to_vec();
         leader.pending = None;
-        if cx.has(Mutant::ProgressWiped) {
+        if cx.has_mutant(Mutant::ProgressWiped) {
             let replicas: Vec<BrokerId> = std::mem::take(&mut leader.followers).into_keys().collect();
             leader.set_replicas(env.broker, &replicas, cx.now);
         }
-        leader.told_not_enough_replicas &= leader.is_under_min_isr(&replica.config);
+        leader.reported_under_min_isr &= leader.is_under_min_isr(&replica.config);
         self.isr_changes.queue.remove(&id);
         self.raise_high_watermark(cx, env, id);
-        self.finish_deleted(cx, env, id);
-        self.look_at_isr(cx, env, id);
+        self.complete_deletion_waits(cx, env, id);
+        self.check_isr(cx, env, id);
     }
 
     /// Looks for members to add or to remove.
-    pub(super) fn look_at_isr(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(super) fn check_isr(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         self.maybe_expand_isr(cx, env, id);
         self.maybe_shrink_isr(cx, env, id);
         self.arm_lag_check(cx, env, id);
@@ -181,17 +181,17 @@ impl Replicas {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let Role::Leader(leader) = &mut replica.role else { return };
-        let may_propose = leader.pending.as_ref().is_none_or(|pending| pending.joins && !pending.is_sent);
+        let may_propose = leader.pending.as_ref().is_none_or(|pending| pending.is_expansion && !pending.is_sent);
         if !may_propose || leader.isr.len() > leader.followers.len() {
             return;
         }
-        let rule = Self::isr_rule(env, &replica.config, cx.now);
-        let joiners = leader.joiners(replica.high_watermark, end, &rule);
+        let rule = Self::isr_context(env, &replica.config, cx.now);
+        let joiners = leader.replicas_to_add(replica.high_watermark, end, &rule);
         if joiners.is_empty() {
             return;
         }
         let isr = leader.isr.iter().copied().chain(joiners).collect();
-        leader.propose(isr, !cx.has(Mutant::JoinNotWaitedFor));
+        leader.propose(isr, !cx.has_mutant(Mutant::JoinNotWaitedFor));
         self.isr_changes.queue.insert(id);
     }
 
@@ -203,13 +203,13 @@ impl Replicas {
         if leader.pending.is_some() {
             return;
         }
-        let rule = Self::isr_rule(env, &replica.config, cx.now);
-        let laggards = leader.laggards(end, &rule);
+        let rule = Self::isr_context(env, &replica.config, cx.now);
+        let laggards = leader.out_of_sync_replicas(end, &rule);
         if laggards.is_empty() {
             return;
         }
         let isr = leader.isr.iter().copied().filter(|broker| !laggards.contains(broker)).collect();
-        if cx.has(Mutant::ShrinkBeforeController) {
+        if cx.has_mutant(Mutant::ShrinkBeforeController) {
             leader.isr.clone_from(&isr);
         }
         leader.propose(isr, false);
@@ -233,22 +233,22 @@ impl Replicas {
     fn back_off_isr(&mut self, cx: &Ctx, env: &ReplicaEnv) {
         if !self.isr_changes.is_backing_off {
             self.isr_changes.is_backing_off = true;
-            self.timers.set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), Timer::AlterPartition);
+            self.timers.set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), ReplicaTimer::AlterPartition);
         }
     }
 
     /// Sends a portion of the waiting proposals, if no request is pending.
     pub(super) fn send_isr_changes(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
         let changes = &self.isr_changes;
-        if changes.queue.is_empty() || changes.under_way != UnderWay::Nothing || changes.is_backing_off {
+        if changes.queue.is_empty() || changes.in_flight != InFlightRequest::None || changes.is_backing_off {
             return;
         }
         let (Some(controller), Some(broker_epoch)) = (env.controller, env.broker_epoch) else { return };
-        let mut items = Vec::with_capacity(changes.queue.len().min(env.config.portion));
-        while items.len() < env.config.portion
+        let mut items = Vec::with_capacity(changes.queue.len().min(env.config.partitions_per_step));
+        while items.len() < env.config.partitions_per_step
             && let Some(id) = self.isr_changes.queue.pop_first()
         {
-            if let Some(item) = self.isr_item(env, id, broker_epoch) {
+            if let Some(item) = self.build_isr_item(env, id, broker_epoch) {
                 self.isr_changes.sent.insert(id, item.partition_epoch);
                 items.push(item);
             }
@@ -257,17 +257,17 @@ impl Replicas {
             return;
         }
         let request = AlterPartitionRequest { broker: env.broker, broker_epoch, partitions: items };
-        self.isr_changes.under_way = if controller == env.broker {
-            UnderWay::Local(request)
+        self.isr_changes.in_flight = if controller == env.broker {
+            InFlightRequest::Local(request)
         } else {
-            let (purpose, timeout_ms) = (Purpose::AlterPartition, env.config.peer_request_timeout_ms);
-            UnderWay::Remote(rpc.send(cx, controller, purpose, PeerRequest::AlterPartition(request), timeout_ms))
+            let (purpose, timeout_ms) = (RpcPurpose::AlterPartition, env.config.peer_request_timeout_ms);
+            InFlightRequest::Remote(rpc.send(cx, controller, purpose, PeerRequest::AlterPartition(request), timeout_ms))
         };
     }
 
     /// A proposal, which counts as sent from now on: each member with the broker epoch it had fetched under when it was proposed, −1 if it had
     /// not fetched yet (KIP-903).
-    fn isr_item(&mut self, env: &ReplicaEnv, id: PartitionId, broker_epoch: i64) -> Option<AlterPartitionItem> {
+    fn build_isr_item(&mut self, env: &ReplicaEnv, id: PartitionId, broker_epoch: i64) -> Option<AlterPartitionItem> {
         let replica = self.partitions.get_mut(&id)?;
         let (leader_epoch, partition_epoch) = (replica.leader_epoch, replica.partition_epoch);
         let pending = replica.as_leader_mut()?.pending.as_mut()?;

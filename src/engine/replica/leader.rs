@@ -13,7 +13,7 @@ use crate::sorted::{LargeSet, SortedMap};
 
 /// A follower's progress, from its fetches in this leader epoch.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct Progress {
+pub(in crate::engine) struct FollowerProgress {
     /// It has persisted everything before; `None` before its first fetch.
     pub offset: Option<i64>,
     pub log_start: i64,
@@ -22,41 +22,48 @@ pub(in crate::engine) struct Progress {
     /// When it last had all records of the leader (Kafka's `lastCaughtUpTimeMs`).
     pub caught_up_at: Option<Instant>,
     /// The leader's log end when it last sent its position.
-    pub leader_end_then: i64,
+    pub last_fetch_leader_end: i64,
     /// When it last sent its position.
-    pub told_at: Option<Instant>,
+    pub position_sent_at: Option<Instant>,
     /// It receives new records without sending its position again: the time of its session's last fetch counts as its
     /// own.
-    pub is_listening: bool,
+    pub is_active_in_session: bool,
     /// Until when consumers that were sent there may read from it (KIP-392).
     pub has_readers_until: Option<Instant>,
     /// The last high watermark that it received.
-    pub told_high_watermark: i64,
+    pub sent_high_watermark: i64,
 }
 
-impl Progress {
+impl FollowerProgress {
     /// A follower has sent its position (`Replica.updateFetchStateOrThrow`).
-    pub fn told(&mut self, now: Instant, offset: i64, log_start: i64, broker_epoch: i64, leader_end: i64) {
+    pub fn update_fetch_state(
+        &mut self,
+        now: Instant,
+        offset: i64,
+        log_start: i64,
+        broker_epoch: i64,
+        leader_end: i64,
+    ) {
         if offset >= leader_end {
             self.caught_up_at = Some(now);
-        } else if self.told_at.is_some() && offset >= self.leader_end_then {
-            self.caught_up_at = self.caught_up_at.max(self.told_at);
+        } else if self.position_sent_at.is_some() && offset >= self.last_fetch_leader_end {
+            self.caught_up_at = self.caught_up_at.max(self.position_sent_at);
         }
         self.offset = Some(offset);
         self.log_start = log_start;
         self.broker_epoch = Some(broker_epoch);
-        self.leader_end_then = leader_end;
-        self.told_at = Some(now);
+        self.last_fetch_leader_end = leader_end;
+        self.position_sent_at = Some(now);
     }
 
     /// Whether consumers wait there for a high watermark that it does not know: it is sent at once, and not with the next records.
-    pub fn owes_high_watermark(&self, now: Instant, high_watermark: i64) -> bool {
-        self.has_readers_until.is_some_and(|until| until > now) && self.told_high_watermark < high_watermark
+    pub fn needs_high_watermark(&self, now: Instant, high_watermark: i64) -> bool {
+        self.has_readers_until.is_some_and(|until| until > now) && self.sent_high_watermark < high_watermark
     }
 
     /// The leader's log is about to grow beyond `end`: a follower with all of it was caught up at its last fetch.
     pub fn before_append(&mut self, end: i64, last_fetch_at: Option<Instant>) {
-        if self.is_listening && self.offset == Some(end) {
+        if self.is_active_in_session && self.offset == Some(end) {
             self.caught_up_at = self.caught_up_at.max(last_fetch_at);
         }
     }
@@ -75,57 +82,57 @@ pub(in crate::engine) struct PendingIsr {
     /// `Partition.prepareIsrExpand`): a position from before a restart does not count after it.
     pub isr: Vec<(BrokerId, Option<i64>)>,
     /// Whether replicas join; else some leave.
-    pub joins: bool,
+    pub is_expansion: bool,
     /// Whether it was sent: the controller may have decided on it.
     pub is_sent: bool,
 }
 
 /// One partition of a parked request, waiting for an offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::engine) struct Wait {
+pub(in crate::engine) struct OffsetWait {
     pub offset: i64,
     /// The request.
     pub parked: u64,
     /// The partition's place in the request.
-    pub place: usize,
+    pub index: usize,
 }
 
 /// A leader's state.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Leader {
+pub(in crate::engine) struct LeaderState {
     pub epoch_start: i64,
     /// The ISR as the controller has decided it.
     pub isr: Vec<BrokerId>,
     /// What the controller was asked for.
     pub pending: Option<PendingIsr>,
     /// All other replicas.
-    pub followers: SortedMap<BrokerId, Progress>,
+    pub followers: SortedMap<BrokerId, FollowerProgress>,
     /// Since when the high watermark has not risen although there are records beyond it.
     pub stalled_since: Option<Instant>,
     /// When the followers' lag is checked next.
     pub lag_check_at: Option<Instant>,
     /// It was reported that too few replicas are in sync for writes.
-    pub told_not_enough_replicas: bool,
+    pub reported_under_min_isr: bool,
     /// Produce requests that wait for the high watermark to reach an offset.
-    pub waits_replicated: LargeSet<Wait>,
+    pub waits_replicated: LargeSet<OffsetWait>,
     /// Produce requests that wait for the log to be persisted up to an offset.
-    pub waits_persisted: LargeSet<Wait>,
+    pub waits_persisted: LargeSet<OffsetWait>,
     /// DeleteRecords requests that wait for every in-sync log to start at an offset.
-    pub waits_deleted: LargeSet<Wait>,
+    pub waits_deleted: LargeSet<OffsetWait>,
 }
 
-impl Leader {
+impl LeaderState {
     /// A leader at the start of its epoch: it knows nothing of its followers, and the in-sync ones have the lag time to
     /// fetch.
-    pub fn new(epoch_start: i64, me: BrokerId, replicas: &[BrokerId], isr: &[BrokerId], now: Instant) -> Leader {
-        let mut leader = Leader {
+    pub fn new(epoch_start: i64, me: BrokerId, replicas: &[BrokerId], isr: &[BrokerId], now: Instant) -> LeaderState {
+        let mut leader = LeaderState {
             epoch_start,
             isr: isr.to_vec(),
             pending: None,
             followers: SortedMap::new(),
             stalled_since: None,
             lag_check_at: None,
-            told_not_enough_replicas: false,
+            reported_under_min_isr: false,
             waits_replicated: LargeSet::new(),
             waits_persisted: LargeSet::new(),
             waits_deleted: LargeSet::new(),
@@ -139,29 +146,33 @@ impl Leader {
         self.followers.retain(|broker, _| replicas.contains(broker));
         for broker in replicas.iter().filter(|broker| **broker != me) {
             let is_in_sync = self.isr.contains(broker);
-            self.followers
-                .entry(*broker)
-                .or_insert_with(|| Progress { caught_up_at: is_in_sync.then_some(now), ..Progress::default() });
+            self.followers.entry(*broker).or_insert_with(|| FollowerProgress {
+                caught_up_at: is_in_sync.then_some(now),
+                ..FollowerProgress::default()
+            });
         }
     }
 
     /// Whether the controller counts a replica as in sync, or may after the pending request.
     pub fn is_in_maximal_isr(&self, broker: BrokerId) -> bool {
         self.isr.contains(&broker)
-            || self.pending.as_ref().is_some_and(|p| p.joins && p.isr.iter().any(|(member, _)| *member == broker))
+            || self
+                .pending
+                .as_ref()
+                .is_some_and(|p| p.is_expansion && p.isr.iter().any(|(member, _)| *member == broker))
     }
 
-    /// Notes what to request from the controller.
-    pub fn propose(&mut self, isr: Vec<BrokerId>, joins: bool) {
+    /// Records the ISR to request from the controller.
+    pub fn propose(&mut self, isr: Vec<BrokerId>, is_expansion: bool) {
         let epoch_of = |member| self.followers.get(&member).and_then(|progress| progress.broker_epoch);
         let isr = isr.into_iter().map(|member| (member, epoch_of(member))).collect();
-        self.pending = Some(PendingIsr { isr, joins, is_sent: false });
+        self.pending = Some(PendingIsr { isr, is_expansion, is_sent: false });
     }
 
     /// The committed ISR and those that are about to join (`PartitionState.maximalIsr`).
     pub fn maximal_isr(&self) -> Vec<BrokerId> {
         match &self.pending {
-            Some(pending) if pending.joins => pending.isr.iter().map(|(member, _)| *member).collect(),
+            Some(pending) if pending.is_expansion => pending.isr.iter().map(|(member, _)| *member).collect(),
             _ => self.isr.clone(),
         }
     }
@@ -180,7 +191,7 @@ impl Leader {
     /// The highest possible high watermark (`Partition.maybeIncrementLeaderHW`); `None` while it is unknown or the ISR
     /// is too small. It also waits for replicas outside the ISR that keep up and may join, or they would never catch up
     /// with a busy leader.
-    pub fn high_watermark(&self, own_end: i64, log_end: i64, rule: &IsrRule) -> Option<i64> {
+    pub fn high_watermark(&self, own_end: i64, log_end: i64, rule: &IsrContext) -> Option<i64> {
         if self.is_under_min_isr(rule.config) && rule.mutant != Some(Mutant::HighWatermarkBelowMinIsr) {
             return None;
         }
@@ -201,7 +212,7 @@ impl Leader {
     /// Followers that have caught up and may join the ISR (KIP-841, KIP-903): at the high watermark at least, in this
     /// epoch, and not so far behind that they would have to leave again at once (as they could while the high watermark
     /// does not rise).
-    pub fn joiners(&self, high_watermark: i64, log_end: i64, rule: &IsrRule) -> Vec<BrokerId> {
+    pub fn replicas_to_add(&self, high_watermark: i64, log_end: i64, rule: &IsrContext) -> Vec<BrokerId> {
         let ignores_start = rule.mutant == Some(Mutant::JoinBelowEpochStart);
         let has_caught_up = |offset: i64| offset >= high_watermark && (offset >= self.epoch_start || ignores_start);
         // Both bugs come from a rule without the clause on the lag.
@@ -219,7 +230,7 @@ impl Leader {
     }
 
     /// Members of the ISR that have not kept up for longer than `replica.lag.time.max.ms`.
-    pub fn laggards(&self, log_end: i64, rule: &IsrRule) -> Vec<BrokerId> {
+    pub fn out_of_sync_replicas(&self, log_end: i64, rule: &IsrContext) -> Vec<BrokerId> {
         self.followers
             .iter()
             .filter(|(broker, progress)| {
@@ -231,8 +242,8 @@ impl Leader {
 
     /// When the next follower's lag time runs out; `None` while every follower has all records or has lagged for longer
     /// already.
-    pub fn next_lag_check(&self, log_end: i64, rule: &IsrRule) -> Option<Instant> {
-        let behind = |progress: &&Progress| progress.offset.is_none_or(|offset| offset < log_end);
+    pub fn next_lag_check(&self, log_end: i64, rule: &IsrContext) -> Option<Instant> {
+        let behind = |progress: &&FollowerProgress| progress.offset.is_none_or(|offset| offset < log_end);
         let runs_out = |at: Instant| at.plus_millis(rule.lag_time_max_ms + 1);
         let moments = self.followers.values().filter(behind).filter_map(|progress| progress.caught_up_at.map(runs_out));
         moments.filter(|at| *at > rule.now).min()
@@ -248,7 +259,7 @@ impl Leader {
 }
 
 /// What decides which replicas are in sync, besides the leader's own data.
-pub(in crate::engine) struct IsrRule<'a> {
+pub(in crate::engine) struct IsrContext<'a> {
     /// The metadata applied.
     pub image: &'a MetadataImage,
     pub config: &'a TopicConfig,
@@ -259,10 +270,10 @@ pub(in crate::engine) struct IsrRule<'a> {
     pub mutant: Option<Mutant>,
 }
 
-impl IsrRule<'_> {
+impl IsrContext<'_> {
     /// Whether a follower may be in the ISR: unfenced, not stopping, and fetching with the broker epoch that the
     /// controller knows (KIP-903).
-    fn is_eligible(&self, broker: BrokerId, progress: &Progress) -> bool {
+    fn is_eligible(&self, broker: BrokerId, progress: &FollowerProgress) -> bool {
         let is_active = self.image.is_active(broker) || self.mutant == Some(Mutant::FencedReplicaJoinsIsr);
         let is_stale_allowed = self.mutant == Some(Mutant::StaleBrokerEpochJoinsIsr);
         is_active

@@ -5,12 +5,12 @@
 //! own high watermark, and never truncates its log to it (KIP-101). A log is deleted only by metadata that includes
 //! this broker's present registration. A step changes a limited number of partitions.
 
-use super::leader::Leader;
+use super::leader::LeaderState;
 use super::partition::{Replica, Role};
-use super::timers::Timer;
-use super::{ReplicaEnv, Replicas};
+use super::timers::ReplicaTimer;
+use super::{ReplicaEnv, ReplicaManager};
 use crate::engine::config::TopicConfig;
-use crate::engine::controller::configs::topic_config_on;
+use crate::engine::controller::configs::topic_config_for_broker;
 use crate::engine::controller::image::{MetadataDelta, MetadataImage};
 use crate::engine::controller::record::{ConfigResource, PartitionState};
 use crate::engine::io::Ctx;
@@ -26,12 +26,12 @@ use std::sync::Arc;
 const ROLE_WEIGHT: usize = 4;
 
 /// The configurations of topics, resolved once per portion.
-type Configs = LargeMap<TopicId, (Arc<str>, Arc<TopicConfig>)>;
+type TopicConfigCache = LargeMap<TopicId, (Arc<str>, Arc<TopicConfig>)>;
 
 /// Partitions whose replicas have not applied all metadata. Usually the step that receives it applies it all. After a start, or the loss of another broker,
 /// there are thousands, and other work must not wait.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Backlog {
+pub(super) struct MetadataBacklog {
     /// The next ones, and whether to check the settings of their topic too.
     queue: LargeMap<PartitionId, bool>,
     /// Those that came after them.
@@ -41,21 +41,21 @@ pub(super) struct Backlog {
     later_end: i64,
     /// The end of the metadata that every replica has applied.
     applied_end: i64,
-    is_going_on: bool,
+    is_scheduled: bool,
 }
 
-impl Backlog {
+impl MetadataBacklog {
     fn add(&mut self, id: PartitionId, with_settings: bool) {
         *self.later.entry(id).or_default() |= with_settings;
     }
 
     /// All changes up to an end of the metadata were added.
-    fn note_end(&mut self, end_offset: i64) {
+    fn set_end(&mut self, end_offset: i64) {
         self.later_end = end_offset;
-        self.turn();
+        self.swap_if_empty();
     }
 
-    fn turn(&mut self) {
+    fn swap_if_empty(&mut self) {
         if self.queue.is_empty() {
             self.applied_end = self.queue_end;
             self.queue = std::mem::take(&mut self.later);
@@ -74,31 +74,31 @@ impl Backlog {
     }
 
     /// Whether a partition has something to apply.
-    pub fn has(&self, id: PartitionId) -> bool {
+    pub fn contains(&self, id: PartitionId) -> bool {
         self.queue.contains_key(&id) || self.later.contains_key(&id)
     }
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// Applies changes of the metadata, which `env.image` already has.
     pub fn apply_metadata(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv, delta: &MetadataDelta) {
         let was_current = self.is_current;
-        self.begin(cx, env);
+        self.begin_step(cx, env);
         // Metadata that became current in this step was applied completely.
         if was_current {
-            if delta.is_whole {
-                self.apply_whole_image(cx, env);
+            if delta.is_snapshot {
+                self.apply_full_image(cx, env);
             } else {
                 self.apply_delta(cx, env, delta);
             }
         }
-        self.settle(cx, rpc, env);
+        self.finish_step(cx, rpc, env);
     }
 
     /// The response to this broker's registration may have made the metadata current.
-    pub fn look_at_metadata(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
-        self.begin(cx, env);
-        self.settle(cx, rpc, env);
+    pub fn check_metadata(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+        self.begin_step(cx, env);
+        self.finish_step(cx, rpc, env);
     }
 
     /// The end of the metadata that every replica here has applied.
@@ -107,8 +107,8 @@ impl Replicas {
     }
 
     /// Compares all replicas with the complete image: after the start, and when a snapshot has replaced the image.
-    pub(super) fn apply_whole_image(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        self.spread_damage(cx, env);
+    pub(super) fn apply_full_image(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+        self.mark_all_damaged(cx, env);
         for id in self.partitions.keys() {
             self.backlog.add(*id, true);
         }
@@ -117,7 +117,7 @@ impl Replicas {
                 self.backlog.add(id, true);
             }
         }
-        self.backlog.note_end(env.image.end_offset);
+        self.backlog.set_end(env.image.end_offset);
         self.apply_backlog(cx, env);
     }
 
@@ -145,13 +145,14 @@ impl Replicas {
         }
         if !delta.brokers.is_empty() {
             // Brokers joined, left, or may be in sync again: leaders with such a follower check their ISR.
-            let concerns = |leader: &Leader| leader.followers.keys().any(|follower| delta.brokers.contains(follower));
+            let concerns =
+                |leader: &LeaderState| leader.followers.keys().any(|follower| delta.brokers.contains(follower));
             let all = self.partitions.iter();
             for (id, _) in all.filter(|(_, replica)| replica.as_leader().is_some_and(concerns)) {
                 self.backlog.add(*id, false);
             }
         }
-        self.backlog.note_end(env.image.end_offset);
+        self.backlog.set_end(env.image.end_offset);
         self.apply_backlog(cx, env);
     }
 
@@ -163,39 +164,39 @@ impl Replicas {
 
     /// Applies a portion of the backlog; the rest follows in the next steps.
     fn apply_backlog(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        let mut configs = Configs::new();
-        for _ in 0..env.config.portion.div_ceil(ROLE_WEIGHT) {
+        let mut configs = TopicConfigCache::new();
+        for _ in 0..env.config.partitions_per_step.div_ceil(ROLE_WEIGHT) {
             let Some((id, with_settings)) = self.backlog.next() else { break };
-            self.apply_one(cx, env, id, with_settings, &mut configs);
-            self.backlog.turn();
+            self.apply_backlog_entry(cx, env, id, with_settings, &mut configs);
+            self.backlog.swap_if_empty();
         }
-        if !self.backlog.queue.is_empty() && !std::mem::replace(&mut self.backlog.is_going_on, true) {
-            self.timers.set(cx.now.soon(), Timer::Metadata);
+        if !self.backlog.queue.is_empty() && !std::mem::replace(&mut self.backlog.is_scheduled, true) {
+            self.timers.set(cx.now.just_after(), ReplicaTimer::Metadata);
         }
     }
 
     /// Continues where the last portion ended.
-    pub(super) fn go_on_applying(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        self.backlog.is_going_on = false;
+    pub(super) fn resume_backlog(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+        self.backlog.is_scheduled = false;
         self.apply_backlog(cx, env);
     }
 
     /// Applies the metadata of a partition, new settings before a new leader: with old settings, or with a recovered log's defaults, a new leader would commit
     /// records that too few replicas have.
-    fn apply_one(
+    fn apply_backlog_entry(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         id: PartitionId,
         with_settings: bool,
-        configs: &mut Configs,
+        configs: &mut TopicConfigCache,
     ) {
         let state = env.image.partition(id).filter(|state| state.replicas.contains(&env.broker));
-        let Some(state) = state else { return self.remove(cx, env, id) };
+        let Some(state) = state else { return self.remove_replica(cx, env, id) };
         if !self.partitions.contains_key(&id) {
-            self.create(cx, env, id, configs);
+            self.create_replica(cx, env, id, configs);
         } else if with_settings {
-            self.configure(env, id, configs);
+            self.configure_replica(env, id, configs);
         }
         self.apply_partition(cx, env, id, state);
         // Another minimum, or other brokers, may raise the high watermark and let a follower join.
@@ -218,18 +219,18 @@ impl Replicas {
                 // The ISR may be known already from the controller's response, which does not have the replicas.
                 leader.set_replicas(env.broker, &state.replicas, cx.now);
                 if is_newer {
-                    self.adopt_isr(cx, env, id, state.partition_epoch, &state.isr);
+                    self.apply_isr(cx, env, id, state.partition_epoch, &state.isr);
                 }
             } else {
                 replica.partition_epoch = state.partition_epoch;
             }
         }
-        self.damage_stands(cx, env, id, state);
-        self.take_early_positions(cx, env, id);
+        self.update_damage_state(cx, env, id, state);
+        self.apply_early_positions(cx, env, id);
     }
 
-    fn create(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, configs: &mut Configs) {
-        let (topic, config) = settings(env, id.topic, configs);
+    fn create_replica(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, configs: &mut TopicConfigCache) {
+        let (topic, config) = resolve_topic_config(env, id.topic, configs);
         let dir = self.dir_for(env, id);
         let mut log = PartitionLog::create(cx, self.dirs.new_log(dir), id, &topic);
         log.configure(&config);
@@ -237,8 +238,8 @@ impl Replicas {
         self.touch_log(id);
     }
 
-    fn configure(&mut self, env: &ReplicaEnv, id: PartitionId, configs: &mut Configs) {
-        let (topic, config) = settings(env, id.topic, configs);
+    fn configure_replica(&mut self, env: &ReplicaEnv, id: PartitionId, configs: &mut TopicConfigCache) {
+        let (topic, config) = resolve_topic_config(env, id.topic, configs);
         if let Some(replica) = self.partitions.get_mut(&id) {
             replica.log.configure(&config);
             // Shared with the topic's other partitions.
@@ -254,11 +255,11 @@ impl Replicas {
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         replica.leader = Some(env.broker);
         replica.leader_epoch = state.leader_epoch;
-        if !cx.has(Mutant::NoEpochAtLeaderStart) {
+        if !cx.has_mutant(Mutant::NoEpochAtLeaderStart) {
             replica.log.begin_epoch(cx, state.leader_epoch);
         }
         let log_end = replica.log.end_offset();
-        let mut leader = Leader::new(log_end, env.broker, &state.replicas, &state.isr, cx.now);
+        let mut leader = LeaderState::new(log_end, env.broker, &state.replicas, &state.isr, cx.now);
         leader.stalled_since = (replica.high_watermark < log_end).then_some(cx.now);
         let high_watermark = replica.high_watermark;
         match std::mem::replace(&mut replica.role, Role::Leader(Box::new(leader))) {
@@ -267,12 +268,12 @@ impl Replicas {
                 leader.waits_replicated.append(&mut old.waits_replicated);
                 leader.waits_persisted.append(&mut old.waits_persisted);
                 leader.waits_deleted.append(&mut old.waits_deleted);
-                self.sleep_followers(id, old.followers.keys());
+                self.deactivate_followers(id, old.followers.keys());
             }
             Role::Follower | Role::Idle => {}
         }
-        self.note_write(cx, id);
-        self.tell_coordinator(id);
+        self.record_write(cx, id);
+        self.notify_coordinator(id);
         cx.emit(EventKind::BecameLeader { partition: id, leader_epoch: state.leader_epoch, log_end, high_watermark });
         self.touch_readers(id);
         self.raise_high_watermark(cx, env, id);
@@ -286,51 +287,55 @@ impl Replicas {
         replica.leader = state.leader;
         replica.leader_epoch = state.leader_epoch;
         if let Role::Leader(old) = std::mem::replace(&mut replica.role, Role::Follower) {
-            self.sleep_followers(id, old.followers.keys());
+            self.deactivate_followers(id, old.followers.keys());
             self.fail_waits(cx, env, id, *old);
         }
         let (leader_epoch, leader) = (state.leader_epoch, state.leader);
         cx.emit(EventKind::BecameFollower { partition: id, leader_epoch, leader });
         self.touch_readers(id);
-        if cx.has(Mutant::TruncateToHighWatermark) {
-            self.cut_to_high_watermark(cx, id);
+        if cx.has_mutant(Mutant::TruncateToHighWatermark) {
+            self.truncate_to_high_watermark(cx, id);
         }
-        self.tell_coordinator(id);
+        self.notify_coordinator(id);
         if let Some(leader) = leader {
             if state.is_damaged(env.broker) {
-                self.begin_anew(cx, id);
+                self.truncate_at_damage(cx, id);
             }
             self.start_fetching(leader, id);
         }
     }
 
     /// This broker no longer has a replica of a partition.
-    fn remove(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
-        self.forget_damage(cx, id);
+    fn remove_replica(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+        self.clear_damage(cx, id);
         if !self.partitions.contains_key(&id) {
             return;
         }
         self.stop_fetching(id);
         self.touch_readers(id);
-        self.tell_coordinator(id);
-        self.forget_moves(cx, id);
+        self.notify_coordinator(id);
+        self.remove_moves(cx, id);
         let replica = self.partitions.remove(&id).expect("just seen");
-        self.upkeep.forget(id, &replica);
-        self.checkpoint.forget(replica.log.id());
-        self.before_deletion(cx, replica.log.id());
+        self.upkeep.remove(id, &replica);
+        self.checkpoint.remove(replica.log.id());
+        self.before_log_deletion(cx, replica.log.id());
         replica.log.delete(cx);
         if let Role::Leader(old) = replica.role {
-            self.sleep_followers(id, old.followers.keys());
+            self.deactivate_followers(id, old.followers.keys());
             self.fail_waits(cx, env, id, *old);
         }
     }
 }
 
 /// A topic's name and configuration.
-fn settings(env: &ReplicaEnv, topic: TopicId, configs: &mut Configs) -> (Arc<str>, Arc<TopicConfig>) {
+fn resolve_topic_config(
+    env: &ReplicaEnv,
+    topic: TopicId,
+    configs: &mut TopicConfigCache,
+) -> (Arc<str>, Arc<TopicConfig>) {
     let (name, config) = configs.entry(topic).or_insert_with(|| {
         let name = env.image.topics.get(&topic).map(|topic| topic.name.as_str()).unwrap_or_default();
-        (Arc::from(name), Arc::new(topic_config_on(env.image, env.config, env.broker, name)))
+        (Arc::from(name), Arc::new(topic_config_for_broker(env.image, env.config, env.broker, name)))
     });
     (Arc::clone(name), Arc::clone(config))
 }

@@ -4,7 +4,7 @@
 //! - After a restart, the broker uses its logs only when it has applied metadata that contains its new registration. Older metadata can name leaders,
 //!   ISRs and replicas that no longer exist.
 //! - The high watermark, a follower's fetch position and every response that guarantees something use persisted offsets.
-//! - A step costs as much as it changes: sets of touched partitions and of timers select the work, never a scan of all partitions (`held.rs` counts).
+//! - A step costs as much as it changes: sets of touched partitions and of timers select the work, never a scan of all partitions (`replica_map.rs` counts).
 //!   Only when a broker joins or leaves, all partitions are scanned, and processed in portions.
 //!
 //! Not here: the choice of leaders and ISRs (the controller decides), and the records (in the logs).
@@ -13,49 +13,49 @@ pub(in crate::engine) mod append;
 pub(in crate::engine) mod checkpoint;
 mod cleaner;
 pub(in crate::engine) mod damaged;
-mod dirs;
 pub(in crate::engine) mod follower;
-mod held;
 mod internal;
 pub(in crate::engine) mod isr;
 pub(in crate::engine) mod leader;
+mod log_dirs;
+mod maintenance;
 pub(in crate::engine) mod markers;
 mod metadata;
 pub mod moves;
 pub(in crate::engine) mod partition;
 pub(in crate::engine) mod peer_fetch;
 pub(in crate::engine) mod purgatory;
-pub(in crate::engine) mod refused;
+pub(in crate::engine) mod rejected_batches;
+mod replica_map;
 pub(in crate::engine) mod session;
 mod snapshot;
 mod throttle;
 mod timers;
-mod upkeep;
-pub(in crate::engine) mod verified;
+pub(in crate::engine) mod verification;
 mod watermark;
 
 #[cfg(test)]
 mod tests;
 
-use crate::engine::api::{Caller, ReplicaApi};
+use crate::engine::api::{ReplicaApi, RequestContext};
 use crate::engine::config::{ClusterConfig, TopicConfig};
 use crate::engine::controller::image::MetadataImage;
+use crate::engine::data_loss::StoreLosses;
 use crate::engine::io::{Ctx, LogInfo, ReadError, Wake};
 use crate::engine::log::PartitionLog;
-use crate::engine::lost::Losses;
 use crate::engine::observe::EventKind;
 use crate::engine::rpc::{Rpc, RpcResult};
 use crate::engine::time::Instant;
-use crate::engine::txn::marking::MarkerPlace;
+use crate::engine::txn::markers::MarkerId;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, ConnectionId, LeaderHint, LogId, PartitionId, TopicId};
 use crate::sorted::{LargeSet, SortedMap, SortedSet};
 use kafka_protocol::messages::TopicName;
-use leader::IsrRule;
+use leader::IsrContext;
 use partition::Replica;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use timers::{Timer, Timers};
+use timers::{ReplicaTimer, ReplicaTimers};
 
 /// How often expired producers are looked for (`producer.id.expiration.check.interval.ms`).
 const PRODUCER_CHECK_INTERVAL_MS: u64 = 600_000;
@@ -78,40 +78,40 @@ pub struct ReplicaEnv<'a> {
     pub is_fenced: bool,
 }
 
-/// All replicas on a broker. See the module.
+/// All replicas on a broker, with their fetchers, fetch sessions and waiting requests (Kafka's `ReplicaManager`).
 #[derive(Debug, Clone, Default)]
-pub struct Replicas {
-    partitions: held::Held,
-    dirs: dirs::Dirs,
+pub struct ReplicaManager {
+    partitions: replica_map::ReplicaMap,
+    dirs: log_dirs::LogDirs,
     /// The replicas that move to another log directory.
-    pub(in crate::engine) moves: moves::Moves,
-    backlog: metadata::Backlog,
+    pub(in crate::engine) moves: moves::LogDirMoves,
+    backlog: metadata::MetadataBacklog,
     /// The applied metadata has this broker's latest registration.
     is_current: bool,
     controller: Option<BrokerId>,
     /// Steps that wrote to logs and are not known to be safe yet, in order.
-    unsafe_writes: VecDeque<(u64, PartitionId)>,
-    timers: Timers,
-    upkeep: upkeep::Upkeep,
+    unpersisted_writes: VecDeque<(u64, PartitionId)>,
+    timers: ReplicaTimers,
+    upkeep: maintenance::LogMaintenance,
     cleaner: cleaner::Cleaner,
-    fetchers: SortedMap<BrokerId, follower::Fetcher>,
+    fetchers: SortedMap<BrokerId, follower::ReplicaFetcher>,
     touched_fetchers: SortedSet<BrokerId>,
-    peers: SortedMap<BrokerId, peer_fetch::PeerSession>,
+    peers: SortedMap<BrokerId, peer_fetch::FollowerSession>,
     touched_peers: SortedSet<BrokerId>,
-    throttle: throttle::Throttle,
-    clients: session::ClientFetches,
+    throttle: throttle::ReplicationThrottle,
+    clients: session::FetchManager,
     purgatory: purgatory::Purgatory,
-    refused: refused::Refused,
+    rejected: rejected_batches::RejectedBatches,
     /// Replicas that have lost records.
-    pub(in crate::engine) damages: damaged::Damages,
-    isr_changes: isr::IsrChanges,
-    checkpoint: checkpoint::Checkpoint,
+    pub(in crate::engine) damages: damaged::DamageTracker,
+    isr_changes: isr::AlterPartitionManager,
+    checkpoint: checkpoint::HighWatermarkCheckpoint,
     /// Partitions of internal topics with changes that their coordinator does not know yet.
-    coordinator_news: LargeSet<PartitionId>,
+    coordinator_changes: LargeSet<PartitionId>,
     /// Partitions that share groups read and that have changed.
-    share_news: LargeSet<PartitionId>,
+    share_changes: LargeSet<PartitionId>,
     /// The results of transaction markers.
-    marked: Vec<(MarkerPlace, ErrorCode)>,
+    marker_results: Vec<(MarkerId, ErrorCode)>,
     bytes_in: u64,
     records_in: u64,
     bytes_out: u64,
@@ -119,105 +119,105 @@ pub struct Replicas {
 
 /// Which replica may answer a request about a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) enum Access {
+pub(in crate::engine) enum ReplicaAccess {
     /// Only its leader.
     Leader,
     AnyReplica,
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// Loads the replicas whose logs a store has, with their losses. They stay idle until the metadata gives them a role.
     ///
     /// # Errors
     /// If the store cannot be read. A damaged log is no error.
-    pub fn recover(cx: &mut Ctx, losses: Losses) -> Result<Replicas, ReadError> {
-        let dirs = dirs::Dirs::recover(cx.log());
-        let damages = damaged::Damages::noted(cx, losses);
-        let checkpoint = checkpoint::Checkpoint::recover(cx.log());
-        let mut replicas = Replicas { dirs, damages, checkpoint, ..Replicas::default() };
+    pub fn recover(cx: &mut Ctx, losses: StoreLosses) -> Result<ReplicaManager, ReadError> {
+        let dirs = log_dirs::LogDirs::recover(cx.log());
+        let damages = damaged::DamageTracker::from_losses(cx, losses);
+        let checkpoint = checkpoint::HighWatermarkCheckpoint::recover(cx.log());
+        let mut replicas = ReplicaManager { dirs, damages, checkpoint, ..ReplicaManager::default() };
         replicas.convert_checkpoint(cx);
         let config = Arc::new(TopicConfig::default());
         let is_data = |info: &LogInfo| info.log != LogId::METADATA;
-        cx.log().logs().iter().filter(|info| is_data(info)).for_each(|info| replicas.dirs.found(info.log));
+        cx.log().logs().iter().filter(|info| is_data(info)).for_each(|info| replicas.dirs.add_log(info.log));
         let current = moves::current_logs(cx.log());
         replicas.recover_moves(cx, &current);
         for info in current.into_iter().filter(is_data) {
-            let high_watermark = replicas.checkpoint.of(info.log).unwrap_or(info.start_offset);
+            let high_watermark = replicas.checkpoint.get(info.log).unwrap_or(info.start_offset);
             let (id, topic) = (info.partition, Arc::from(info.topic.as_str()));
-            let log = replicas.damages.recover(cx, &info, &config)?;
+            let log = replicas.damages.recover_log(cx, &info, &config)?;
             replicas.partitions.insert(id, Replica::new(log, topic, Arc::clone(&config), high_watermark));
         }
         Ok(replicas)
     }
 
-    /// Answers a client's request about replicas.
-    pub(in crate::engine) fn answer<R: ReplicaApi>(
+    /// Handles a client's request about replicas.
+    pub(in crate::engine) fn handle_request<R: ReplicaApi>(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut Rpc,
         env: &ReplicaEnv,
-        caller: &Caller,
+        caller: &RequestContext,
         request: &R,
     ) {
-        self.turn(cx, rpc, env, |replicas, cx| R::answer(replicas, cx, env, caller, request));
+        self.run_step(cx, rpc, env, |replicas, cx| R::handle(replicas, cx, env, caller, request));
     }
 
     /// Lets a request change replicas, and then handles the consequences: responses, requests to other brokers, timers.
-    pub(in crate::engine) fn turn(
+    pub(in crate::engine) fn run_step(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut Rpc,
         env: &ReplicaEnv,
-        change: impl FnOnce(&mut Replicas, &mut Ctx),
+        change: impl FnOnce(&mut ReplicaManager, &mut Ctx),
     ) {
-        self.begin(cx, env);
+        self.begin_step(cx, env);
         change(self, cx);
-        self.settle(cx, rpc, env);
+        self.finish_step(cx, rpc, env);
     }
 
     /// A leader's response to a fetch, or its failure.
     pub fn on_fetch_result(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv, result: RpcResult) {
-        self.begin(cx, env);
-        self.take_fetched(cx, env, result);
-        self.settle(cx, rpc, env);
+        self.begin_step(cx, env);
+        self.handle_fetch_result(cx, env, result);
+        self.finish_step(cx, rpc, env);
     }
 
     /// Everything written up to a step is safe now.
     pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv, seq: u64) {
-        self.begin(cx, env);
-        while let Some(&(noted, id)) = self.unsafe_writes.front() {
-            if noted > seq {
+        self.begin_step(cx, env);
+        while let Some(&(write_seq, id)) = self.unpersisted_writes.front() {
+            if write_seq > seq {
                 break;
             }
-            self.unsafe_writes.pop_front();
+            self.unpersisted_writes.pop_front();
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
-            replica.log.on_persisted(noted);
+            replica.log.on_persisted(write_seq);
             if replica.is_leader() {
-                self.finish_persisted(cx, env, id);
+                self.complete_persisted_waits(cx, env, id);
                 self.raise_high_watermark(cx, env, id);
             } else {
                 self.on_follower_persisted(id);
             }
         }
         self.on_moves_persisted(cx, seq);
-        self.relieve_store(cx, env);
-        self.settle(cx, rpc, env);
+        self.enforce_memory_limit(cx, env);
+        self.finish_step(cx, rpc, env);
     }
 
     /// The store takes writes again.
-    pub fn on_room(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
-        self.begin(cx, env);
+    pub fn on_store_capacity(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+        self.begin_step(cx, env);
         self.touched_fetchers.extend(self.fetchers.keys().copied());
-        self.settle(cx, rpc, env);
+        self.finish_step(cx, rpc, env);
     }
 
     /// Time has passed.
     pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
-        self.begin(cx, env);
-        while let Some(timer) = self.timers.due(cx.now) {
+        self.begin_step(cx, env);
+        while let Some(timer) = self.timers.pop_due(cx.now) {
             self.on_timer(cx, env, timer);
         }
-        self.settle(cx, rpc, env);
+        self.finish_step(cx, rpc, env);
     }
 
     /// When the next timer is due.
@@ -233,8 +233,8 @@ impl Replicas {
 
     /// How many replicas were accessed since the last call.
     #[cfg(test)]
-    fn looks(&self) -> usize {
-        self.partitions.take_looks()
+    fn take_access_count(&self) -> usize {
+        self.partitions.take_access_count()
     }
 
     /// Whether the applied metadata has this broker's latest registration.
@@ -244,10 +244,10 @@ impl Replicas {
 
     /// A client has disconnected: removes its waiting requests. Its fetch sessions stay, as in Kafka.
     pub fn on_connection_closed(&mut self, connection: ConnectionId) {
-        for parked in self.purgatory.of_connection(connection) {
-            self.forget_parked(parked);
+        for parked in self.purgatory.requests_of(connection) {
+            self.cancel_parked(parked);
         }
-        self.forget_fetches_of(connection);
+        self.cancel_fetches_of(connection);
     }
 
     /// Bytes of records received from clients since the start.
@@ -266,82 +266,84 @@ impl Replicas {
     }
 
     /// How many requests of clients wait.
-    pub fn parked(&self) -> usize {
+    pub fn parked_count(&self) -> usize {
         self.purgatory.len() + self.clients.parked_count()
     }
 
-    fn on_timer(&mut self, cx: &mut Ctx, env: &ReplicaEnv, timer: Timer) {
+    fn on_timer(&mut self, cx: &mut Ctx, env: &ReplicaEnv, timer: ReplicaTimer) {
         match timer {
-            Timer::Parked(parked) => self.expire_parked(cx, env, parked),
-            Timer::ClientFetch(parked) => self.expire_client_fetch(cx, env, parked),
-            Timer::PeerFetch(peer) => self.expire_peer_fetch(cx, peer),
-            Timer::Throttle(peer) => self.let_go_on(peer),
-            Timer::FetchPartition(leader, id) => self.fetch_again(leader, id),
-            Timer::Fetcher(leader) => {
+            ReplicaTimer::Parked(parked) => self.expire_parked(cx, env, parked),
+            ReplicaTimer::ClientFetch(parked) => self.expire_client_fetch(cx, env, parked),
+            ReplicaTimer::PeerFetch(peer) => self.expire_peer_fetch(cx, peer),
+            ReplicaTimer::Throttle(peer) => self.unthrottle_follower(peer),
+            ReplicaTimer::FetchPartition(leader, id) => self.resume_fetching(leader, id),
+            ReplicaTimer::Fetcher(leader) => {
                 self.touched_fetchers.insert(leader);
             }
-            Timer::Lag(id) => self.on_lag_timer(cx, env, id),
-            Timer::Isr(id) => self.look_at_isr(cx, env, id),
-            Timer::AlterPartition => self.isr_changes.may_send(),
-            Timer::Metadata => self.go_on_applying(cx, env),
-            Timer::Checkpoint => self.write_checkpoint(cx),
-            Timer::LogCheckpoints => self.write_log_checkpoints(cx, env.config.portion),
-            Timer::Retention => self.retention_round(cx, env, false),
-            Timer::OwnRetention => self.retention_round(cx, env, true),
-            Timer::Producers => self.expire_producers(cx, env),
-            Timer::Cleaner => self.clean_logs(cx, env),
-            Timer::Moves => self.go_on_moving(cx, env),
+            ReplicaTimer::Lag(id) => self.on_lag_timer(cx, env, id),
+            ReplicaTimer::Isr(id) => self.check_isr(cx, env, id),
+            ReplicaTimer::AlterPartition => self.isr_changes.end_backoff(),
+            ReplicaTimer::Metadata => self.resume_backlog(cx, env),
+            ReplicaTimer::Checkpoint => self.write_checkpoint(cx),
+            ReplicaTimer::LogCheckpoints => self.write_log_checkpoints(cx, env.config.partitions_per_step),
+            ReplicaTimer::Retention => self.retention_round(cx, env, false),
+            ReplicaTimer::OwnRetention => self.retention_round(cx, env, true),
+            ReplicaTimer::Producers => self.expire_producers(cx, env),
+            ReplicaTimer::Cleaner => self.clean_logs(cx, env),
+            ReplicaTimer::Moves => self.continue_moves(cx, env),
         }
     }
 
     /// Before every input: checks whether the metadata has become current, and whether the controller has changed.
-    fn begin(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    fn begin_step(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         if self.controller != env.controller {
             self.controller = env.controller;
-            self.isr_changes.controller_changed();
+            self.isr_changes.on_controller_changed();
         }
         if !self.is_current && env.broker_epoch.is_some() {
             let registered = env.image.brokers.get(&env.broker).map(|registered| registered.broker_epoch);
             if registered == env.broker_epoch {
                 self.is_current = true;
                 let first_ms = env.config.retention_check_interval_ms.min(FIRST_RETENTION_CHECK_MS);
-                self.timers.set(cx.now.plus_millis(first_ms), Timer::Retention);
-                self.timers.set(cx.now.plus_millis(env.config.own_retention_check_interval_ms), Timer::OwnRetention);
-                self.timers.set(cx.now.plus_millis(env.config.cleaner_backoff_ms), Timer::Cleaner);
-                self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), Timer::Producers);
-                self.timers.set(cx.now.plus_millis(upkeep::LOG_CHECKPOINT_INTERVAL_MS), Timer::LogCheckpoints);
-                self.apply_whole_image(cx, env);
+                self.timers.set(cx.now.plus_millis(first_ms), ReplicaTimer::Retention);
+                self.timers
+                    .set(cx.now.plus_millis(env.config.own_retention_check_interval_ms), ReplicaTimer::OwnRetention);
+                self.timers.set(cx.now.plus_millis(env.config.cleaner_backoff_ms), ReplicaTimer::Cleaner);
+                self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaTimer::Producers);
+                self.timers
+                    .set(cx.now.plus_millis(maintenance::LOG_CHECKPOINT_INTERVAL_MS), ReplicaTimer::LogCheckpoints);
+                self.apply_full_image(cx, env);
                 self.resume_moves(cx);
             }
         }
     }
 
     /// After every input: handles what was touched, in an order in which each step sees the previous ones.
-    fn settle(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    fn finish_step(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
         self.serve_touched_clients(cx, env);
         self.serve_touched_peers(cx);
-        self.settle_damage(cx, env);
+        self.handle_read_errors(cx, env);
         self.send_fetches(cx, rpc, env);
         self.send_isr_changes(cx, rpc, env);
-        self.settle_checkpoint(cx);
+        self.write_checkpoint_if_urgent(cx);
     }
 
     /// A step wrote to a replica's log, which has to learn when that is safe.
-    pub(in crate::engine) fn note_write(&mut self, cx: &Ctx, id: PartitionId) {
+    pub(in crate::engine) fn record_write(&mut self, cx: &Ctx, id: PartitionId) {
         let seq = cx.persist_seq();
         if let Some(replica) = self.partitions.get_mut(&id)
-            && replica.noted_seq != seq
+            && replica.last_write_seq != seq
         {
-            replica.noted_seq = seq;
-            self.unsafe_writes.push_back((seq, id));
+            replica.last_write_seq = seq;
+            self.unpersisted_writes.push_back((seq, id));
             self.upkeep.touch(id, replica);
         }
     }
 
     /// The store could not read a log. If a part of it is damaged, this replica leaves the ISR; otherwise the broker stops.
-    pub(in crate::engine) fn storage_failed(cx: &mut Ctx, error: &ReadError) -> ErrorCode {
+    pub(in crate::engine) fn on_read_error(cx: &mut Ctx, error: &ReadError) -> ErrorCode {
         match error.damaged {
-            Some(_) => cx.found_damage(error.clone()),
+            Some(_) => cx.record_damage(error.clone()),
             None => cx.emit(EventKind::StorageFailed { reason: error.to_string() }),
         }
         ErrorCode::KafkaStorageError
@@ -353,19 +355,19 @@ impl Replicas {
     /// # Errors
     /// `UNKNOWN_TOPIC_OR_PARTITION`, `NOT_LEADER_OR_FOLLOWER`, `FENCED_LEADER_EPOCH` or `UNKNOWN_LEADER_EPOCH`; `KAFKA_STORAGE_ERROR` of a
     /// follower that lacks records.
-    pub(in crate::engine) fn find(
+    pub(in crate::engine) fn find_replica(
         &self,
         env: &ReplicaEnv,
         id: PartitionId,
         current_leader_epoch: i32,
-        access: Access,
+        access: ReplicaAccess,
     ) -> Result<&Replica, ErrorCode> {
         if env.image.partition(id).is_none() {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
         let replica = self.partitions.get(&id).filter(|_| self.is_current).ok_or(ErrorCode::NotLeaderOrFollower)?;
         replica.check_epoch(current_leader_epoch)?;
-        if replica.leader_epoch < 0 || (access == Access::Leader && !replica.is_leader()) {
+        if replica.leader_epoch < 0 || (access == ReplicaAccess::Leader && !replica.is_leader()) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         if !replica.is_leader() && self.damages.is_damaged(id) {
@@ -376,8 +378,8 @@ impl Replicas {
     }
 
     /// Forgets all producers, for the mutant that does not rebuild them.
-    pub(in crate::engine) fn forget_producers(&mut self) {
-        self.partitions.iter_mut().for_each(|(_, replica)| replica.log.forget_producers());
+    pub(in crate::engine) fn clear_producers(&mut self) {
+        self.partitions.iter_mut().for_each(|(_, replica)| replica.log.clear_producers());
     }
 
     /// A partition's log.
@@ -386,7 +388,7 @@ impl Replicas {
     }
 
     /// A replica, if it leads its partition.
-    pub(in crate::engine) fn leading(&self, id: PartitionId) -> Option<&Replica> {
+    pub(in crate::engine) fn leader_replica(&self, id: PartitionId) -> Option<&Replica> {
         self.partitions.get(&id).filter(|replica| self.is_current && replica.is_leader())
     }
 
@@ -400,12 +402,12 @@ impl Replicas {
     }
 
     /// A client's fetch session.
-    pub(in crate::engine) fn client_session(&mut self, id: i32) -> Option<&mut session::ClientSession> {
+    pub(in crate::engine) fn client_session(&mut self, id: i32) -> Option<&mut session::FetchSession> {
         self.clients.session_mut(id)
     }
 
     /// Counts a batch of records from a client.
-    pub(super) fn count_taken_in(&mut self, bytes: usize, records: i32) {
+    pub(super) fn count_records_in(&mut self, bytes: usize, records: i32) {
         self.bytes_in += u64::try_from(bytes).expect("a size fits 64 bits");
         self.records_in += u64::try_from(records).unwrap_or(0);
     }
@@ -416,8 +418,8 @@ impl Replicas {
     }
 
     /// The rule for in-sync replicas, for one partition.
-    fn isr_rule<'a>(env: &ReplicaEnv<'a>, config: &'a TopicConfig, now: Instant) -> IsrRule<'a> {
-        IsrRule {
+    fn isr_context<'a>(env: &ReplicaEnv<'a>, config: &'a TopicConfig, now: Instant) -> IsrContext<'a> {
+        IsrContext {
             image: env.image,
             config,
             now,

@@ -12,10 +12,10 @@
 //!
 //! After a restart the logs are compared first, because a crash can cost the current one records that the future one has.
 
-use super::timers::Timer;
-use super::{ReplicaEnv, Replicas};
+use super::timers::ReplicaTimer;
+use super::{ReplicaEnv, ReplicaManager};
 use crate::engine::controller::configs::broker_value;
-use crate::engine::io::{Ctx, DIR_VALUES, LogInfo, LogRead, ReadError, StorageOp};
+use crate::engine::io::{Ctx, DIR_META_PREFIX, LogInfo, LogRead, ReadError, StorageOp};
 use crate::engine::log::PartitionLog;
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::EventKind;
@@ -28,26 +28,26 @@ use std::collections::VecDeque;
 use std::ops::{Bound, ControlFlow};
 
 /// The name of a future log's mark in its directory; the log's id follows.
-const FUTURE: &str = "future/";
+const FUTURE_PREFIX: &str = "future/";
 /// The most that a step copies, in bytes.
 const SLICE_BYTES: u32 = 128 * 1024;
 /// How much more a step compares than it copies.
 const COMPARED_FACTOR: u64 = 16;
 /// The setting that limits the copies of a broker, in bytes per second. `kafka-reassign-partitions` sets it.
-const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
+const RATE_CONFIG: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 /// How often a changed limit is noticed, in milliseconds.
 const RATE_CHECK_MS: u64 = 1_000;
 /// The pause after each step, in milliseconds.
-const REST_MS: u64 = 3;
+const PAUSE_MS: u64 = 3;
 /// The pause if nothing can be copied: the store has no room, or the log is damaged.
-const BLOCKED_REST_MS: u64 = 100;
+const BLOCKED_PAUSE_MS: u64 = 100;
 
 /// A future log.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::engine) struct FutureLog {
     pub log: LogId,
     /// Its first offset and its end; `None` before the first step.
-    extent: Option<(i64, i64)>,
+    range: Option<(i64, i64)>,
     pub size_bytes: u64,
     /// After a restart: the offset up to which it was compared with the current log.
     compared: Option<i64>,
@@ -55,29 +55,31 @@ pub(in crate::engine) struct FutureLog {
 
 impl FutureLog {
     fn new(log: LogId) -> FutureLog {
-        FutureLog { log, extent: None, size_bytes: 0, compared: None }
+        FutureLog { log, range: None, size_bytes: 0, compared: None }
     }
 
     /// One that the store has after a restart.
-    fn found(info: &LogInfo) -> FutureLog {
+    fn recovered(info: &LogInfo) -> FutureLog {
         let (start, end) = (info.start_offset, info.end_offset);
-        FutureLog { extent: Some((start, end)), compared: Some(start), ..FutureLog::new(info.log) }
+        FutureLog { range: Some((start, end)), compared: Some(start), ..FutureLog::new(info.log) }
     }
 
     /// Removes what the current log has lost from an offset on. Of an earlier start, or a later one than its end, nothing is of use.
-    fn cut(&mut self, cx: &mut Ctx, log: &PartitionLog, cut: Option<i64>) -> Result<(), ReadError> {
-        let is_of_use = |(start, end): &(i64, i64)| cut.is_none_or(|cut| cut >= *start) && log.start_offset() <= *end;
-        self.extent = self.extent.filter(is_of_use);
-        let (Some((_, end)), Some(cut)) = (&mut self.extent, cut) else { return Ok(()) };
-        if cut < *end {
+    fn truncate(&mut self, cx: &mut Ctx, log: &PartitionLog, changed_from: Option<i64>) -> Result<(), ReadError> {
+        let is_of_use = |(start, end): &(i64, i64)| {
+            changed_from.is_none_or(|changed_from| changed_from >= *start) && log.start_offset() <= *end
+        };
+        self.range = self.range.filter(is_of_use);
+        let (Some((_, end)), Some(changed_from)) = (&mut self.range, changed_from) else { return Ok(()) };
+        if changed_from < *end {
             let mut removed = 0;
-            cx.log().scan(self.log, cut, &mut |header| {
-                removed += size_of(header);
+            cx.log().scan(self.log, changed_from, &mut |header| {
+                removed += batch_size(header);
                 ControlFlow::Continue(())
             })?;
-            cx.write(StorageOp::Truncate { log: self.log, end_offset: cut });
+            cx.write(StorageOp::Truncate { log: self.log, end_offset: changed_from });
             self.size_bytes = self.size_bytes.saturating_sub(removed);
-            *end = cut;
+            *end = changed_from;
         }
         Ok(())
     }
@@ -85,20 +87,20 @@ impl FutureLog {
     /// Compares the next batches with those of the current log, by their headers and up to a size. The first difference ends the future log. Returns whether
     /// there is more to compare.
     fn compare(&mut self, cx: &mut Ctx, log: &PartitionLog, max_bytes: u64) -> Result<bool, ReadError> {
-        let (Some((start, end)), Some(from)) = (self.extent, self.compared) else { return Ok(false) };
+        let (Some((start, end)), Some(from)) = (self.range, self.compared) else { return Ok(false) };
         let from = from.max(log.start_offset()).min(end);
         let headers = |id: LogId| -> Result<Vec<BatchHeader>, ReadError> {
             let (mut found, mut bytes) = (Vec::new(), 0);
             cx.log().scan(id, from, &mut |header| {
                 found.push(*header);
-                bytes += size_of(header);
+                bytes += batch_size(header);
                 if bytes < max_bytes { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             })?;
             Ok(found)
         };
         let (ours, theirs) = (headers(log.id())?, headers(self.log)?);
         let same = ours.iter().zip(&theirs).take_while(|(ours, theirs)| ours == theirs).count();
-        let bytes: u64 = theirs[..same].iter().map(size_of).sum();
+        let bytes: u64 = theirs[..same].iter().map(batch_size).sum();
         self.size_bytes += bytes;
         match theirs[..same].last().map(BatchHeader::next_offset) {
             Some(next) if bytes >= max_bytes && next < end => {
@@ -107,10 +109,10 @@ impl FutureLog {
             }
             Some(next) if next < end => {
                 cx.write(StorageOp::Truncate { log: self.log, end_offset: next });
-                self.extent = Some((start, next));
+                self.range = Some((start, next));
             }
             Some(_) => {}
-            None if from < end => self.extent = None,
+            None if from < end => self.range = None,
             None => {}
         }
         self.compared = None;
@@ -119,16 +121,16 @@ impl FutureLog {
 
     /// The offset up to which it has the current log.
     pub fn end_offset(&self) -> i64 {
-        self.extent.map_or(0, |(_, end)| end)
+        self.range.map_or(0, |(_, end)| end)
     }
 }
 
-fn size_of(header: &BatchHeader) -> u64 {
+fn batch_size(header: &BatchHeader) -> u64 {
     u64::try_from(header.size()).expect("a batch's size fits 64 bits")
 }
 
 /// The result of a step.
-enum Copied {
+enum CopyProgress {
     /// There is nothing to copy, although the logs do not end at the same offset: the current one ends in a gap.
     Nothing,
     Some,
@@ -138,7 +140,7 @@ enum Copied {
 
 /// The moves of a broker's replicas.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct Moves {
+pub(in crate::engine) struct LogDirMoves {
     futures: LargeMap<PartitionId, FutureLog>,
     /// The partition that was copied last: each gets its turn.
     last: Option<PartitionId>,
@@ -151,7 +153,7 @@ pub(in crate::engine) struct Moves {
     copied: (Instant, u64),
 }
 
-impl Moves {
+impl LogDirMoves {
     /// The future log of a partition, if it moves.
     pub fn future(&self, id: PartitionId) -> Option<&FutureLog> {
         self.futures.get(&id)
@@ -159,45 +161,45 @@ impl Moves {
 }
 
 /// The named value that marks a log as a future one.
-pub fn mark_of(log: LogId) -> String {
-    format!("{DIR_VALUES}{}/{FUTURE}{}", log.dir().0, log.0)
+pub fn future_marker_key(log: LogId) -> String {
+    format!("{DIR_META_PREFIX}{}/{FUTURE_PREFIX}{}", log.dir().0, log.0)
 }
 
 /// The log that a named value marks as a future one.
-pub fn marked(key: &str) -> Option<LogId> {
-    key.strip_prefix(DIR_VALUES)?.split_once('/')?.1.strip_prefix(FUTURE)?.parse().ok().map(LogId)
+pub fn parse_future_marker(key: &str) -> Option<LogId> {
+    key.strip_prefix(DIR_META_PREFIX)?.split_once('/')?.1.strip_prefix(FUTURE_PREFIX)?.parse().ok().map(LogId)
 }
 
 /// The future logs of a store, with those that were never created.
-fn marked_logs(read: &dyn LogRead) -> LargeSet<LogId> {
-    read.meta_keys(DIR_VALUES).iter().filter_map(|key| marked(key)).collect()
+fn future_logs(read: &dyn LogRead) -> LargeSet<LogId> {
+    read.meta_keys(DIR_META_PREFIX).iter().filter_map(|key| parse_future_marker(key)).collect()
 }
 
 /// The current logs of a store, without future and replaced ones.
 pub fn current_logs(read: &dyn LogRead) -> Vec<LogInfo> {
-    let (logs, marked) = (read.logs(), marked_logs(read));
+    let (logs, future_ids) = (read.logs(), future_logs(read));
     let mut latest: LargeMap<PartitionId, LogId> = LargeMap::new();
-    for info in logs.iter().filter(|info| !marked.contains(&info.log)) {
+    for info in logs.iter().filter(|info| !future_ids.contains(&info.log)) {
         let log = latest.entry(info.partition).or_insert(info.log);
         *log = if info.log.number() > log.number() { info.log } else { *log };
     }
     logs.into_iter().filter(|info| latest.get(&info.partition) == Some(&info.log)).collect()
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// After a restart: continues moves, and deletes the logs that others have replaced.
     pub(super) fn recover_moves(&mut self, cx: &mut Ctx, current: &[LogInfo]) {
-        let marked = marked_logs(cx.log());
+        let future_ids = future_logs(cx.log());
         let logs = cx.log().logs();
-        if marked.is_empty() && logs.len() == current.len() {
+        if future_ids.is_empty() && logs.len() == current.len() {
             return;
         }
         let current: LargeMap<PartitionId, LogId> = current.iter().map(|info| (info.partition, info.log)).collect();
         let existing: LargeSet<LogId> = logs.iter().map(|info| info.log).collect();
-        for log in marked {
-            self.dirs.used(log);
+        for log in future_ids {
+            self.dirs.reserve_id(log);
             if !existing.contains(&log) {
-                cx.write(StorageOp::DeleteMeta { key: mark_of(log) });
+                cx.write(StorageOp::DeleteMeta { key: future_marker_key(log) });
             }
         }
         for info in logs {
@@ -206,12 +208,12 @@ impl Replicas {
             if latest == Some(log) {
                 continue;
             }
-            let is_future = cx.log().meta(&mark_of(log)).is_some();
+            let is_future = cx.log().meta(&future_marker_key(log)).is_some();
             match latest {
                 // The current log may have been replaced just before the crash, and not be synced.
-                Some(latest) if !is_future => self.replace_later(cx, partition, (log, latest)),
+                Some(latest) if !is_future => self.delete_replaced_later(cx, partition, (log, latest)),
                 Some(latest) if latest.number() < log.number() && !self.moves.futures.contains_key(&partition) => {
-                    self.moves.futures.insert(partition, FutureLog::found(&info));
+                    self.moves.futures.insert(partition, FutureLog::recovered(&info));
                 }
                 _ => self.delete_future(cx, log),
             }
@@ -228,10 +230,10 @@ impl Replicas {
             return;
         }
         let log = self.dirs.new_log(dir);
-        cx.write(StorageOp::PutMeta { key: mark_of(log), value: Bytes::new() });
+        cx.write(StorageOp::PutMeta { key: future_marker_key(log), value: Bytes::new() });
         cx.write(StorageOp::CreateLog { log, partition: id, topic: replica.topic.to_string() });
         self.moves.futures.insert(id, FutureLog::new(log));
-        self.arm_moves(cx, REST_MS);
+        self.arm_moves(cx, PAUSE_MS);
     }
 
     /// Chooses the directory of a replica that this broker does not have yet.
@@ -245,11 +247,11 @@ impl Replicas {
     }
 
     /// The replica is removed, with all of its logs but the current one.
-    pub(super) fn forget_moves(&mut self, cx: &mut Ctx, id: PartitionId) {
+    pub(super) fn remove_moves(&mut self, cx: &mut Ctx, id: PartitionId) {
         self.cancel_move(cx, id);
-        let (gone, left) = std::mem::take(&mut self.moves.replaced).into_iter().partition(|(_, of, _)| *of == id);
+        let (removed, left) = std::mem::take(&mut self.moves.replaced).into_iter().partition(|(_, of, _)| *of == id);
         self.moves.replaced = left;
-        self.delete_replaced(cx, gone);
+        self.delete_replaced(cx, removed);
     }
 
     /// Whether the replica's log has to stay as it is, for a copy.
@@ -267,24 +269,24 @@ impl Replicas {
     }
 
     /// Copies a part of the next log.
-    pub(super) fn go_on_moving(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn continue_moves(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         self.moves.is_armed = false;
-        if let Some(rest_ms) = self.throttled_ms(cx, env) {
-            return self.arm_moves(cx, rest_ms);
+        if let Some(pause_ms) = self.throttled_ms(cx, env) {
+            return self.arm_moves(cx, pause_ms);
         }
         let after = self.moves.last.map_or(Bound::Unbounded, Bound::Excluded);
         let next = self.moves.futures.range((after, Bound::Unbounded)).next().or(self.moves.futures.first_key_value());
         let Some((id, mut future)) = next.map(|(id, future)| (*id, *future)) else { return };
         self.moves.last = Some(id);
-        let (mut rest_ms, before) = (BLOCKED_REST_MS, future.size_bytes);
-        if cx.log().has_room() && !self.damages.is_damaged(id) {
+        let (mut pause_ms, before) = (BLOCKED_PAUSE_MS, future.size_bytes);
+        if cx.log().has_capacity() && !self.damages.is_damaged(id) {
             match self.copy_slice(cx, env, id, &mut future) {
-                Ok(Copied::Everything) => self.take_place(cx, id, future),
-                Ok(_) if cx.has(Mutant::MovedTooEarly) => self.take_place(cx, id, future),
-                Ok(Copied::Nothing) => {}
-                Ok(Copied::Some) => rest_ms = REST_MS,
+                Ok(CopyProgress::Everything) => self.promote_future_log(cx, id, future),
+                Ok(_) if cx.has_mutant(Mutant::MovedTooEarly) => self.promote_future_log(cx, id, future),
+                Ok(CopyProgress::Nothing) => {}
+                Ok(CopyProgress::Some) => pause_ms = PAUSE_MS,
                 Err(error) => {
-                    Replicas::storage_failed(cx, &error);
+                    ReplicaManager::on_read_error(cx, &error);
                     // A truncation may be missing in it.
                     future = FutureLog::new(future.log);
                 }
@@ -292,12 +294,12 @@ impl Replicas {
             self.moves.copied = (cx.now, future.size_bytes.saturating_sub(before));
             self.moves.futures.entry(id).and_modify(|known| *known = future);
         }
-        self.arm_moves(cx, rest_ms);
+        self.arm_moves(cx, pause_ms);
     }
 
     /// How long the limit delays the next step.
     fn throttled_ms(&self, cx: &Ctx, env: &ReplicaEnv) -> Option<u64> {
-        let rate: u64 = broker_value(env.image, env.config, env.broker, RATE)?.trim().parse().ok()?;
+        let rate: u64 = broker_value(env.image, env.config, env.broker, RATE_CONFIG)?.trim().parse().ok()?;
         let (at, bytes) = self.moves.copied;
         let due = at.plus_millis(bytes.saturating_mul(1_000) / rate.max(1));
         (due > cx.now).then(|| RATE_CHECK_MS.min(due.as_millis() - cx.now.as_millis()).max(1))
@@ -310,19 +312,19 @@ impl Replicas {
         env: &ReplicaEnv,
         id: PartitionId,
         future: &mut FutureLog,
-    ) -> Result<Copied, ReadError> {
-        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(Copied::Nothing) };
-        let cut = replica.log.take_cut();
+    ) -> Result<CopyProgress, ReadError> {
+        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(CopyProgress::Nothing) };
+        let changed_from = replica.log.take_changed_from();
         let log = &replica.log;
-        future.cut(cx, log, cut)?;
+        future.truncate(cx, log, changed_from)?;
         let bytes = SLICE_BYTES.min(env.config.replica_fetch_max_bytes);
         if future.compare(cx, log, u64::from(bytes) * COMPARED_FACTOR)? {
-            return Ok(Copied::Some);
+            return Ok(CopyProgress::Some);
         }
         let bytes = usize::try_from(bytes).expect("a small number");
-        let from = future.extent.map_or(log.start_offset(), |(_, end)| end);
+        let from = future.range.map_or(log.start_offset(), |(_, end)| end);
         let batches = log.read(cx.log(), from, bytes, log.end_offset())?;
-        let (_, end) = match &mut future.extent {
+        let (_, end) = match &mut future.range {
             Some(extent) => extent,
             none => {
                 // The log may start within a batch.
@@ -335,39 +337,39 @@ impl Replicas {
         let is_new = !batches.is_empty();
         for batch in batches {
             *end = batch.header.next_offset();
-            future.size_bytes += size_of(&batch.header);
+            future.size_bytes += batch_size(&batch.header);
             cx.write(StorageOp::Append { log: future.log, batch });
         }
         Ok(match is_new {
-            _ if *end == log.end_offset() => Copied::Everything,
-            true => Copied::Some,
-            false => Copied::Nothing,
+            _ if *end == log.end_offset() => CopyProgress::Everything,
+            true => CopyProgress::Some,
+            false => CopyProgress::Nothing,
         })
     }
 
     /// The future log becomes the current one (`Partition.maybeReplaceCurrentWithFutureReplica`).
-    fn take_place(&mut self, cx: &mut Ctx, id: PartitionId, future: FutureLog) {
+    fn promote_future_log(&mut self, cx: &mut Ctx, id: PartitionId, future: FutureLog) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let old = replica.log.id();
-        replica.log = replica.log.moved_to(cx, future.log, future.extent.map_or(0, |(start, _)| start));
+        replica.log = replica.log.move_to(cx, future.log, future.range.map_or(0, |(start, _)| start));
         // Before the mark goes: a start with the new log also finds its high watermark.
         self.checkpoint.write_now(cx, future.log, replica.high_watermark);
         self.moves.futures.remove(&id);
-        self.replace_later(cx, id, (old, future.log));
-        self.note_write(cx, id);
+        self.delete_replaced_later(cx, id, (old, future.log));
+        self.record_write(cx, id);
         cx.emit(EventKind::LogDirChanged { partition: id, from: old.dir().0, to: future.log.dir().0 });
     }
 
     /// One log has replaced another, which is deleted when that is synced.
-    fn replace_later(&mut self, cx: &mut Ctx, id: PartitionId, (old, new): (LogId, LogId)) {
-        cx.write_synced(StorageOp::DeleteMeta { key: mark_of(new) });
+    fn delete_replaced_later(&mut self, cx: &mut Ctx, id: PartitionId, (old, new): (LogId, LogId)) {
+        cx.write_synced(StorageOp::DeleteMeta { key: future_marker_key(new) });
         self.moves.replaced.push_back((cx.persist_seq(), id, old));
     }
 
     fn delete_replaced(&mut self, cx: &mut Ctx, replaced: VecDeque<(u64, PartitionId, LogId)>) {
         for (_, _, log) in replaced {
-            self.checkpoint.forget(log);
-            self.before_deletion(cx, log);
+            self.checkpoint.remove(log);
+            self.before_log_deletion(cx, log);
             cx.write(StorageOp::DeleteLog { log });
         }
     }
@@ -381,19 +383,19 @@ impl Replicas {
     }
 
     fn delete_future(&mut self, cx: &mut Ctx, log: LogId) {
-        self.before_deletion(cx, log);
+        self.before_log_deletion(cx, log);
         cx.write(StorageOp::DeleteLog { log });
-        cx.write(StorageOp::DeleteMeta { key: mark_of(log) });
+        cx.write(StorageOp::DeleteMeta { key: future_marker_key(log) });
     }
 
     /// The metadata is current after a start: continues the moves.
     pub(super) fn resume_moves(&mut self, cx: &Ctx) {
-        self.arm_moves(cx, REST_MS);
+        self.arm_moves(cx, PAUSE_MS);
     }
 
-    fn arm_moves(&mut self, cx: &Ctx, rest_ms: u64) {
+    fn arm_moves(&mut self, cx: &Ctx, pause_ms: u64) {
         if !self.moves.futures.is_empty() && !std::mem::replace(&mut self.moves.is_armed, true) {
-            self.timers.set(cx.now.plus_millis(rest_ms), Timer::Moves);
+            self.timers.set(cx.now.plus_millis(pause_ms), ReplicaTimer::Moves);
         }
     }
 }

@@ -4,10 +4,10 @@
 //! The leader epoch never decreases. Decisions are in `leader.rs` and `isr.rs` for leaders, and in `follower.rs` for
 //! followers.
 
-use super::leader::Leader;
-use super::session::Reader;
-use super::upkeep::Moments;
-use super::verified::Guards;
+use super::leader::LeaderState;
+use super::maintenance::LogDeadlines;
+use super::session::PartitionWatcher;
+use super::verification::VerificationGuards;
 use crate::engine::config::TopicConfig;
 use crate::engine::controller::topics::is_internal;
 use crate::engine::log::PartitionLog;
@@ -23,7 +23,7 @@ pub(in crate::engine) enum Role {
     Idle,
     /// It follows [`Replica::leader`].
     Follower,
-    Leader(Box<Leader>),
+    Leader(Box<LeaderState>),
 }
 
 /// One replica on this broker.
@@ -46,13 +46,13 @@ pub(in crate::engine) struct Replica {
     /// Records below are on every in-sync replica.
     pub high_watermark: i64,
     /// Consumers' fetches that are notified of changes here.
-    pub readers: LargeSet<Reader>,
+    pub readers: LargeSet<PartitionWatcher>,
     /// Transactions that are about to begin here.
-    pub guards: Guards,
+    pub guards: VerificationGuards,
     /// When its log is checked again.
-    pub moments: Moments,
+    pub deadlines: LogDeadlines,
     /// The last step that wrote to the log, by its persist sequence number: a step notes each replica once.
-    pub noted_seq: u64,
+    pub last_write_seq: u64,
 }
 
 impl Replica {
@@ -70,14 +70,14 @@ impl Replica {
             partition_epoch: -1,
             high_watermark,
             readers: LargeSet::new(),
-            guards: Guards::default(),
-            moments: Moments::default(),
-            noted_seq: 0,
+            guards: VerificationGuards::default(),
+            deadlines: LogDeadlines::default(),
+            last_write_seq: 0,
         }
     }
 
     /// Its state as the leader, if it leads.
-    pub fn as_leader(&self) -> Option<&Leader> {
+    pub fn as_leader(&self) -> Option<&LeaderState> {
         match &self.role {
             Role::Leader(leader) => Some(leader),
             Role::Follower | Role::Idle => None,
@@ -85,7 +85,7 @@ impl Replica {
     }
 
     /// The same, to change it.
-    pub fn as_leader_mut(&mut self) -> Option<&mut Leader> {
+    pub fn as_leader_mut(&mut self) -> Option<&mut LeaderState> {
         match &mut self.role {
             Role::Leader(leader) => Some(leader),
             Role::Follower | Role::Idle => None,

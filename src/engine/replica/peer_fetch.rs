@@ -6,8 +6,8 @@
 //! changed partitions, so an idle fetch costs the same with any number of them. Records are returned by reference, also
 //! before they are persisted here.
 
-use super::timers::Timer;
-use super::{Access, ReplicaEnv, Replicas, leader_hint};
+use super::timers::ReplicaTimer;
+use super::{ReplicaAccess, ReplicaEnv, ReplicaManager, leader_hint};
 use crate::engine::io::{Ctx, LogRead};
 use crate::engine::mutant::Mutant;
 use crate::engine::rpc::Rpc;
@@ -15,25 +15,25 @@ use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, EpochEnd, PartitionId};
 use crate::protocol::peer::{
-    PeerResponse, ReplicaFetchAnswer, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse,
+    PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse, ReplicaFetchResult,
 };
 use crate::sorted::{LargeMap, LargeSet};
 
 /// A consumer asks the leader again after `metadata.max.age.ms`, five minutes, whether another replica is nearer; twice that is enough.
-const READERS_STAY_MS: u64 = 600_000;
+const READERS_TIMEOUT_MS: u64 = 600_000;
 
-/// A partition that is awake in a session: the follower receives its records and high watermark.
+/// A partition that is active in a session: the follower receives its records and high watermark.
 #[derive(Debug, Clone)]
-struct Slot {
+struct SessionPartition {
     offset: i64,
     max_bytes: u32,
-    told_high_watermark: i64,
-    told_log_start: i64,
+    sent_high_watermark: i64,
+    sent_log_start: i64,
 }
 
-/// A follower's request that waits for news.
+/// A follower's request that waits for records or other changes.
 #[derive(Debug, Clone)]
-struct Parked {
+struct ParkedFetch {
     correlation_id: u64,
     deadline: Instant,
     max_bytes: usize,
@@ -41,88 +41,88 @@ struct Parked {
 
 /// The session of one follower.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct PeerSession {
+pub(in crate::engine) struct FollowerSession {
     id: i32,
     next_epoch: i32,
     broker_epoch: i64,
-    awake: LargeMap<PartitionId, Slot>,
+    active: LargeMap<PartitionId, SessionPartition>,
     /// Partitions with records beyond the follower's position.
     ready: LargeSet<PartitionId>,
     /// Those that the throttle holds back.
-    held_back: LargeSet<PartitionId>,
+    throttled: LargeSet<PartitionId>,
     /// Partitions whose high watermark or log start may have changed.
-    news: LargeSet<PartitionId>,
+    changed: LargeSet<PartitionId>,
     /// Positions in a leader epoch that this broker does not know yet: used when it does.
-    early: LargeMap<PartitionId, ReplicaFetchPartition>,
+    early_positions: LargeMap<PartitionId, ReplicaFetchPartition>,
     /// Answers that are ready to be sent.
-    answers: Vec<ReplicaFetchAnswer>,
+    responses: Vec<ReplicaFetchResult>,
     /// A response must not wait for records: it has the session's id, a new log start, or a high watermark for consumers.
     is_urgent: bool,
     /// The first partition of the next response: they take turns.
-    next_turn: Option<PartitionId>,
-    parked: Option<Parked>,
+    next_partition: Option<PartitionId>,
+    parked: Option<ParkedFetch>,
     /// When the follower last sent a fetch.
     pub last_fetch_at: Instant,
 }
 
-impl PeerSession {
-    fn new(id: i32, broker_epoch: i64, now: Instant) -> PeerSession {
-        PeerSession {
+impl FollowerSession {
+    fn new(id: i32, broker_epoch: i64, now: Instant) -> FollowerSession {
+        FollowerSession {
             id,
             next_epoch: 0,
             broker_epoch,
-            awake: LargeMap::new(),
+            active: LargeMap::new(),
             ready: LargeSet::new(),
-            held_back: LargeSet::new(),
-            news: LargeSet::new(),
-            early: LargeMap::new(),
-            answers: Vec::new(),
+            throttled: LargeSet::new(),
+            changed: LargeSet::new(),
+            early_positions: LargeMap::new(),
+            responses: Vec::new(),
             // The first response of a session is sent at once: the follower needs the session's id.
             is_urgent: true,
-            next_turn: None,
+            next_partition: None,
             parked: None,
             last_fetch_at: now,
         }
     }
 
     /// A partition has records beyond the follower's position. Returns whether to respond now.
-    pub fn has_records(&mut self, id: PartitionId) -> bool {
-        let may_go = self.awake.contains_key(&id) && !self.held_back.contains(&id);
+    pub fn mark_ready(&mut self, id: PartitionId) -> bool {
+        let may_go = self.active.contains_key(&id) && !self.throttled.contains(&id);
         may_go && self.ready.insert(id) && self.parked.is_some()
     }
 
     /// The same, but forgotten if no request waits, for a mutant.
-    pub fn has_records_now(&mut self, id: PartitionId) -> bool {
-        self.parked.is_some() && self.has_records(id)
+    pub fn mark_ready_if_parked(&mut self, id: PartitionId) -> bool {
+        self.parked.is_some() && self.mark_ready(id)
     }
 
     /// A partition's high watermark has moved: the next response has it.
-    pub fn has_news(&mut self, id: PartitionId) {
-        if self.awake.contains_key(&id) {
-            self.news.insert(id);
+    pub fn mark_changed(&mut self, id: PartitionId) {
+        if self.active.contains_key(&id) {
+            self.changed.insert(id);
         }
     }
 
     /// A partition's log start or a high watermark for consumers has moved. Returns whether to respond now.
-    pub(super) fn has_urgent_news(&mut self, id: PartitionId) -> bool {
-        self.has_news(id);
-        self.is_urgent |= self.awake.contains_key(&id);
+    pub(super) fn mark_urgent(&mut self, id: PartitionId) -> bool {
+        self.mark_changed(id);
+        self.is_urgent |= self.active.contains_key(&id);
         self.is_urgent
     }
 
-    fn sleep(&mut self, id: PartitionId) {
-        self.awake.remove(&id);
+    fn deactivate(&mut self, id: PartitionId) {
+        self.active.remove(&id);
         self.ready.remove(&id);
-        self.held_back.remove(&id);
-        self.news.remove(&id);
+        self.throttled.remove(&id);
+        self.changed.remove(&id);
     }
 
-    fn has_something(&self) -> bool {
-        !self.ready.is_empty() || !self.answers.is_empty() || self.is_urgent
+    fn should_respond(&self) -> bool {
+        !self.ready.is_empty() || !self.responses.is_empty() || self.is_urgent
     }
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// A follower fetches. The response is sent at once or when there is news.
     pub fn on_peer_fetch(
         &mut self,
@@ -133,15 +133,15 @@ impl Replicas {
         correlation_id: u64,
         request: ReplicaFetchRequest,
     ) {
-        self.begin(cx, env);
+        self.begin_step(cx, env);
         match self.open_session(cx, env, from, &request) {
-            Ok(()) => self.take_positions(cx, env, from, correlation_id, request),
+            Ok(()) => self.handle_positions(cx, env, from, correlation_id, request),
             Err(error) => {
-                let refusal = ReplicaFetchResponse { error, session_id: 0, partitions: Vec::new() };
-                Rpc::respond(cx, from, correlation_id, PeerResponse::ReplicaFetch(refusal));
+                let response = ReplicaFetchResponse { error, session_id: 0, partitions: Vec::new() };
+                Rpc::respond(cx, from, correlation_id, PeerResponse::ReplicaFetch(response));
             }
         }
-        self.settle(cx, rpc, env);
+        self.finish_step(cx, rpc, env);
     }
 
     fn open_session(
@@ -162,7 +162,7 @@ impl Replicas {
         if request.session_epoch == 0 {
             self.close_session(from);
             let id = i32::try_from(cx.rng.range(1, 0x7FFF_FFFF)).expect("31 bits");
-            self.peers.insert(from, PeerSession::new(id, request.broker_epoch, cx.now));
+            self.peers.insert(from, FollowerSession::new(id, request.broker_epoch, cx.now));
         }
         let peer = self.peers.get_mut(&from).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if request.session_epoch != 0 && (peer.id != request.session_id || peer.broker_epoch != request.broker_epoch) {
@@ -176,7 +176,7 @@ impl Replicas {
         Ok(())
     }
 
-    fn take_positions(
+    fn handle_positions(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -185,203 +185,215 @@ impl Replicas {
         request: ReplicaFetchRequest,
     ) {
         // A request that was waiting is answered first: it does not know of the positions in this one.
-        self.answer_peer(cx, from);
-        let told = request.partitions.iter().map(|partition| &partition.partition);
-        for id in request.forgotten.iter().chain(told) {
-            self.sleep_follower(*id, from);
-            self.peers.get_mut(&from).expect("just opened").early.remove(id);
+        self.respond_to_follower(cx, from);
+        let requested = request.partitions.iter().map(|partition| &partition.partition);
+        for id in request.forgotten.iter().chain(requested) {
+            self.deactivate_follower(*id, from);
+            self.peers.get_mut(&from).expect("just opened").early_positions.remove(id);
         }
         for partition in request.partitions {
-            self.take_position_or_refuse(cx, env, from, request.broker_epoch, partition);
+            self.handle_position(cx, env, from, request.broker_epoch, partition);
         }
         let deadline = cx.now.plus_millis(u64::from(request.max_wait_ms));
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or(usize::MAX);
         let peer = self.peers.get_mut(&from).expect("just opened");
-        peer.parked = Some(Parked { correlation_id, deadline, max_bytes });
-        self.timers.set(deadline, Timer::PeerFetch(from));
+        peer.parked = Some(ParkedFetch { correlation_id, deadline, max_bytes });
+        self.timers.set(deadline, ReplicaTimer::PeerFetch(from));
         self.touched_peers.insert(from);
     }
 
-    fn take_position_or_refuse(
+    fn handle_position(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         from: BrokerId,
         broker_epoch: i64,
-        told: ReplicaFetchPartition,
+        position: ReplicaFetchPartition,
     ) {
-        let known_epoch = self.applied_epoch(env, told.partition);
-        if known_epoch.is_none_or(|epoch| epoch < told.current_leader_epoch) && !cx.has(Mutant::NoLeaderEpochFencing) {
+        let known_epoch = self.applied_epoch(env, position.partition);
+        if known_epoch.is_none_or(|epoch| epoch < position.current_leader_epoch)
+            && !cx.has_mutant(Mutant::NoLeaderEpochFencing)
+        {
             let peer = self.peers.get_mut(&from).expect("just opened");
-            peer.early.insert(told.partition, told);
+            peer.early_positions.insert(position.partition, position);
             return;
         }
-        if let Err(answer) = self.take_position(cx, env, from, broker_epoch, &told) {
+        if let Err(response) = self.validate_position(cx, env, from, broker_epoch, &position) {
             let peer = self.peers.get_mut(&from).expect("just opened");
-            peer.answers.push(*answer);
+            peer.responses.push(*response);
         }
     }
 
     /// The leader epoch of a partition, as far as this broker has applied it.
     fn applied_epoch(&self, env: &ReplicaEnv, id: PartitionId) -> Option<i32> {
         let known = env.image.partition(id)?.leader_epoch;
-        if self.backlog.has(id) { self.partitions.get(&id).map(|replica| replica.leader_epoch) } else { Some(known) }
+        if self.backlog.contains(id) {
+            self.partitions.get(&id).map(|replica| replica.leader_epoch)
+        } else {
+            Some(known)
+        }
     }
 
     /// Metadata of a partition was applied: uses the positions that faster followers have already sent.
-    pub(super) fn take_early_positions(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
-        let told: Vec<(BrokerId, i64, ReplicaFetchPartition)> = self
+    pub(super) fn apply_early_positions(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+        let position: Vec<(BrokerId, i64, ReplicaFetchPartition)> = self
             .peers
             .iter_mut()
-            .filter_map(|(follower, peer)| Some((*follower, peer.broker_epoch, peer.early.remove(&id)?)))
+            .filter_map(|(follower, peer)| Some((*follower, peer.broker_epoch, peer.early_positions.remove(&id)?)))
             .collect();
-        for (follower, broker_epoch, told) in told {
-            self.take_position_or_refuse(cx, env, follower, broker_epoch, told);
+        for (follower, broker_epoch, position) in position {
+            self.handle_position(cx, env, follower, broker_epoch, position);
             self.touched_peers.insert(follower);
         }
     }
 
     /// A follower sends its position in a partition (`Partition.fetchRecords` with `updateFetchState`).
-    fn take_position(
+    fn validate_position(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         from: BrokerId,
         broker_epoch: i64,
-        told: &ReplicaFetchPartition,
-    ) -> Result<(), Box<ReplicaFetchAnswer>> {
-        let id = told.partition;
-        let failed = |error| Box::new(failed(env, id, error));
-        let fence = if cx.has(Mutant::NoLeaderEpochFencing) { -1 } else { told.current_leader_epoch };
-        let replica = self.find(env, id, fence, Access::Leader).map_err(failed)?;
+        position: &ReplicaFetchPartition,
+    ) -> Result<(), Box<ReplicaFetchResult>> {
+        let id = position.partition;
+        let error_response = |error| Box::new(error_response(env, id, error));
+        let fence = if cx.has_mutant(Mutant::NoLeaderEpochFencing) { -1 } else { position.current_leader_epoch };
+        let replica = self.find_replica(env, id, fence, ReplicaAccess::Leader).map_err(error_response)?;
         let leader = replica.as_leader().expect("a leader was asked for");
         if !leader.followers.contains_key(&from) {
             // The follower knows of a reassignment that this broker has not applied yet.
-            return Err(failed(ErrorCode::UnknownLeaderEpoch));
+            return Err(error_response(ErrorCode::UnknownLeaderEpoch));
         }
         let (start, end, high_watermark) =
             (replica.log.start_offset(), replica.log.end_offset(), replica.high_watermark);
-        let diverging = replica.log.diverging(told.last_fetched_epoch, told.fetch_offset);
-        let is_same_term = told.current_leader_epoch == replica.leader_epoch;
+        let diverging = replica.log.diverging_epoch(position.last_fetched_epoch, position.fetch_offset);
+        let is_same_term = position.current_leader_epoch == replica.leader_epoch;
         let diverging = match cx.mutant {
-            Some(Mutant::NoEpochComparison) => diverging.filter(|end| end.end_offset < told.fetch_offset),
+            Some(Mutant::NoEpochComparison) => diverging.filter(|end| end.end_offset < position.fetch_offset),
             Some(Mutant::NoLeaderEpochFencing) => diverging.filter(|_| is_same_term),
             _ => diverging,
         };
         if let Some(diverging) = diverging {
-            if cx.has(Mutant::DivergingPositionCounts) {
-                self.count_position(cx, env, from, broker_epoch, told);
+            if cx.has_mutant(Mutant::DivergingPositionCounts) {
+                self.count_invalid_position(cx, env, from, broker_epoch, position);
             }
             if diverging.end_offset < 0 {
-                return Err(failed(ErrorCode::OffsetOutOfRange));
+                return Err(error_response(ErrorCode::OffsetOutOfRange));
             }
-            let answer = failed(ErrorCode::None);
-            return Err(Box::new(ReplicaFetchAnswer { high_watermark, diverging_epoch: Some(diverging), ..*answer }));
+            let response = error_response(ErrorCode::None);
+            return Err(Box::new(ReplicaFetchResult { high_watermark, diverging_epoch: Some(diverging), ..*response }));
         }
-        if told.fetch_offset < start || told.fetch_offset > end {
+        if position.fetch_offset < start || position.fetch_offset > end {
             let leader_end = EpochEnd { epoch: replica.log.last_epoch().unwrap_or(-1), end_offset: end };
-            let answer = failed(ErrorCode::OffsetOutOfRange);
-            let diverging_epoch = (told.fetch_offset > end).then_some(leader_end);
-            return Err(Box::new(ReplicaFetchAnswer { log_start_offset: start, diverging_epoch, ..*answer }));
+            let response = error_response(ErrorCode::OffsetOutOfRange);
+            let diverging_epoch = (position.fetch_offset > end).then_some(leader_end);
+            return Err(Box::new(ReplicaFetchResult { log_start_offset: start, diverging_epoch, ..*response }));
         }
-        self.note_position(cx, env, from, broker_epoch, told);
+        self.record_position(cx, env, from, broker_epoch, position);
         Ok(())
     }
 
     /// Counts an invalid position, for a mutant.
-    fn count_position(
+    fn count_invalid_position(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         from: BrokerId,
         broker_epoch: i64,
-        told: &ReplicaFetchPartition,
+        position: &ReplicaFetchPartition,
     ) {
-        let replica = self.partitions.get_mut(&told.partition).expect("found");
+        let replica = self.partitions.get_mut(&position.partition).expect("found");
         let end = replica.log.end_offset();
         let leader = replica.as_leader_mut().expect("found");
         let progress = leader.followers.get_mut(&from).expect("found");
-        progress.told(cx.now, told.fetch_offset.min(end), told.log_start_offset, broker_epoch, end);
-        self.raise_high_watermark(cx, env, told.partition);
+        progress.update_fetch_state(
+            cx.now,
+            position.fetch_offset.min(end),
+            position.log_start_offset,
+            broker_epoch,
+            end,
+        );
+        self.raise_high_watermark(cx, env, position.partition);
     }
 
     /// A valid position: it counts for the high watermark and the ISR, and the partition is awake in the session.
-    fn note_position(
+    fn record_position(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         from: BrokerId,
         broker_epoch: i64,
-        told: &ReplicaFetchPartition,
+        position: &ReplicaFetchPartition,
     ) {
-        let id = told.partition;
+        let id = position.partition;
         let replica = self.partitions.get_mut(&id).expect("found");
         let (start, end, high_watermark) =
             (replica.log.start_offset(), replica.log.end_offset(), replica.high_watermark);
         let leader = replica.as_leader_mut().expect("found");
         let progress = leader.followers.get_mut(&from).expect("found");
-        progress.told(cx.now, told.fetch_offset, told.log_start_offset, broker_epoch, end);
-        progress.is_listening = true;
-        let owes_high_watermark = progress.owes_high_watermark(cx.now, high_watermark);
+        progress.update_fetch_state(cx.now, position.fetch_offset, position.log_start_offset, broker_epoch, end);
+        progress.is_active_in_session = true;
+        let needs_high_watermark = progress.needs_high_watermark(cx.now, high_watermark);
         let peer = self.peers.get_mut(&from).expect("just opened");
-        peer.is_urgent |= owes_high_watermark;
-        let slot = Slot {
-            offset: told.fetch_offset,
-            max_bytes: told.max_bytes,
+        peer.is_urgent |= needs_high_watermark;
+        let slot = SessionPartition {
+            offset: position.fetch_offset,
+            max_bytes: position.max_bytes,
             // Nothing was sent for this position yet.
-            told_high_watermark: -1,
-            told_log_start: told.log_start_offset,
+            sent_high_watermark: -1,
+            sent_log_start: position.log_start_offset,
         };
-        peer.awake.insert(id, slot);
-        if told.fetch_offset < end {
+        peer.active.insert(id, slot);
+        if position.fetch_offset < end {
             peer.ready.insert(id);
         }
-        if high_watermark > 0 || start > told.log_start_offset {
-            peer.news.insert(id);
+        if high_watermark > 0 || start > position.log_start_offset {
+            peer.changed.insert(id);
         }
         self.raise_high_watermark(cx, env, id);
-        self.finish_deleted(cx, env, id);
+        self.complete_deletion_waits(cx, env, id);
         self.maybe_expand_isr(cx, env, id);
     }
 
     /// Followers get nothing more of a partition until they send their position again.
-    pub(super) fn sleep_followers<'a>(&mut self, id: PartitionId, followers: impl Iterator<Item = &'a BrokerId>) {
+    pub(super) fn deactivate_followers<'a>(&mut self, id: PartitionId, followers: impl Iterator<Item = &'a BrokerId>) {
         for follower in followers {
-            self.sleep_follower(id, *follower);
+            self.deactivate_follower(id, *follower);
         }
     }
 
-    fn sleep_follower(&mut self, id: PartitionId, follower: BrokerId) {
+    fn deactivate_follower(&mut self, id: PartitionId, follower: BrokerId) {
         if let Some(peer) = self.peers.get_mut(&follower) {
-            peer.sleep(id);
+            peer.deactivate(id);
         }
         let leader = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut());
         if let Some(progress) = leader.and_then(|leader| leader.followers.get_mut(&follower)) {
-            progress.is_listening = false;
+            progress.is_active_in_session = false;
         }
     }
 
     fn close_session(&mut self, follower: BrokerId) {
         let Some(peer) = self.peers.remove(&follower) else { return };
-        for id in peer.awake.into_keys() {
-            self.sleep_follower(id, follower);
+        for id in peer.active.into_keys() {
+            self.deactivate_follower(id, follower);
         }
         if let Some(parked) = peer.parked {
-            self.timers.cancel(parked.deadline, Timer::PeerFetch(follower));
+            self.timers.cancel(parked.deadline, ReplicaTimer::PeerFetch(follower));
         }
     }
 
     /// A log start has moved. A leader notifies its followers, whose next positions confirm that theirs has too. A follower notifies its leader.
-    pub(in crate::engine) fn tell_log_start(&mut self, cx: &Ctx, id: PartitionId) {
+    pub(in crate::engine) fn notify_log_start(&mut self, cx: &Ctx, id: PartitionId) {
         let Some(leader) = self.partitions.get(&id).and_then(|replica| replica.as_leader()) else {
-            if !cx.has(Mutant::OwnStartNotTold) {
-                self.tell_own_start(id);
+            if !cx.has_mutant(Mutant::OwnStartNotTold) {
+                self.report_log_start(id);
             }
             return;
         };
         for follower in leader.followers.keys() {
             if let Some(peer) = self.peers.get_mut(follower)
-                && peer.has_urgent_news(id)
+                && peer.mark_urgent(id)
             {
                 self.touched_peers.insert(*follower);
             }
@@ -389,48 +401,48 @@ impl Replicas {
     }
 
     /// The throttle lets a follower continue.
-    pub(super) fn let_go_on(&mut self, follower: BrokerId) {
+    pub(super) fn unthrottle_follower(&mut self, follower: BrokerId) {
         let Some(peer) = self.peers.get_mut(&follower) else { return };
-        let mut held_back = std::mem::take(&mut peer.held_back);
-        peer.ready.append(&mut held_back);
+        let mut throttled = std::mem::take(&mut peer.throttled);
+        peer.ready.append(&mut throttled);
         self.touched_peers.insert(follower);
     }
 
     /// A follower's parked fetch has waited long enough: responds with what there is.
     pub(super) fn expire_peer_fetch(&mut self, cx: &mut Ctx, follower: BrokerId) {
-        let is_due = |peer: &&mut PeerSession| peer.parked.as_ref().is_some_and(|parked| parked.deadline <= cx.now);
+        let is_due = |peer: &&mut FollowerSession| peer.parked.as_ref().is_some_and(|parked| parked.deadline <= cx.now);
         if self.peers.get_mut(&follower).filter(is_due).is_some() {
-            self.answer_peer(cx, follower);
+            self.respond_to_follower(cx, follower);
         }
     }
 
     /// Answers the followers for which there is news.
     pub(super) fn serve_touched_peers(&mut self, cx: &mut Ctx) {
         for follower in std::mem::take(&mut self.touched_peers) {
-            if self.peers.get(&follower).is_some_and(|peer| peer.parked.is_some() && peer.has_something()) {
-                self.answer_peer(cx, follower);
+            if self.peers.get(&follower).is_some_and(|peer| peer.parked.is_some() && peer.should_respond()) {
+                self.respond_to_follower(cx, follower);
             }
         }
     }
 
-    fn answer_peer(&mut self, cx: &mut Ctx, follower: BrokerId) {
+    fn respond_to_follower(&mut self, cx: &mut Ctx, follower: BrokerId) {
         let Some(mut peer) = self.peers.remove(&follower) else { return };
         let Some(parked) = peer.parked.take() else {
             self.peers.insert(follower, peer);
             return;
         };
-        self.timers.cancel(parked.deadline, Timer::PeerFetch(follower));
+        self.timers.cancel(parked.deadline, ReplicaTimer::PeerFetch(follower));
         peer.is_urgent = false;
-        let mut answers = std::mem::take(&mut peer.answers);
-        self.give_records(cx, follower, &mut peer, parked.max_bytes, &mut answers);
-        for id in std::mem::take(&mut peer.news) {
-            let (Some(replica), Some(slot)) = (self.partitions.get(&id), peer.awake.get_mut(&id)) else { continue };
+        let mut responses = std::mem::take(&mut peer.responses);
+        self.read_ready_partitions(cx, follower, &mut peer, parked.max_bytes, &mut responses);
+        for id in std::mem::take(&mut peer.changed) {
+            let (Some(replica), Some(slot)) = (self.partitions.get(&id), peer.active.get_mut(&id)) else { continue };
             let (high_watermark, log_start_offset) = (replica.high_watermark, replica.log.start_offset());
-            if slot.told_high_watermark != high_watermark || slot.told_log_start != log_start_offset {
-                slot.told_high_watermark = high_watermark;
-                slot.told_log_start = log_start_offset;
-                self.note_told(id, follower, high_watermark);
-                answers.push(ReplicaFetchAnswer {
+            if slot.sent_high_watermark != high_watermark || slot.sent_log_start != log_start_offset {
+                slot.sent_high_watermark = high_watermark;
+                slot.sent_log_start = log_start_offset;
+                self.record_sent_high_watermark(id, follower, high_watermark);
+                responses.push(ReplicaFetchResult {
                     partition: id,
                     error: ErrorCode::None,
                     high_watermark,
@@ -441,32 +453,32 @@ impl Replicas {
                 });
             }
         }
-        let response = ReplicaFetchResponse { error: ErrorCode::None, session_id: peer.id, partitions: answers };
+        let response = ReplicaFetchResponse { error: ErrorCode::None, session_id: peer.id, partitions: responses };
         self.peers.insert(follower, peer);
         Rpc::respond(cx, follower, parked.correlation_id, PeerResponse::ReplicaFetch(response));
     }
 
     /// Records for the partitions that have some, in turns, up to the limit; the first always gets a complete batch.
-    fn give_records(
+    fn read_ready_partitions(
         &mut self,
         cx: &mut Ctx,
         follower: BrokerId,
-        peer: &mut PeerSession,
+        peer: &mut FollowerSession,
         max_bytes: usize,
-        answers: &mut Vec<ReplicaFetchAnswer>,
+        responses: &mut Vec<ReplicaFetchResult>,
     ) {
         let mut left = max_bytes;
-        let mut has_given = false;
-        for id in in_turns(&peer.ready, peer.next_turn) {
-            if has_given && left == 0 {
-                peer.next_turn = Some(id);
+        let mut has_records = false;
+        for id in round_robin(&peer.ready, peer.next_partition) {
+            if has_records && left == 0 {
+                peer.next_partition = Some(id);
                 return;
             }
-            let Some(slot) = peer.awake.get(&id) else { continue };
+            let Some(slot) = peer.active.get(&id) else { continue };
             let rate = self.throttled_rate(id, follower);
-            if rate.is_some() && self.is_used_up(cx, follower) {
+            if rate.is_some() && self.is_quota_exceeded(cx, follower) {
                 peer.ready.remove(&id);
-                peer.held_back.insert(id);
+                peer.throttled.insert(id);
                 continue;
             }
             let Some(replica) = self.partitions.get(&id) else { continue };
@@ -479,7 +491,7 @@ impl Replicas {
             } else {
                 match replica.log.read(log, slot.offset, limit, replica.log.end_offset()) {
                     Ok(batches) => (ErrorCode::None, batches),
-                    Err(error) => (Self::storage_failed(cx, &error), Vec::new()),
+                    Err(error) => (Self::on_read_error(cx, &error), Vec::new()),
                 }
             };
             if error == ErrorCode::None && batches.is_empty() {
@@ -488,13 +500,13 @@ impl Replicas {
                 continue;
             }
             let size: usize = batches.iter().map(|batch| batch.size()).sum();
-            if has_given && size > left {
-                peer.next_turn = Some(id);
+            if has_records && size > left {
+                peer.next_partition = Some(id);
                 return;
             }
-            has_given |= size > 0;
+            has_records |= size > 0;
             left = left.saturating_sub(size);
-            answers.push(ReplicaFetchAnswer {
+            responses.push(ReplicaFetchResult {
                 partition: id,
                 error,
                 high_watermark: replica.high_watermark,
@@ -504,52 +516,52 @@ impl Replicas {
                 current_leader: None,
             });
             let high_watermark = replica.high_watermark;
-            rate.into_iter().for_each(|rate| self.charge(cx, size, rate));
-            peer.sleep(id);
+            rate.into_iter().for_each(|rate| self.charge_throttle(cx, size, rate));
+            peer.deactivate(id);
             let leader = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut());
             if let Some(progress) = leader.and_then(|leader| leader.followers.get_mut(&follower)) {
-                progress.is_listening = false;
-                progress.told_high_watermark = high_watermark;
+                progress.is_active_in_session = false;
+                progress.sent_high_watermark = high_watermark;
             }
         }
-        peer.next_turn = None;
+        peer.next_partition = None;
     }
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// A follower receives a high watermark.
-    fn note_told(&mut self, id: PartitionId, follower: BrokerId, high_watermark: i64) {
+    fn record_sent_high_watermark(&mut self, id: PartitionId, follower: BrokerId, high_watermark: i64) {
         let leader = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut());
         if let Some(progress) = leader.and_then(|leader| leader.followers.get_mut(&follower)) {
-            progress.told_high_watermark = high_watermark;
+            progress.sent_high_watermark = high_watermark;
         }
     }
 
     /// A consumer is sent to a follower, which needs the high watermark soon.
-    pub(in crate::engine) fn note_reader(&mut self, now: Instant, id: PartitionId, follower: BrokerId) {
+    pub(in crate::engine) fn record_follower_reader(&mut self, now: Instant, id: PartitionId, follower: BrokerId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let high_watermark = replica.high_watermark;
         let progress = replica.as_leader_mut().and_then(|leader| leader.followers.get_mut(&follower));
         let Some(progress) = progress else { return };
-        progress.has_readers_until = Some(now.plus_millis(READERS_STAY_MS));
-        let owes = progress.owes_high_watermark(now, high_watermark);
-        if owes && self.peers.get_mut(&follower).is_some_and(|peer| peer.has_urgent_news(id)) {
+        progress.has_readers_until = Some(now.plus_millis(READERS_TIMEOUT_MS));
+        let owes = progress.needs_high_watermark(now, high_watermark);
+        if owes && self.peers.get_mut(&follower).is_some_and(|peer| peer.mark_urgent(id)) {
             self.touched_peers.insert(follower);
         }
     }
 }
 
 /// A set's members, starting with the next one in turn.
-fn in_turns(set: &LargeSet<PartitionId>, next: Option<PartitionId>) -> Vec<PartitionId> {
+fn round_robin(set: &LargeSet<PartitionId>, next: Option<PartitionId>) -> Vec<PartitionId> {
     match next {
         None => set.iter().copied().collect(),
         Some(next) => set.range(next..).chain(set.range(..next)).copied().collect(),
     }
 }
 
-fn failed(env: &ReplicaEnv, id: PartitionId, error: ErrorCode) -> ReplicaFetchAnswer {
+fn error_response(env: &ReplicaEnv, id: PartitionId, error: ErrorCode) -> ReplicaFetchResult {
     let is_moved = matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch);
-    ReplicaFetchAnswer {
+    ReplicaFetchResult {
         partition: id,
         error,
         high_watermark: -1,

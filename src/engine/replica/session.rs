@@ -6,10 +6,10 @@
 //!
 //! Deviation from Kafka: a client with limited access can use or close only the sessions of its own principal.
 
-use super::timers::Timer;
-use super::{ReplicaEnv, Replicas};
+use super::timers::ReplicaTimer;
+use super::{ReplicaEnv, ReplicaManager};
 use crate::engine::access::image::AccessImage;
-use crate::engine::access::login::Client;
+use crate::engine::access::login::ClientIdentity;
 use crate::engine::io::{Ctx, RequestToken};
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
@@ -26,7 +26,7 @@ const MIN_EVICTION_AGE_MS: u64 = 120_000;
 
 /// What is notified when a partition changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::engine) enum Reader {
+pub(in crate::engine) enum PartitionWatcher {
     /// A slot of a session.
     Session(i32, u32),
     /// A fetch without a session, while it waits.
@@ -51,9 +51,9 @@ pub(in crate::engine) struct FetchSlot {
     pub offset: i64,
     pub max_bytes: i32,
     /// The high watermark in the last response.
-    pub told_high_watermark: i64,
+    pub sent_high_watermark: i64,
     /// The log start in the last response.
-    pub told_log_start: i64,
+    pub sent_log_start: i64,
     /// The replica that has this slot among its readers.
     pub watched: Option<PartitionId>,
 }
@@ -68,17 +68,17 @@ impl FetchSlot {
             last_fetched_epoch: -1,
             offset: 0,
             max_bytes: 0,
-            told_high_watermark: -1,
-            told_log_start: -1,
+            sent_high_watermark: -1,
+            sent_log_start: -1,
             watched: None,
         }
     }
 
-    fn update(&mut self, wanted: &FetchPartition) {
-        self.current_leader_epoch = wanted.current_leader_epoch;
-        self.last_fetched_epoch = wanted.last_fetched_epoch;
-        self.offset = wanted.fetch_offset;
-        self.max_bytes = wanted.partition_max_bytes;
+    fn update(&mut self, requested: &FetchPartition) {
+        self.current_leader_epoch = requested.current_leader_epoch;
+        self.last_fetched_epoch = requested.last_fetched_epoch;
+        self.offset = requested.fetch_offset;
+        self.max_bytes = requested.partition_max_bytes;
     }
 }
 
@@ -87,10 +87,10 @@ impl FetchSlot {
 pub(in crate::engine) struct FetchSet {
     slots: Vec<Option<FetchSlot>>,
     free: Vec<u32>,
-    /// Slots whose partition may have news.
+    /// The slots whose partition may have changed.
     pub dirty: LargeSet<u32>,
     /// The first slot of the next response: partitions take turns.
-    pub next_turn: u32,
+    pub next_slot: u32,
 }
 
 impl FetchSet {
@@ -111,13 +111,13 @@ impl FetchSet {
     /// All slots, in order, starting with the next one in turn.
     pub fn all(&self) -> Vec<u32> {
         let count = u32::try_from(self.slots.len()).expect("fewer slots than a request has bytes");
-        let first = self.next_turn.min(count);
+        let first = self.next_slot.min(count);
         (first..count).chain(0..first).filter(|index| self.slot(*index).is_some()).collect()
     }
 
     /// The dirty slots, in order, starting with the next one in turn.
     pub fn all_dirty(&self) -> Vec<u32> {
-        self.dirty.range(self.next_turn..).chain(self.dirty.range(..self.next_turn)).copied().collect()
+        self.dirty.range(self.next_slot..).chain(self.dirty.range(..self.next_slot)).copied().collect()
     }
 
     fn add(&mut self, slot: FetchSlot) -> u32 {
@@ -138,16 +138,16 @@ impl FetchSet {
     }
 
     /// All partitions of a request.
-    fn of_request(request: &FetchRequest) -> FetchSet {
+    fn from_request(request: &FetchRequest) -> FetchSet {
         let mut set = FetchSet::default();
         // Each once, as in a session; its last entry applies.
-        let mut places = LargeMap::new();
+        let mut indexes = LargeMap::new();
         for topic in &request.topics {
-            for wanted in &topic.partitions {
-                let key = (topic.topic.as_str(), topic.topic_id, wanted.partition);
-                let new = || set.add(FetchSlot::new(topic.topic.clone(), topic.topic_id, wanted.partition));
-                let index = *places.entry(key).or_insert_with(new);
-                set.slot_mut(index).expect("just made").update(wanted);
+            for requested in &topic.partitions {
+                let key = (topic.topic.as_str(), topic.topic_id, requested.partition);
+                let new = || set.add(FetchSlot::new(topic.topic.clone(), topic.topic_id, requested.partition));
+                let index = *indexes.entry(key).or_insert_with(new);
+                set.slot_mut(index).expect("just made").update(requested);
             }
         }
         set
@@ -159,9 +159,9 @@ type SlotKey = (TopicName, Uuid, i32);
 
 /// A client's session.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct ClientSession {
+pub(in crate::engine) struct FetchSession {
     /// The client that opened it, if its access is limited.
-    owner: Option<Arc<Client>>,
+    owner: Option<Arc<ClientIdentity>>,
     /// The ACLs at its last request. A change of ACLs moves them to another address (`Arc::make_mut`).
     acls: Weak<AccessImage>,
     next_epoch: i32,
@@ -173,9 +173,9 @@ pub(in crate::engine) struct ClientSession {
     pub set: FetchSet,
 }
 
-impl ClientSession {
+impl FetchSession {
     /// Whether a client may use it. Its responses contain names of topics that the request does not contain.
-    fn is_usable_by(&self, client: Option<&Arc<Client>>) -> bool {
+    fn is_usable_by(&self, client: Option<&Arc<ClientIdentity>>) -> bool {
         client.is_none_or(|client| self.owner.as_ref().is_some_and(|owner| owner.principal == client.principal))
     }
 
@@ -192,33 +192,33 @@ impl ClientSession {
         for topic in &request.topics {
             // The name is copied: a slice of the request would keep all of it in memory as long as the session lives.
             let name = TopicName(kafka_protocol::protocol::StrBytes::from_string(topic.topic.to_string()));
-            for wanted in &topic.partitions {
-                let key = (name.clone(), topic.topic_id, wanted.partition);
+            for requested in &topic.partitions {
+                let key = (name.clone(), topic.topic_id, requested.partition);
                 let index = *self
                     .by_key
                     .entry(key)
-                    .or_insert_with(|| self.set.add(FetchSlot::new(name.clone(), topic.topic_id, wanted.partition)));
-                self.set.slot_mut(index).expect("a key's slot exists").update(wanted);
+                    .or_insert_with(|| self.set.add(FetchSlot::new(name.clone(), topic.topic_id, requested.partition)));
+                self.set.slot_mut(index).expect("a key's slot exists").update(requested);
                 self.set.dirty.insert(index);
             }
         }
-        let mut gone = Vec::new();
+        let mut removed = Vec::new();
         for topic in &request.forgotten_topics_data {
             for partition in &topic.partitions {
                 let key = (topic.topic.clone(), topic.topic_id, *partition);
                 if let Some(index) = self.by_key.remove(&key) {
-                    gone.extend(self.set.remove(index).map(|slot| (index, slot)));
+                    removed.extend(self.set.remove(index).map(|slot| (index, slot)));
                 }
             }
         }
-        gone
+        removed
     }
 }
 
 /// The partitions of a fetch.
 #[derive(Debug, Clone)]
-pub(in crate::engine) enum Source {
-    /// Those of a session; all of them, or only those with news.
+pub(in crate::engine) enum FetchSource {
+    /// Those of a session: all of them, or only the changed ones.
     Session {
         /// The session.
         id: i32,
@@ -242,7 +242,7 @@ pub(in crate::engine) struct FetchParams {
     /// The client's rack.
     pub rack: Option<String>,
     /// The client, if there is something that it may not read.
-    pub client: Option<Arc<Client>>,
+    pub client: Option<Arc<ClientIdentity>>,
 }
 
 /// A fetch that waits.
@@ -251,23 +251,23 @@ pub(in crate::engine) struct ParkedFetch {
     pub token: RequestToken,
     pub connection: ConnectionId,
     pub params: FetchParams,
-    pub source: Source,
+    pub source: FetchSource,
     /// Until when it waits.
     pub deadline: Instant,
 }
 
 /// All sessions, and all fetches that wait.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct ClientFetches {
-    sessions: LargeMap<i32, ClientSession>,
-    by_use: LargeSet<(Instant, i32)>,
+pub(in crate::engine) struct FetchManager {
+    sessions: LargeMap<i32, FetchSession>,
+    by_last_use: LargeSet<(Instant, i32)>,
     parked: LargeMap<u64, ParkedFetch>,
     by_connection: LargeSet<(ConnectionId, u64)>,
     touched: LargeSet<u64>,
     last_parked: u64,
 }
 
-impl ClientFetches {
+impl FetchManager {
     /// How many fetches wait.
     pub fn parked_count(&self) -> usize {
         self.parked.len()
@@ -278,7 +278,7 @@ impl ClientFetches {
         self.sessions.len()
     }
 
-    pub fn session_mut(&mut self, id: i32) -> Option<&mut ClientSession> {
+    pub fn session_mut(&mut self, id: i32) -> Option<&mut FetchSession> {
         self.sessions.get_mut(&id)
     }
 
@@ -288,15 +288,15 @@ impl ClientFetches {
         rng: &mut Prng,
         now: Instant,
         slots: usize,
-        session: ClientSession,
-    ) -> Option<(i32, Vec<Reader>)> {
-        let mut gone = Vec::new();
+        session: FetchSession,
+    ) -> Option<(i32, Vec<PartitionWatcher>)> {
+        let mut removed = Vec::new();
         if self.sessions.len() >= slots {
-            let &(last_used, oldest) = self.by_use.first()?;
+            let &(last_used, oldest) = self.by_last_use.first()?;
             if last_used.plus_millis(MIN_EVICTION_AGE_MS) > now {
                 return None;
             }
-            gone = self.watching(oldest);
+            removed = self.watchers_of(oldest);
             self.remove(oldest);
         }
         let id = loop {
@@ -305,32 +305,32 @@ impl ClientFetches {
                 break id;
             }
         };
-        self.by_use.insert((session.last_used, id));
+        self.by_last_use.insert((session.last_used, id));
         self.sessions.insert(id, session);
-        Some((id, gone))
+        Some((id, removed))
     }
 
-    fn watching(&self, id: i32) -> Vec<Reader> {
+    fn watchers_of(&self, id: i32) -> Vec<PartitionWatcher> {
         let slots = self.sessions.get(&id).map(|session| session.set.all()).unwrap_or_default();
-        slots.into_iter().map(|slot| Reader::Session(id, slot)).collect()
+        slots.into_iter().map(|slot| PartitionWatcher::Session(id, slot)).collect()
     }
 
-    fn remove(&mut self, id: i32) -> Option<ClientSession> {
+    fn remove(&mut self, id: i32) -> Option<FetchSession> {
         let session = self.sessions.remove(&id)?;
-        self.by_use.remove(&(session.last_used, id));
+        self.by_last_use.remove(&(session.last_used, id));
         Some(session)
     }
 
-    fn used(&mut self, id: i32, now: Instant) {
+    fn mark_used(&mut self, id: i32, now: Instant) {
         if let Some(session) = self.sessions.get_mut(&id) {
-            self.by_use.remove(&(session.last_used, id));
+            self.by_last_use.remove(&(session.last_used, id));
             session.last_used = now;
-            self.by_use.insert((now, id));
+            self.by_last_use.insert((now, id));
         }
     }
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// Finds the partitions of a fetch: by a new session, an old one, or none (`FetchManager.newContext`).
     ///
     /// # Errors
@@ -340,9 +340,9 @@ impl Replicas {
         cx: &mut Ctx,
         env: &ReplicaEnv,
         version: i16,
-        client: Option<&Arc<Client>>,
+        client: Option<&Arc<ClientIdentity>>,
         request: &FetchRequest,
-    ) -> Result<Source, ErrorCode> {
+    ) -> Result<FetchSource, ErrorCode> {
         // Other epochs continue a session.
         let is_full = matches!(request.session_epoch, 0 | -1);
         if !is_full {
@@ -352,9 +352,9 @@ impl Replicas {
             self.drop_session(request.session_id);
         }
         if request.session_epoch < 0 || request.topics.iter().all(|topic| topic.partitions.is_empty()) {
-            return Ok(Source::Request(FetchSet::of_request(request)));
+            return Ok(FetchSource::Request(FetchSet::from_request(request)));
         }
-        let mut session = ClientSession {
+        let mut session = FetchSession {
             owner: client.cloned(),
             acls: Arc::downgrade(&env.image.access),
             next_epoch: 1,
@@ -366,11 +366,11 @@ impl Replicas {
         };
         session.update(request);
         match self.clients.add(cx.rng, cx.now, env.config.fetch_session_slots, session) {
-            Some((id, gone)) => {
-                self.unwatch_all(&gone);
-                Ok(Source::Session { id, is_full: true })
+            Some((id, removed)) => {
+                self.unwatch_all(&removed);
+                Ok(FetchSource::Session { id, is_full: true })
             }
-            None => Ok(Source::Request(FetchSet::of_request(request))),
+            None => Ok(FetchSource::Request(FetchSet::from_request(request))),
         }
     }
 
@@ -379,9 +379,9 @@ impl Replicas {
         cx: &mut Ctx,
         env: &ReplicaEnv,
         version: i16,
-        client: Option<&Arc<Client>>,
+        client: Option<&Arc<ClientIdentity>>,
         request: &FetchRequest,
-    ) -> Result<Source, ErrorCode> {
+    ) -> Result<FetchSource, ErrorCode> {
         let id = request.session_id;
         let session = self.clients.session_mut(id).filter(|session| session.is_usable_by(client));
         let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
@@ -399,29 +399,29 @@ impl Replicas {
         if client.is_some() {
             session.mark_if_acls_changed(&env.image.access);
         }
-        for (slot, gone) in session.update(request) {
-            if let Some(replica) = gone.watched.and_then(|watched| self.partitions.get_mut(&watched)) {
-                replica.readers.remove(&Reader::Session(id, slot));
+        for (slot, removed) in session.update(request) {
+            if let Some(replica) = removed.watched.and_then(|watched| self.partitions.get_mut(&watched)) {
+                replica.readers.remove(&PartitionWatcher::Session(id, slot));
             }
         }
-        self.clients.used(id, cx.now);
+        self.clients.mark_used(id, cx.now);
         if self.clients.session_mut(id).is_some_and(|session| session.set.is_empty()) {
             self.drop_session(id);
-            return Ok(Source::Request(FetchSet::default()));
+            return Ok(FetchSource::Request(FetchSet::default()));
         }
-        Ok(Source::Session { id, is_full: false })
+        Ok(FetchSource::Session { id, is_full: false })
     }
 
     fn drop_session(&mut self, id: i32) {
-        let watching = self.clients.watching(id);
-        self.unwatch_all_of(&watching, id);
+        let watchers = self.clients.watchers_of(id);
+        self.unwatch_session(&watchers, id);
         self.clients.remove(id);
     }
 
-    fn unwatch_all_of(&mut self, readers: &[Reader], id: i32) {
+    fn unwatch_session(&mut self, readers: &[PartitionWatcher], id: i32) {
         let Some(session) = self.clients.sessions.get(&id) else { return };
         for reader in readers {
-            let Reader::Session(_, slot) = reader else { continue };
+            let PartitionWatcher::Session(_, slot) = reader else { continue };
             let watched = session.set.slot(*slot).and_then(|slot| slot.watched);
             if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
                 replica.readers.remove(reader);
@@ -431,7 +431,7 @@ impl Replicas {
 
     /// Removes the readers of a deleted session. This scans all replicas, because it happens at most once in two
     /// minutes.
-    fn unwatch_all(&mut self, readers: &[Reader]) {
+    fn unwatch_all(&mut self, readers: &[PartitionWatcher]) {
         if readers.is_empty() {
             return;
         }
@@ -445,13 +445,13 @@ impl Replicas {
         let Some(replica) = self.partitions.get(&id) else { return };
         for reader in &replica.readers {
             match *reader {
-                Reader::Parked(parked) => {
+                PartitionWatcher::Parked(parked) => {
                     self.clients.touched.insert(parked);
                 }
-                Reader::Shares => {
-                    self.share_news.insert(id);
+                PartitionWatcher::Shares => {
+                    self.share_changes.insert(id);
                 }
-                Reader::Session(session, slot) => {
+                PartitionWatcher::Session(session, slot) => {
                     let Some(session) = self.clients.sessions.get_mut(&session) else { continue };
                     session.set.dirty.insert(slot);
                     self.clients.touched.extend(session.parked);
@@ -464,18 +464,18 @@ impl Replicas {
     pub(in crate::engine) fn park_fetch(&mut self, fetch: ParkedFetch) {
         self.clients.last_parked += 1;
         let parked = self.clients.last_parked;
-        self.timers.set(fetch.deadline, Timer::ClientFetch(parked));
+        self.timers.set(fetch.deadline, ReplicaTimer::ClientFetch(parked));
         self.clients.by_connection.insert((fetch.connection, parked));
         match &fetch.source {
-            Source::Session { id, .. } => {
+            FetchSource::Session { id, .. } => {
                 let session = self.clients.session_mut(*id).expect("the session was just looked at");
                 session.parked = Some(parked);
             }
-            Source::Request(set) => {
+            FetchSource::Request(set) => {
                 for slot in set.all() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
                     if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
-                        replica.readers.insert(Reader::Parked(parked));
+                        replica.readers.insert(PartitionWatcher::Parked(parked));
                     }
                 }
             }
@@ -485,19 +485,19 @@ impl Replicas {
 
     fn take_parked_fetch(&mut self, parked: u64) -> Option<ParkedFetch> {
         let fetch = self.clients.parked.remove(&parked)?;
-        self.timers.cancel(fetch.deadline, Timer::ClientFetch(parked));
+        self.timers.cancel(fetch.deadline, ReplicaTimer::ClientFetch(parked));
         self.clients.by_connection.remove(&(fetch.connection, parked));
         match &fetch.source {
-            Source::Session { id, .. } => {
+            FetchSource::Session { id, .. } => {
                 if let Some(session) = self.clients.session_mut(*id) {
                     session.parked = None;
                 }
             }
-            Source::Request(set) => {
+            FetchSource::Request(set) => {
                 for slot in set.all() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
                     if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
-                        replica.readers.remove(&Reader::Parked(parked));
+                        replica.readers.remove(&PartitionWatcher::Parked(parked));
                     }
                 }
             }
@@ -509,7 +509,7 @@ impl Replicas {
     pub(super) fn serve_touched_clients(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         while let Some(parked) = self.clients.touched.pop_first() {
             if let Some(fetch) = self.take_parked_fetch(parked) {
-                self.attempt_fetch(cx, env, fetch, false);
+                self.try_complete_fetch(cx, env, fetch, false);
             }
         }
     }
@@ -521,12 +521,12 @@ impl Replicas {
 
     fn finish_client_fetch(&mut self, cx: &mut Ctx, env: &ReplicaEnv, parked: u64) {
         if let Some(fetch) = self.take_parked_fetch(parked) {
-            self.attempt_fetch(cx, env, fetch, true);
+            self.try_complete_fetch(cx, env, fetch, true);
         }
     }
 
     /// A client has disconnected.
-    pub(super) fn forget_fetches_of(&mut self, connection: ConnectionId) {
+    pub(super) fn cancel_fetches_of(&mut self, connection: ConnectionId) {
         let range = (connection, 0)..=(connection, u64::MAX);
         let parked: Vec<u64> = self.clients.by_connection.range(range).map(|(_, parked)| *parked).collect();
         for parked in parked {

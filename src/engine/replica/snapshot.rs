@@ -1,44 +1,46 @@
 //! The state of the replicas for snapshots.
 
-use super::Replicas;
+use super::ReplicaManager;
 use super::partition::Role;
 use crate::engine::io::{Ctx, LogRead};
-use crate::engine::observe::{BatchHead, Inside, LedLog, ProducerInside, ReplicaRole, ReplicaSnapshot, Scope, Stretch};
+use crate::engine::observe::{
+    BatchSummary, LeaderLog, LogDetail, LogRange, ProducerDetail, ReplicaRole, ReplicaSnapshot, SnapshotScope,
+};
 use crate::protocol::ids::PartitionId;
 use crate::sorted::Sorting;
 use std::cmp::Reverse;
 use std::ops::ControlFlow;
 
 /// The most batches in a report about a log.
-const INSIDE_BATCHES_MAX: usize = 400;
+const DETAIL_BATCHES_MAX: usize = 400;
 /// The most bytes that it scans, so that it costs no more than a fetch.
-const INSIDE_BYTES_MAX: usize = 16 << 20;
+const DETAIL_BYTES_MAX: usize = 16 << 20;
 /// The most leader epochs in it.
-const INSIDE_EPOCHS_MAX: usize = 64;
-const INSIDE_PRODUCERS_MAX: usize = 64;
+const DETAIL_EPOCHS_MAX: usize = 64;
+const DETAIL_PRODUCERS_MAX: usize = 64;
 
-impl Replicas {
+impl ReplicaManager {
     /// The state of all replicas within a scope.
-    pub fn snapshot(&self, scope: &Scope) -> Vec<ReplicaSnapshot> {
+    pub fn snapshot(&self, scope: &SnapshotScope) -> Vec<ReplicaSnapshot> {
         match &scope.partitions {
             None => self.partitions.keys().filter_map(|id| self.snapshot_of(*id)).collect(),
-            Some(wanted) => wanted.iter().filter_map(|id| self.snapshot_of(*id)).collect(),
+            Some(requested) => requested.iter().filter_map(|id| self.snapshot_of(*id)).collect(),
         }
     }
 
     /// The content of one log. Only headers are read; a log that cannot be read shows no batches.
-    pub fn inside(&self, stretch: Stretch, read: &dyn LogRead) -> Option<Inside> {
-        let replica = self.partitions.get(&stretch.partition)?;
+    pub fn log_detail(&self, range: LogRange, read: &dyn LogRead) -> Option<LogDetail> {
+        let replica = self.partitions.get(&range.partition)?;
         let log = &replica.log;
         let (mut batches, mut bytes) = (Vec::new(), 0);
-        let from = stretch.from.max(log.start_offset());
+        let from = range.from.max(log.start_offset());
         let visited = read.scan(log.id(), from, &mut |header| {
-            if header.base_offset >= stretch.to {
+            if header.base_offset >= range.to {
                 return ControlFlow::Break(());
             }
             bytes += header.size();
-            batches.push(BatchHead::of(header));
-            if batches.len() >= INSIDE_BATCHES_MAX || bytes >= INSIDE_BYTES_MAX {
+            batches.push(BatchSummary::from_header(header));
+            if batches.len() >= DETAIL_BATCHES_MAX || bytes >= DETAIL_BYTES_MAX {
                 return ControlFlow::Break(());
             }
             ControlFlow::Continue(())
@@ -48,27 +50,29 @@ impl Replicas {
             batches.clear();
         }
         let epochs: Vec<(i32, i64)> = log.epochs().collect();
-        let mut producers: Vec<ProducerInside> = log.producers_inside().collect();
+        let mut producers: Vec<ProducerDetail> = log.producer_details().collect();
         let producer_count = producers.len();
-        producers.order_by_key(|producer| (producer.summary.open_since().is_none(), Reverse(producer.last_offset)));
-        producers.truncate(INSIDE_PRODUCERS_MAX);
-        Some(Inside {
-            partition: stretch.partition,
+        producers.order_by_key(|producer| {
+            (producer.summary.open_transaction_offset().is_none(), Reverse(producer.last_offset))
+        });
+        producers.truncate(DETAIL_PRODUCERS_MAX);
+        Some(LogDetail {
+            partition: range.partition,
             last_stable_offset: log.last_stable_offset(replica.high_watermark),
-            from: stretch.from,
+            from: range.from,
             batches,
-            epochs: epochs[epochs.len().saturating_sub(INSIDE_EPOCHS_MAX)..].to_vec(),
+            epochs: epochs[epochs.len().saturating_sub(DETAIL_EPOCHS_MAX)..].to_vec(),
             producers,
             producer_count,
         })
     }
 
     /// The log of a partition, if this broker leads it.
-    pub fn led(&self, id: PartitionId) -> Option<LedLog> {
+    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLog> {
         let replica = self.partitions.get(&id)?;
         replica.as_leader()?;
         let (log, leader_epoch) = (&replica.log, replica.leader_epoch);
-        Some(LedLog { log: log.id(), leader_epoch, clean_end: log.clean_end() })
+        Some(LeaderLog { log: log.id(), leader_epoch, clean_end: log.clean_end() })
     }
 
     fn snapshot_of(&self, id: PartitionId) -> Option<ReplicaSnapshot> {
@@ -100,13 +104,13 @@ impl Replicas {
     pub(in crate::engine) fn move_log_start(&mut self, cx: &mut Ctx, id: PartitionId, offset: i64) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if replica.log.trim(cx, offset) {
-            self.log_start_moved(cx, id);
+            self.on_log_start_moved(cx, id);
         }
     }
 
-    pub(super) fn log_start_moved(&mut self, cx: &Ctx, id: PartitionId) {
-        self.note_write(cx, id);
+    pub(super) fn on_log_start_moved(&mut self, cx: &Ctx, id: PartitionId) {
+        self.record_write(cx, id);
         self.touch_readers(id);
-        self.tell_log_start(cx, id);
+        self.notify_log_start(cx, id);
     }
 }

@@ -5,46 +5,46 @@
 //!
 //! Not here: the followers' throttle, `follower.replication.throttled.rate`, which would have no further effect.
 
-use super::Replicas;
-use super::timers::Timer;
+use super::ReplicaManager;
+use super::timers::ReplicaTimer;
 use crate::engine::io::Ctx;
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, PartitionId};
 
 /// When the broker may send to throttled replicas again.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Throttle {
+pub(super) struct ReplicationThrottle {
     free_at: Instant,
 }
 
-impl Throttle {
+impl ReplicationThrottle {
     fn charge(&mut self, now: Instant, bytes: usize, rate: u64) {
         let takes_ms = (bytes as u64).saturating_mul(1_000) / rate.max(1);
         self.free_at = self.free_at.max(now).plus_millis(takes_ms);
     }
 }
 
-impl Replicas {
+impl ReplicaManager {
     /// The limit for a partition's records to a follower, in bytes per second; `None` for no limit.
     pub(super) fn throttled_rate(&self, id: PartitionId, follower: BrokerId) -> Option<u64> {
         let replica = self.partitions.get(&id)?;
         let throttle = replica.config.leader_throttle.as_ref()?;
-        let is_meant = throttle.partitions.as_ref().is_none_or(|meant| meant.contains(&id.partition));
+        let is_throttled = throttle.partitions.as_ref().is_none_or(|throttled| throttled.contains(&id.partition));
         let is_in_sync = replica.as_leader()?.isr.contains(&follower);
-        (is_meant && !is_in_sync).then_some(throttle.rate)
+        (is_throttled && !is_in_sync).then_some(throttle.rate)
     }
 
     /// Whether nothing may be sent to throttled replicas now. If so, the follower is checked again later.
-    pub(super) fn is_used_up(&mut self, cx: &Ctx, follower: BrokerId) -> bool {
-        let is_used_up = self.throttle.free_at > cx.now;
-        if is_used_up {
-            self.timers.set(self.throttle.free_at, Timer::Throttle(follower));
+    pub(super) fn is_quota_exceeded(&mut self, cx: &Ctx, follower: BrokerId) -> bool {
+        let is_quota_exceeded = self.throttle.free_at > cx.now;
+        if is_quota_exceeded {
+            self.timers.set(self.throttle.free_at, ReplicaTimer::Throttle(follower));
         }
-        is_used_up
+        is_quota_exceeded
     }
 
     /// Counts bytes sent to a throttled replica.
-    pub(super) fn charge(&mut self, cx: &Ctx, bytes: usize, rate: u64) {
+    pub(super) fn charge_throttle(&mut self, cx: &Ctx, bytes: usize, rate: u64) {
         self.throttle.charge(cx.now, bytes, rate);
     }
 }
@@ -54,8 +54,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_goes_beyond_the_rate_is_waited_for() {
-        let (mut throttle, at) = (Throttle::default(), Instant::from_millis);
+    fn bytes_above_the_rate_delay_the_next_response() {
+        let (mut throttle, at) = (ReplicationThrottle::default(), Instant::from_millis);
         throttle.charge(at(5_000), 1_000, 1_000);
         assert_eq!(throttle.free_at, at(6_000));
         throttle.charge(at(5_500), 500, 1_000);

@@ -6,9 +6,9 @@ use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::sorted::LargeSet;
 
-/// What is due.
+/// A timer of the replica manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::engine) enum Timer {
+pub(in crate::engine) enum ReplicaTimer {
     /// A parked Produce or DeleteRecords has waited long enough.
     Parked(u64),
     /// A client's parked Fetch has waited long enough.
@@ -45,46 +45,46 @@ pub(in crate::engine) enum Timer {
     Moves,
 }
 
-impl Timer {
+impl ReplicaTimer {
     /// The reason, for people.
-    fn why(self) -> &'static str {
+    fn reason(self) -> &'static str {
         match self {
-            Timer::Parked(_) => "a parked request times out",
-            Timer::ClientFetch(_) => "a consumer's fetch has waited long enough",
-            Timer::PeerFetch(_) => "a follower's fetch has waited long enough",
-            Timer::Throttle(_) => "a throttled follower may have more",
-            Timer::FetchPartition(..) | Timer::Fetcher(_) => "a follower fetches again after an error",
-            Timer::Lag(_) => "a leader looks for followers that lag",
-            Timer::Isr(_) | Timer::AlterPartition => "a leader asks again for a change of its ISR",
-            Timer::Metadata => "more metadata is applied",
-            Timer::Checkpoint => "high watermarks are written down",
-            Timer::LogCheckpoints => "what logs know is written down",
-            Timer::Retention | Timer::OwnRetention => "old records are looked for",
-            Timer::Cleaner => "a log is compacted",
-            Timer::Moves => "a log moves to another directory",
-            Timer::Producers => "forgotten producers are looked for",
+            ReplicaTimer::Parked(_) => "a parked request times out",
+            ReplicaTimer::ClientFetch(_) => "a consumer's fetch has waited long enough",
+            ReplicaTimer::PeerFetch(_) => "a follower's fetch has waited long enough",
+            ReplicaTimer::Throttle(_) => "a throttled follower may have more",
+            ReplicaTimer::FetchPartition(..) | ReplicaTimer::Fetcher(_) => "a follower fetches again after an error",
+            ReplicaTimer::Lag(_) => "a leader looks for followers that lag",
+            ReplicaTimer::Isr(_) | ReplicaTimer::AlterPartition => "a leader asks again for a change of its ISR",
+            ReplicaTimer::Metadata => "more metadata is applied",
+            ReplicaTimer::Checkpoint => "high watermarks are written down",
+            ReplicaTimer::LogCheckpoints => "what logs know is written down",
+            ReplicaTimer::Retention | ReplicaTimer::OwnRetention => "old records are looked for",
+            ReplicaTimer::Cleaner => "a log is compacted",
+            ReplicaTimer::Moves => "a log moves to another directory",
+            ReplicaTimer::Producers => "forgotten producers are looked for",
         }
     }
 }
 
 /// All timers that are set.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct Timers {
-    set: LargeSet<(Instant, Timer)>,
+pub(in crate::engine) struct ReplicaTimers {
+    set: LargeSet<(Instant, ReplicaTimer)>,
 }
 
-impl Timers {
-    pub fn set(&mut self, at: Instant, timer: Timer) {
+impl ReplicaTimers {
+    pub fn set(&mut self, at: Instant, timer: ReplicaTimer) {
         self.set.insert((at, timer));
     }
 
     /// Removes one.
-    pub fn cancel(&mut self, at: Instant, timer: Timer) {
+    pub fn cancel(&mut self, at: Instant, timer: ReplicaTimer) {
         self.set.remove(&(at, timer));
     }
 
     /// The next one that is due.
-    pub fn due(&mut self, now: Instant) -> Option<Timer> {
+    pub fn pop_due(&mut self, now: Instant) -> Option<ReplicaTimer> {
         let &(at, timer) = self.set.first()?;
         if at > now {
             return None;
@@ -95,6 +95,6 @@ impl Timers {
 
     /// When the next one is due.
     pub fn next_wake(&self) -> Option<Wake> {
-        self.set.first().map(|(at, timer)| Wake { at: *at, why: timer.why() })
+        self.set.first().map(|(at, timer)| Wake { at: *at, reason: timer.reason() })
     }
 }

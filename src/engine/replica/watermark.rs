@@ -4,21 +4,21 @@
 //! Invariant: the high watermark never decreases here. Only a truncation below it lowers it (`follower.rs`).
 
 use super::partition::Role;
-use super::timers::Timer;
-use super::{ReplicaEnv, Replicas};
+use super::timers::ReplicaTimer;
+use super::{ReplicaEnv, ReplicaManager};
 use crate::engine::io::Ctx;
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::EventKind;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
 
-impl Replicas {
+impl ReplicaManager {
     /// Computes a leader's high watermark again: after a follower's position, a persisted write, a change of the ISR,
     /// or time.
     pub(in crate::engine) fn raise_high_watermark(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let Role::Leader(leader) = &mut replica.role else { return };
-        let rule = Self::isr_rule(env, &replica.config, cx.now);
+        let rule = Self::isr_context(env, &replica.config, cx.now);
         let (persisted, end) = (replica.log.persisted_end(), replica.log.end_offset());
         let target = leader.high_watermark(persisted, end, &rule);
         let Some(offset) = target.filter(|offset| *offset > replica.high_watermark) else { return };
@@ -26,24 +26,24 @@ impl Replicas {
         leader.stalled_since = (offset < end).then_some(cx.now);
         for (follower, progress) in &leader.followers {
             let Some(peer) = self.peers.get_mut(follower) else { continue };
-            peer.has_news(id);
-            if progress.owes_high_watermark(cx.now, offset) && peer.has_urgent_news(id) {
+            peer.mark_changed(id);
+            if progress.needs_high_watermark(cx.now, offset) && peer.mark_urgent(id) {
                 self.touched_peers.insert(*follower);
             }
         }
         if replica.is_internal {
-            self.coordinator_news.insert(id);
+            self.coordinator_changes.insert(id);
         }
         let leader_epoch = replica.leader_epoch;
         cx.emit(EventKind::HighWatermark { partition: id, leader_epoch, offset });
-        self.high_watermark_moved(cx.now, id);
+        self.on_high_watermark_moved(cx.now, id);
         self.touch_readers(id);
-        self.finish_replicated(cx, env, id);
+        self.complete_replicated_waits(cx, env, id);
     }
 
     /// Answers the requests whose write is now on every in-sync replica, and checks that enough of these are left
     /// (`acks=all`).
-    pub(in crate::engine) fn finish_replicated(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(in crate::engine) fn complete_replicated_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let high_watermark = replica.high_watermark;
@@ -58,7 +58,7 @@ impl Replicas {
     }
 
     /// Answers the requests that wait only for the leader's own disk (`acks=1`).
-    pub(in crate::engine) fn finish_persisted(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(in crate::engine) fn complete_persisted_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let persisted = replica.log.persisted_end();
@@ -71,7 +71,7 @@ impl Replicas {
     }
 
     /// Answers the requests that wait for deletions on all in-sync replicas (DeleteRecords).
-    pub(in crate::engine) fn finish_deleted(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(in crate::engine) fn complete_deletion_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let own_start = replica.log.start_offset();
@@ -89,8 +89,8 @@ impl Replicas {
     }
 
     /// A leader's log has grown from `old_end`: waiting followers get the records.
-    pub(super) fn leader_appended(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId, old_end: i64) {
-        self.note_write(cx, id);
+    pub(super) fn on_leader_appended(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId, old_end: i64) {
+        self.record_write(cx, id);
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let Role::Leader(leader) = &mut replica.role else { return };
         leader.stalled_since.get_or_insert(cx.now);
@@ -98,11 +98,11 @@ impl Replicas {
             let peer = self.peers.get_mut(follower);
             progress.before_append(old_end, peer.as_ref().map(|peer| peer.last_fetch_at));
             let Some(peer) = peer else { continue };
-            let is_worth_an_answer = match cx.has(Mutant::FetchSessionLostUpdate) {
-                true => peer.has_records_now(id),
-                false => peer.has_records(id),
+            let should_respond = match cx.has_mutant(Mutant::FetchSessionLostUpdate) {
+                true => peer.mark_ready_if_parked(id),
+                false => peer.mark_ready(id),
             };
-            if is_worth_an_answer {
+            if should_respond {
                 self.touched_peers.insert(*follower);
             }
         }
@@ -114,11 +114,11 @@ impl Replicas {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let Role::Leader(leader) = &mut replica.role else { return };
-        let rule = Self::isr_rule(env, &replica.config, cx.now);
+        let rule = Self::isr_context(env, &replica.config, cx.now);
         let next = leader.next_lag_check(end, &rule);
         if let Some(at) = next.filter(|at| leader.lag_check_at.is_none_or(|set| *at < set)) {
             leader.lag_check_at = Some(at);
-            self.timers.set(at, Timer::Lag(id));
+            self.timers.set(at, ReplicaTimer::Lag(id));
         }
     }
 }

@@ -4,21 +4,23 @@
 //! Deviation from Kafka: the acknowledgements in a fetch are stored before it returns new records.
 
 use crate::engine::controller::image::BrokerImage;
-use crate::engine::coordinator::Turn;
+use crate::engine::coordinator::CoordinatorContext;
 use crate::engine::io::Ctx;
 use crate::engine::log::AbortedTransaction;
 use crate::engine::mutant::Mutant;
-use crate::engine::replica::{Access, Replicas, leader_hint};
-use crate::engine::share::ShareKey;
-use crate::engine::share::flight::{Given, InLog, Lock, Want};
-use crate::engine::share::leader::{MemberKey, ShareRequest, ShareRequestKind, Shares, Wants};
-use crate::engine::share::partition::Phase;
-use crate::engine::share::settings::{ShareSettings, share_settings};
+use crate::engine::replica::{ReplicaAccess, ReplicaManager, leader_hint};
+use crate::engine::share::SharePartitionKey;
+use crate::engine::share::in_flight::{AcquireRequest, AcquiredRecords, AcquisitionLock, BatchRange};
+use crate::engine::share::leader::{
+    MemberKey, ShareFetchLimits, SharePartitionManager, ShareRequest, ShareRequestKind,
+};
+use crate::engine::share::partition::SharePartitionState;
+use crate::engine::share::settings::{ShareGroupConfig, share_group_config};
 use crate::engine::time::Instant;
 use crate::protocol::batch::Batch;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
-use crate::protocol::later::LOCK_TIMEOUT;
+use crate::protocol::newer_versions::LOCK_TIMEOUT;
 use crate::sorted::SortedMap;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::share_acknowledge_response as acknowledged;
@@ -29,131 +31,135 @@ use std::sync::Arc;
 
 /// The records that a member gets from a partition.
 #[derive(Debug, Clone)]
-pub struct Found {
+pub struct ShareFetchResult {
     id: PartitionId,
     error: ErrorCode,
     records: Bytes,
-    given: Vec<Given>,
+    acquired: Vec<AcquiredRecords>,
 }
 
-/// What a partition has for a member.
-enum Look {
+/// The result of reading a partition for a member.
+enum ReadOutcome {
     /// It cannot be read on this broker.
-    Refused(ErrorCode),
+    Error(ErrorCode),
     /// No records yet.
-    Nothing,
+    Empty,
     /// Batches with records that can be delivered.
-    Batches(Vec<Batch>, Vec<InLog>),
+    Batches(Vec<Batch>, Vec<BatchRange>),
 }
 
-impl Shares {
+impl SharePartitionManager {
     /// Acquires records for a member, if there are enough; `None` if the request has to wait.
-    pub(super) fn fetch(
+    pub(super) fn try_fetch(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
+        context: &mut CoordinatorContext,
         member: &MemberKey,
-        wants: &Wants,
+        limits: &ShareFetchLimits,
         number: u64,
         is_last: bool,
-    ) -> Option<Vec<Found>> {
-        let settings = share_settings(turn.env.image, turn.env.config, &member.0);
-        let order = self.sessions.get_mut(member).map(|session| session.in_turn()).unwrap_or_default();
-        let (mut answers, mut batches, mut bytes) = (Vec::new(), Vec::new(), 0);
+    ) -> Option<Vec<ShareFetchResult>> {
+        let settings = share_group_config(context.env.image, context.env.config, &member.0);
+        let order = self.sessions.get_mut(member).map(|session| session.rotated_partitions()).unwrap_or_default();
+        let (mut results, mut batches, mut bytes) = (Vec::new(), Vec::new(), 0);
         for id in &order {
-            let key = ShareKey::new(&member.0, *id);
-            let left = wants.max_bytes.saturating_sub(bytes);
+            let key = SharePartitionKey::new(&member.0, *id);
+            let left = limits.max_bytes.saturating_sub(bytes);
             if left == 0 && bytes > 0 {
                 break;
             }
-            let look = match self.requests[&number].may_read(turn, *id) {
-                true => self.look(cx, turn, &key, &member.1, left, &settings),
-                false => Look::Refused(ErrorCode::TopicAuthorizationFailed),
+            let outcome = match self.requests[&number].may_read(context, *id) {
+                true => self.read_partition(cx, context, &key, &member.1, left, &settings),
+                false => ReadOutcome::Error(ErrorCode::TopicAuthorizationFailed),
             };
-            match look {
-                Look::Refused(error) => {
-                    answers.push(Found { id: *id, error, records: Bytes::new(), given: Vec::new() });
+            match outcome {
+                ReadOutcome::Error(error) => {
+                    results.push(ShareFetchResult { id: *id, error, records: Bytes::new(), acquired: Vec::new() });
                 }
-                Look::Nothing => {}
-                Look::Batches(found, in_log) => {
+                ReadOutcome::Empty => {}
+                ReadOutcome::Batches(found, ranges) => {
                     bytes += found.iter().map(Batch::size).sum::<usize>();
-                    batches.push((key, found, in_log));
+                    batches.push((key, found, ranges));
                 }
             }
         }
         // A partition without the right stays in the session. If it ended the wait for others, the client would spin.
-        let is_urgent =
-            |found: &Found| found.error != ErrorCode::TopicAuthorizationFailed || answers.len() == order.len();
-        let is_enough = answers.iter().any(is_urgent) || (bytes > 0 && bytes >= wants.min_bytes);
+        let is_urgent = |found: &ShareFetchResult| {
+            found.error != ErrorCode::TopicAuthorizationFailed || results.len() == order.len()
+        };
+        let is_enough = results.iter().any(is_urgent) || (bytes > 0 && bytes >= limits.min_bytes);
         if !is_enough && !is_last {
             for id in order {
-                if let Some(partition) = self.partitions.get_mut(&ShareKey::new(&member.0, id)) {
+                if let Some(partition) = self.partitions.get_mut(&SharePartitionKey::new(&member.0, id)) {
                     partition.waiting.insert(number);
                 }
             }
             return None;
         }
-        let mut left = wants.max_records;
-        for (key, found, in_log) in batches {
+        let mut left = limits.max_records;
+        for (key, found, ranges) in batches {
             if left <= 0 {
                 break;
             }
-            let lock = Lock { member: Arc::clone(&member.1), until: cx.now.plus_millis(settings.lock_ms) };
-            let (most_locks, batch_size) = (settings.most_locks, wants.batch_size);
-            let want = Want { lock, most: left, is_strict: wants.is_strict, most_locks, batch_size };
+            let lock = AcquisitionLock { member: Arc::clone(&member.1), until: cx.now.plus_millis(settings.lock_ms) };
+            let (max_locks, batch_size) = (settings.max_locks, limits.batch_size);
+            let request =
+                AcquireRequest { lock, max_records: left, is_strict: limits.is_strict, max_locks, batch_size };
             let Some(partition) = self.partitions.get_mut(&key) else { continue };
-            let given = partition.flight.acquire(&in_log, &want);
-            left -= given.iter().map(|given| given.last + 1 - given.first).sum::<i64>();
-            self.arm(&key);
-            let records = of_given(&found, &given);
-            turn.replicas.count_bytes_out(records.len());
-            answers.push(Found { id: key.partition, error: ErrorCode::None, records, given });
+            let acquired = partition.in_flight.acquire(&ranges, &request);
+            left -= acquired.iter().map(|acquired| acquired.last + 1 - acquired.first).sum::<i64>();
+            self.arm_lock_timer(&key);
+            let records = acquired_batches(&found, &acquired);
+            context.replicas.count_bytes_out(records.len());
+            results.push(ShareFetchResult { id: key.partition, error: ErrorCode::None, records, acquired });
         }
-        Some(answers)
+        Some(results)
     }
 
-    fn look(
+    fn read_partition(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        key: &ShareKey,
+        context: &mut CoordinatorContext,
+        key: &SharePartitionKey,
         member: &Arc<str>,
         max_bytes: usize,
-        settings: &ShareSettings,
-    ) -> Look {
-        let leader_epoch = match turn.replicas.find(turn.env, key.partition, -1, Access::Leader) {
+        settings: &ShareGroupConfig,
+    ) -> ReadOutcome {
+        let leader_epoch = match context.replicas.find_replica(context.env, key.partition, -1, ReplicaAccess::Leader) {
             Ok(replica) => replica.leader_epoch,
-            Err(error) => return Look::Refused(error),
+            Err(error) => return ReadOutcome::Error(error),
         };
-        let partition = self.partition(turn.replicas, key, leader_epoch);
+        let partition = self.get_or_load(context.replicas, key, leader_epoch);
         partition.members.insert(Arc::clone(member));
         match partition.phase {
-            Phase::Reading | Phase::Begins => return Look::Nothing,
-            Phase::Failed(error) => {
+            SharePartitionState::Loading | SharePartitionState::Initializing => return ReadOutcome::Empty,
+            SharePartitionState::Failed(error) => {
                 self.partitions.remove(key);
-                return Look::Refused(error);
+                return ReadOutcome::Error(error);
             }
-            Phase::Open => {}
+            SharePartitionState::Active => {}
         }
-        let Ok(replica) = turn.replicas.find(turn.env, key.partition, -1, Access::Leader) else { return Look::Nothing };
-        if cx.has(Mutant::ShareLocksIgnored) {
-            partition.flight.expire(Instant(u64::MAX), i16::MAX);
+        let Ok(replica) = context.replicas.find_replica(context.env, key.partition, -1, ReplicaAccess::Leader) else {
+            return ReadOutcome::Empty;
+        };
+        if cx.has_mutant(Mutant::ShareLocksIgnored) {
+            partition.in_flight.expire(Instant(u64::MAX), i16::MAX);
         }
-        let start = partition.flight.start();
-        partition.flight.begin_at(replica.log.start_offset());
+        let start = partition.in_flight.start();
+        partition.in_flight.advance_start(replica.log.start_offset());
         let limit = replica.readable_end(settings.read_committed);
-        let look = loop {
-            let from = partition.flight.next();
-            let is_new = from == partition.flight.end();
-            if from >= limit || (is_new && partition.flight.size() >= settings.most_locks) {
-                break Look::Nothing;
+        let outcome = loop {
+            let from = partition.in_flight.next_available();
+            let is_new = from == partition.in_flight.end();
+            if from >= limit || (is_new && partition.in_flight.unfinished_count() >= settings.max_locks) {
+                break ReadOutcome::Empty;
             }
             let found = match replica.log.read(cx.log(), from, max_bytes, limit) {
                 Ok(found) => found,
-                Err(error) => break Look::Refused(Replicas::storage_failed(cx, &error)),
+                Err(error) => break ReadOutcome::Error(ReplicaManager::on_read_error(cx, &error)),
             };
             let Some(last) = found.last() else {
-                partition.flight.pass(limit);
+                partition.in_flight.skip_to(limit);
                 continue;
             };
             let end = last.header.next_offset();
@@ -161,44 +167,44 @@ impl Shares {
                 true => replica.log.aborted_transactions(from, end),
                 false => Vec::new(),
             };
-            let in_log: Vec<InLog> = found.iter().map(|batch| in_log(batch, &aborted)).collect();
-            if in_log.iter().any(|batch| partition.flight.has_any_of(batch)) {
-                break Look::Batches(found, in_log);
+            let ranges: Vec<BatchRange> = found.iter().map(|batch| to_batch_range(batch, &aborted)).collect();
+            if ranges.iter().any(|batch| partition.in_flight.has_available_in(batch)) {
+                break ReadOutcome::Batches(found, ranges);
             }
-            partition.flight.pass(end);
+            partition.in_flight.skip_to(end);
         };
-        if partition.flight.start() != start {
+        if partition.in_flight.start() != start {
             // The coordinator reports the lag of the group, so it has to get the new start.
             partition.is_dirty = true;
-            self.write(key);
+            self.write_state(key);
         }
-        look
+        outcome
     }
 }
 
 /// A batch as members see it: markers and records of aborted transactions are hidden.
-fn in_log(batch: &Batch, aborted: &[AbortedTransaction]) -> InLog {
+fn to_batch_range(batch: &Batch, aborted: &[AbortedTransaction]) -> BatchRange {
     let header = &batch.header;
     let is_aborted = |of: &AbortedTransaction| {
         of.producer_id == header.producer_id && (of.first_offset..=of.last_offset).contains(&header.base_offset)
     };
     let is_hidden = header.is_control() || (header.is_transactional() && aborted.iter().any(is_aborted));
-    InLog { first: header.base_offset, last: header.last_offset(), is_hidden }
+    BatchRange { first: header.base_offset, last: header.last_offset(), is_hidden }
 }
 
 /// The batches with the records that a member has acquired, one after another.
-fn of_given(batches: &[Batch], given: &[Given]) -> Bytes {
-    let is_given = |batch: &&Batch| {
-        let next = given.partition_point(|given| given.last < batch.header.base_offset);
-        given.get(next).is_some_and(|given| given.first <= batch.header.last_offset())
+fn acquired_batches(batches: &[Batch], acquired: &[AcquiredRecords]) -> Bytes {
+    let is_acquired = |batch: &&Batch| {
+        let next = acquired.partition_point(|acquired| acquired.last < batch.header.base_offset);
+        acquired.get(next).is_some_and(|acquired| acquired.first <= batch.header.last_offset())
     };
     let mut records = BytesMut::new();
-    batches.iter().filter(is_given).for_each(|batch| records.extend_from_slice(&batch.to_bytes()));
+    batches.iter().filter(is_acquired).for_each(|batch| records.extend_from_slice(&batch.to_bytes()));
     records.freeze()
 }
 
 /// The message of an error.
-fn words(error: ErrorCode) -> Option<StrBytes> {
+fn error_message(error: ErrorCode) -> Option<StrBytes> {
     (!error.is_none()).then(|| StrBytes::from_static_str(error.name()))
 }
 
@@ -206,50 +212,58 @@ fn words(error: ErrorCode) -> Option<StrBytes> {
 type Leaders = SortedMap<PartitionId, (BrokerId, i32)>;
 
 /// The leaders of the partitions whose requests failed because they have moved.
-fn leaders(turn: &Turn, errors: impl Iterator<Item = (PartitionId, ErrorCode)>) -> Leaders {
+fn current_leaders(context: &CoordinatorContext, errors: impl Iterator<Item = (PartitionId, ErrorCode)>) -> Leaders {
     let moved =
         errors.filter(|(_, error)| matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch));
     moved
-        .filter_map(|(id, _)| leader_hint(turn.env.image, id).and_then(|hint| Some((id, (hint.broker?, hint.epoch)))))
+        .filter_map(|(id, _)| {
+            leader_hint(context.env.image, id).and_then(|hint| Some((id, (hint.broker?, hint.epoch))))
+        })
         .collect()
 }
 
 /// The addresses of leaders.
-fn addresses<'a>(turn: &Turn<'a>, leaders: &Leaders) -> SortedMap<BrokerId, &'a BrokerImage> {
-    leaders.values().filter_map(|(broker, _)| Some((*broker, turn.env.image.brokers.get(broker)?))).collect()
+fn leader_endpoints<'a>(context: &CoordinatorContext<'a>, moved: &Leaders) -> SortedMap<BrokerId, &'a BrokerImage> {
+    moved.values().filter_map(|(broker, _)| Some((*broker, context.env.image.brokers.get(broker)?))).collect()
 }
 
 /// Sends the response to a request.
-pub(super) fn respond(cx: &mut Ctx, turn: &Turn, request: &ShareRequest, found: Vec<Found>, lock_ms: u64) {
+pub(super) fn respond(
+    cx: &mut Ctx,
+    context: &CoordinatorContext,
+    request: &ShareRequest,
+    found: Vec<ShareFetchResult>,
+    lock_ms: u64,
+) {
     let lock_ms = i32::try_from(lock_ms).unwrap_or(i32::MAX);
     match request.kind {
         ShareRequestKind::Acknowledge => {
-            let mut response = acknowledgement(turn, request);
+            let mut response = acknowledge_response(context, request);
             if request.version >= 2 {
                 LOCK_TIMEOUT.set(&mut response.unknown_tagged_fields, i64::from(lock_ms));
             }
             cx.respond(request.token, response);
         }
         ShareRequestKind::Fetch(_) => {
-            let response = records(turn, request, found).with_acquisition_lock_timeout_ms(lock_ms);
+            let response = fetch_response(context, request, found).with_acquisition_lock_timeout_ms(lock_ms);
             cx.respond(request.token, response);
         }
     }
 }
 
-fn acks(request: &ShareRequest) -> impl Iterator<Item = (PartitionId, ErrorCode)> {
+fn ack_results(request: &ShareRequest) -> impl Iterator<Item = (PartitionId, ErrorCode)> {
     request.acks.iter().map(|(id, error)| (*id, error.unwrap_or(ErrorCode::None)))
 }
 
-fn acknowledgement(turn: &Turn, request: &ShareRequest) -> ShareAcknowledgeResponse {
-    let leaders = leaders(turn, acks(request));
+fn acknowledge_response(context: &CoordinatorContext, request: &ShareRequest) -> ShareAcknowledgeResponse {
+    let moved = current_leaders(context, ack_results(request));
     let mut topics: SortedMap<TopicId, Vec<acknowledged::PartitionData>> = SortedMap::new();
-    for (id, error) in acks(request) {
+    for (id, error) in ack_results(request) {
         let mut partition = acknowledged::PartitionData::default()
             .with_partition_index(id.partition)
             .with_error_code(error.code())
-            .with_error_message(words(error));
-        if let Some((leader, epoch)) = leaders.get(&id) {
+            .with_error_message(error_message(error));
+        if let Some((leader, epoch)) = moved.get(&id) {
             partition.current_leader.leader_id = leader.0;
             partition.current_leader.leader_epoch = *epoch;
         }
@@ -267,36 +281,40 @@ fn acknowledgement(turn: &Turn, request: &ShareRequest) -> ShareAcknowledgeRespo
     };
     ShareAcknowledgeResponse::default()
         .with_responses(topics.into_iter().map(topic).collect())
-        .with_node_endpoints(addresses(turn, &leaders).into_iter().map(endpoint).collect())
+        .with_node_endpoints(leader_endpoints(context, &moved).into_iter().map(endpoint).collect())
 }
 
-fn records(turn: &Turn, request: &ShareRequest, found: Vec<Found>) -> ShareFetchResponse {
-    let leaders = leaders(turn, acks(request).chain(found.iter().map(|found| (found.id, found.error))));
+fn fetch_response(
+    context: &CoordinatorContext,
+    request: &ShareRequest,
+    found: Vec<ShareFetchResult>,
+) -> ShareFetchResponse {
+    let moved = current_leaders(context, ack_results(request).chain(found.iter().map(|found| (found.id, found.error))));
     let mut partitions: SortedMap<PartitionId, fetched::PartitionData> = SortedMap::new();
     let blank = |id: PartitionId| {
         fetched::PartitionData::default().with_partition_index(id.partition).with_records(Some(Bytes::new()))
     };
-    for (id, error) in acks(request) {
+    for (id, error) in ack_results(request) {
         let partition = partitions.entry(id).or_insert_with(|| blank(id));
         partition.acknowledge_error_code = error.code();
-        partition.acknowledge_error_message = words(error);
+        partition.acknowledge_error_message = error_message(error);
     }
-    for Found { id, error, records, given } in found {
+    for ShareFetchResult { id, error, records, acquired } in found {
         let partition = partitions.entry(id).or_insert_with(|| blank(id));
         partition.error_code = error.code();
-        partition.error_message = words(error);
+        partition.error_message = error_message(error);
         partition.records = Some(records);
-        let given = given.iter().map(|given| {
+        let acquired = acquired.iter().map(|acquired| {
             fetched::AcquiredRecords::default()
-                .with_first_offset(given.first)
-                .with_last_offset(given.last)
-                .with_delivery_count(given.count)
+                .with_first_offset(acquired.first)
+                .with_last_offset(acquired.last)
+                .with_delivery_count(acquired.delivery_count)
         });
-        partition.acquired_records = given.collect();
+        partition.acquired_records = acquired.collect();
     }
     let mut topics: SortedMap<TopicId, Vec<fetched::PartitionData>> = SortedMap::new();
     for (id, mut partition) in partitions {
-        if let Some((leader, epoch)) = leaders.get(&id) {
+        if let Some((leader, epoch)) = moved.get(&id) {
             partition.current_leader.leader_id = leader.0;
             partition.current_leader.leader_epoch = *epoch;
         }
@@ -314,5 +332,5 @@ fn records(turn: &Turn, request: &ShareRequest, found: Vec<Found>) -> ShareFetch
     };
     ShareFetchResponse::default()
         .with_responses(topics.into_iter().map(topic).collect())
-        .with_node_endpoints(addresses(turn, &leaders).into_iter().map(endpoint).collect())
+        .with_node_endpoints(leader_endpoints(context, &moved).into_iter().map(endpoint).collect())
 }

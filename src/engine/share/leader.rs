@@ -6,27 +6,27 @@
 //! Invariants: a request gets one response, unless its connection has closed. A waiting fetch is checked again when
 //! something changes that it waits for. The client's right to read a topic is checked each time a partition is used.
 
-use crate::engine::access::login::Client;
-use crate::engine::access::rules::Rights;
-use crate::engine::coordinator::{Turn, Wakes};
+use crate::engine::access::login::ClientIdentity;
+use crate::engine::access::rules::Authorizer;
+use crate::engine::coordinator::{CoordinatorContext, TimerQueue};
 use crate::engine::io::{Ctx, RequestToken, Wake};
-use crate::engine::replica::{Access, Replicas};
-use crate::engine::share::ShareKey;
-use crate::engine::share::calls::is_passing;
-use crate::engine::share::flight::{Flight, Said, Terms};
-use crate::engine::share::partition::{AckOrigin, Phase, SharePartition, told};
-use crate::engine::share::session::{BEGINS, ENDS, ShareSession};
-use crate::engine::share::settings::{Reset, ShareSettings, share_settings};
+use crate::engine::replica::{ReplicaAccess, ReplicaManager};
+use crate::engine::share::SharePartitionKey;
+use crate::engine::share::in_flight::{AcknowledgeParams, AcknowledgementBatch, InFlightRecords};
+use crate::engine::share::partition::{AckOrigin, SharePartition, SharePartitionState, to_client_error};
+use crate::engine::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
+use crate::engine::share::settings::{ShareGroupConfig, ShareOffsetReset, share_group_config};
+use crate::engine::share::state_client::is_retriable;
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{ConnectionId, PartitionId};
-use crate::protocol::share_state::{NO_START, ShareStateAsk, ShareStateRequest, ShareStateResponse};
+use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
 use crate::sorted::{LargeMap, LargeSet};
 use std::sync::Arc;
 
 /// What a member requests.
 #[derive(Debug, Clone, Copy)]
-pub struct Wants {
+pub struct ShareFetchLimits {
     /// The response waits for this many bytes.
     pub min_bytes: usize,
     /// The maximum number of bytes; one batch is always allowed.
@@ -41,7 +41,7 @@ pub struct Wants {
 #[derive(Debug, Clone, Copy)]
 pub enum ShareRequestKind {
     /// ShareFetch with its limits; `None` if it requests no records.
-    Fetch(Option<Wants>),
+    Fetch(Option<ShareFetchLimits>),
     /// ShareAcknowledge.
     Acknowledge,
 }
@@ -52,13 +52,13 @@ pub struct ShareRequest {
     pub token: RequestToken,
     pub connection: ConnectionId,
     /// The client, if its access is limited.
-    pub client: Option<Arc<Client>>,
+    pub client: Option<Arc<ClientIdentity>>,
     pub version: i16,
     pub group: Arc<str>,
     pub member: Arc<str>,
     pub kind: ShareRequestKind,
     /// Whether it ends the session.
-    pub ends: bool,
+    pub ends_session: bool,
     /// How long it waits for records.
     pub deadline: Instant,
     /// The acknowledged partitions, each with its result.
@@ -67,153 +67,161 @@ pub struct ShareRequest {
 
 impl ShareRequest {
     /// Whether its client may read a partition now.
-    pub(super) fn may_read(&self, turn: &Turn, id: PartitionId) -> bool {
-        let rights = Rights::of(turn.env.image, turn.env.config, self.client.as_deref());
-        rights.is_none_or(|rights| rights.may_read("", id.topic.0))
+    pub(super) fn may_read(&self, context: &CoordinatorContext, id: PartitionId) -> bool {
+        let rights = Authorizer::for_client(context.env.image, context.env.config, self.client.as_deref());
+        rights.is_none_or(|rights| rights.allows_read("", id.topic.0))
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Timer {
+enum ShareTimer {
     Request(u64),
-    Locks(ShareKey),
+    Locks(SharePartitionKey),
 }
 
-/// See the module.
+/// The share partitions that a broker leads, with the sessions and waiting requests of their members.
 #[derive(Debug, Clone, Default)]
-pub struct Shares {
-    pub(super) partitions: LargeMap<ShareKey, SharePartition>,
+pub struct SharePartitionManager {
+    pub(super) partitions: LargeMap<SharePartitionKey, SharePartition>,
     pub(super) sessions: LargeMap<(Arc<str>, Arc<str>), ShareSession>,
     pub(super) requests: LargeMap<u64, ShareRequest>,
     last_request: u64,
-    timers: Wakes<Timer>,
+    timers: TimerQueue<ShareTimer>,
     touched: LargeSet<u64>,
-    asks: Vec<ShareStateRequest>,
+    state_requests: Vec<ShareStateRequest>,
 }
 
 /// A member: the group and the member id.
 pub type MemberKey = (Arc<str>, Arc<str>);
 
-impl Shares {
+impl SharePartitionManager {
     /// Whether there are no share partitions, sessions or requests.
     pub fn is_idle(&self) -> bool {
         self.partitions.is_empty() && self.sessions.is_empty() && self.requests.is_empty()
     }
 
     /// The number of waiting requests.
-    pub fn parked(&self) -> usize {
+    pub fn parked_count(&self) -> usize {
         self.requests.len()
     }
 
     /// When the next timer expires.
     pub fn next_wake(&self) -> Option<Wake> {
         let (at, timer) = self.timers.first()?;
-        let why = match timer {
-            Timer::Request(_) => "a share fetch has waited long enough",
-            Timer::Locks(_) => "a member loses its records",
+        let reason = match timer {
+            ShareTimer::Request(_) => "a share fetch has waited long enough",
+            ShareTimer::Locks(_) => "a member loses its records",
         };
-        Some(Wake { at: *at, why })
+        Some(Wake { at: *at, reason })
     }
 
     /// Removes and returns the requests for the coordinators of share partitions.
-    pub fn take_asks(&mut self) -> Vec<ShareStateRequest> {
-        std::mem::take(&mut self.asks)
+    pub fn take_state_requests(&mut self) -> Vec<ShareStateRequest> {
+        std::mem::take(&mut self.state_requests)
     }
 
     /// Starts, continues or ends a member's session (`SharePartitionManager.newContext`).
     ///
     /// # Errors
     /// `SHARE_SESSION_NOT_FOUND`, `INVALID_SHARE_SESSION_EPOCH` or `SHARE_SESSION_LIMIT_REACHED`.
-    pub fn session(
+    pub fn open_session(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
+        context: &mut CoordinatorContext,
         key: &MemberKey,
         epoch: i32,
         connection: ConnectionId,
     ) -> Result<&mut ShareSession, ErrorCode> {
         // An earlier fetch of this member that still waits gets the records that are available.
         if let Some(earlier) = self.sessions.get_mut(key).and_then(|session| session.parked.take()) {
-            self.finish(cx, turn, earlier, true);
+            self.try_complete(cx, context, earlier, true);
         }
-        if epoch == BEGINS {
-            let is_full = self.sessions.len() >= turn.env.config.share.max_sessions;
+        if epoch == INITIAL_EPOCH {
+            let is_full = self.sessions.len() >= context.env.config.share.max_sessions;
             if is_full && !self.sessions.contains_key(key) {
                 return Err(ErrorCode::ShareSessionLimitReached);
             }
             self.sessions.insert(key.clone(), ShareSession::new(connection));
         }
         let session = self.sessions.get_mut(key).ok_or(ErrorCode::ShareSessionNotFound)?;
-        if epoch != BEGINS && epoch != ENDS {
-            session.go_on(epoch)?;
+        if epoch != INITIAL_EPOCH && epoch != FINAL_EPOCH {
+            session.advance_epoch(epoch)?;
         }
         Ok(session)
     }
 
     /// Handles a request after the check of its session.
-    pub fn begin(&mut self, cx: &mut Ctx, turn: &mut Turn, request: ShareRequest, said: &[Vec<Said>]) {
+    pub fn handle_request(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        request: ShareRequest,
+        acks: &[Vec<AcknowledgementBatch>],
+    ) {
         self.last_request += 1;
         let number = self.last_request;
-        let settings = share_settings(turn.env.image, turn.env.config, &request.group);
+        let settings = share_group_config(context.env.image, context.env.config, &request.group);
         let (group, member) = (Arc::clone(&request.group), Arc::clone(&request.member));
-        let places: Vec<PartitionId> = request.acks.iter().map(|(id, _)| *id).collect();
+        let ids: Vec<PartitionId> = request.acks.iter().map(|(id, _)| *id).collect();
         let waits = matches!(request.kind, ShareRequestKind::Fetch(Some(_))).then_some(request.deadline);
-        self.timers.set(&Timer::Request(number), waits);
+        self.timers.set(&ShareTimer::Request(number), waits);
         self.requests.insert(number, request);
-        for (at, (id, said)) in places.into_iter().zip(said).enumerate() {
-            let key = ShareKey::new(&group, id);
-            let place = AckOrigin { request: number, at };
-            let result = match self.requests[&number].may_read(turn, id) {
-                true => self.acknowledge(cx, turn, &key, &member, said, place, &settings),
+        for (index, (id, acks)) in ids.into_iter().zip(acks).enumerate() {
+            let key = SharePartitionKey::new(&group, id);
+            let origin = AckOrigin { request: number, index };
+            let result = match self.requests[&number].may_read(context, id) {
+                true => self.acknowledge(cx, context, &key, &member, acks, origin, &settings),
                 false => Some(ErrorCode::TopicAuthorizationFailed),
             };
             if let Some(request) = self.requests.get_mut(&number) {
-                request.acks[at].1 = result;
+                request.acks[index].1 = result;
             }
         }
-        self.finish(cx, turn, number, false);
-        self.settle(cx, turn);
+        self.try_complete(cx, context, number, false);
+        self.complete_touched(cx, context);
     }
 
     /// Handles a member's acknowledgements; `None` while their write is in progress.
     fn acknowledge(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        key: &ShareKey,
+        context: &mut CoordinatorContext,
+        key: &SharePartitionKey,
         member: &str,
-        said: &[Said],
-        place: AckOrigin,
-        settings: &ShareSettings,
+        acks: &[AcknowledgementBatch],
+        origin: AckOrigin,
+        settings: &ShareGroupConfig,
     ) -> Option<ErrorCode> {
-        if let Err(error) = turn.replicas.find(turn.env, key.partition, -1, Access::Leader) {
+        if let Err(error) = context.replicas.find_replica(context.env, key.partition, -1, ReplicaAccess::Leader) {
             return Some(error);
         }
-        let Some(partition) = self.partitions.get_mut(key).filter(|partition| partition.phase == Phase::Open) else {
+        let Some(partition) =
+            self.partitions.get_mut(key).filter(|partition| partition.phase == SharePartitionState::Active)
+        else {
             return Some(ErrorCode::InvalidRecordState);
         };
-        let renewed_until = settings.renews.then(|| cx.now.plus_millis(settings.lock_ms));
-        let terms = Terms { delivery_limit: settings.delivery_limit, renewed_until };
+        let renewed_until = settings.allows_renewal.then(|| cx.now.plus_millis(settings.lock_ms));
+        let params = AcknowledgeParams { delivery_limit: settings.delivery_limit, renewed_until };
         let write = partition.next_write;
-        let result = match partition.flight.acknowledge(member, said, write, terms) {
+        let result = match partition.in_flight.acknowledge(member, acks, write, params) {
             Err(error) => Some(error),
             Ok(false) => Some(ErrorCode::None),
             Ok(true) => {
                 partition.is_dirty = true;
-                partition.acks.push((write, place));
+                partition.acks.push((write, origin));
                 None
             }
         };
-        self.changed(key);
+        self.on_partition_changed(key);
         result
     }
 
     /// After a change of a share partition: stores it, and checks waiting requests again.
-    pub(super) fn changed(&mut self, key: &ShareKey) {
+    pub(super) fn on_partition_changed(&mut self, key: &SharePartitionKey) {
         let Some(partition) = self.partitions.get_mut(key) else { return };
         self.touched.append(&mut partition.waiting);
-        self.write(key);
-        self.arm(key);
+        self.write_state(key);
+        self.arm_lock_timer(key);
         // Its stored state is complete, so the leader can forget it.
         if self.partitions.get(key).is_some_and(SharePartition::is_idle) {
             self.partitions.remove(key);
@@ -221,81 +229,87 @@ impl Shares {
     }
 
     /// Stores the state of a share partition, unless another write is in progress.
-    pub(super) fn write(&mut self, key: &ShareKey) {
-        if let Some(ask) = self.partitions.get_mut(key).and_then(SharePartition::next_ask) {
-            self.asks.push(ShareStateRequest { group: Arc::clone(&key.group), partition: key.partition, ask });
+    pub(super) fn write_state(&mut self, key: &SharePartitionKey) {
+        if let Some(operation) = self.partitions.get_mut(key).and_then(SharePartition::next_write_request) {
+            self.state_requests.push(ShareStateRequest {
+                group: Arc::clone(&key.group),
+                partition: key.partition,
+                op: operation,
+            });
         }
     }
 
     /// A share partition. Requests its stored state if it is unknown.
-    pub(super) fn partition(
+    pub(super) fn get_or_load(
         &mut self,
-        replicas: &mut Replicas,
-        key: &ShareKey,
+        replicas: &mut ReplicaManager,
+        key: &SharePartitionKey,
         leader_epoch: i32,
     ) -> &mut SharePartition {
-        let asks = &mut self.asks;
+        let state_requests = &mut self.state_requests;
         self.partitions.entry(key.clone()).or_insert_with(|| {
             replicas.watch_for_shares(key.partition, true);
             let (group, partition) = (Arc::clone(&key.group), key.partition);
-            asks.push(ShareStateRequest { group, partition, ask: ShareStateAsk::Read { leader_epoch } });
+            state_requests.push(ShareStateRequest { group, partition, op: ShareStateOp::Read { leader_epoch } });
             SharePartition::new(leader_epoch)
         })
     }
 
     /// Checks the requests again that a change may have completed.
-    pub(super) fn settle(&mut self, cx: &mut Ctx, turn: &mut Turn) {
+    pub(super) fn complete_touched(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         while let Some(number) = self.touched.pop_first() {
-            self.finish(cx, turn, number, false);
+            self.try_complete(cx, context, number, false);
         }
     }
 
     /// Answers a request if it has nothing left to wait for.
-    fn finish(&mut self, cx: &mut Ctx, turn: &mut Turn, number: u64, is_given_up: bool) {
+    fn try_complete(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, number: u64, is_forced: bool) {
         let Some(request) = self.requests.get(&number) else { return };
         if request.acks.iter().any(|(_, result)| result.is_none()) {
             return;
         }
         let member = (Arc::clone(&request.group), Arc::clone(&request.member));
-        let is_last = is_given_up || request.deadline <= cx.now;
+        let is_last = is_forced || request.deadline <= cx.now;
         let found = match request.kind {
-            _ if request.ends => {
-                self.end_session(turn, &member);
+            _ if request.ends_session => {
+                self.end_session(context, &member);
                 Vec::new()
             }
-            ShareRequestKind::Fetch(Some(wants)) => match self.fetch(cx, turn, &member, &wants, number, is_last) {
-                Some(found) => found,
-                None => {
-                    if let Some(session) = self.sessions.get_mut(&member) {
-                        session.parked = Some(number);
+            ShareRequestKind::Fetch(Some(limits)) => {
+                match self.try_fetch(cx, context, &member, &limits, number, is_last) {
+                    Some(found) => found,
+                    None => {
+                        if let Some(session) = self.sessions.get_mut(&member) {
+                            session.parked = Some(number);
+                        }
+                        return;
                     }
-                    return;
                 }
-            },
+            }
             ShareRequestKind::Fetch(None) | ShareRequestKind::Acknowledge => Vec::new(),
         };
         let request = self.requests.remove(&number).expect("just seen");
-        self.timers.set(&Timer::Request(number), None);
+        self.timers.set(&ShareTimer::Request(number), None);
         if let Some(session) = self.sessions.get_mut(&member).filter(|session| session.parked == Some(number)) {
             session.parked = None;
         }
-        let lock_ms = share_settings(turn.env.image, turn.env.config, &request.group).lock_ms;
-        super::fetch::respond(cx, turn, &request, found, lock_ms);
+        let lock_ms = share_group_config(context.env.image, context.env.config, &request.group).lock_ms;
+        super::fetch::respond(cx, context, &request, found, lock_ms);
     }
 
     /// Ends a member's session and releases its records.
-    fn end_session(&mut self, turn: &Turn, member: &MemberKey) {
+    fn end_session(&mut self, context: &CoordinatorContext, member: &MemberKey) {
         self.sessions.remove(member);
         let (group, id) = member;
-        let limit = share_settings(turn.env.image, turn.env.config, group).delivery_limit;
-        let reads = |(key, partition): (&ShareKey, &SharePartition)| {
+        let limit = share_group_config(context.env.image, context.env.config, group).delivery_limit;
+        let reads = |(key, partition): (&SharePartitionKey, &SharePartition)| {
             (key.group == *group && partition.members.contains(id)).then(|| key.clone())
         };
         for key in self.partitions.iter().filter_map(reads).collect::<Vec<_>>() {
             let partition = self.partitions.get_mut(&key).expect("just seen");
             partition.members.remove(id);
-            partition.is_dirty |= partition.flight.release(id, limit);
-            self.changed(&key);
+            partition.is_dirty |= partition.in_flight.release(id, limit);
+            self.on_partition_changed(&key);
         }
     }
 
@@ -305,158 +319,177 @@ impl Shares {
     }
 
     /// Ends the sessions and requests of a closed connection.
-    pub fn close(&mut self, cx: &mut Ctx, turn: &mut Turn, connection: ConnectionId) {
-        let gone = self.requests.iter().filter(|(_, request)| request.connection == connection);
-        for number in gone.map(|(number, _)| *number).collect::<Vec<_>>() {
+    pub fn on_connection_closed(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, connection: ConnectionId) {
+        let closed = self.requests.iter().filter(|(_, request)| request.connection == connection);
+        for number in closed.map(|(number, _)| *number).collect::<Vec<_>>() {
             self.requests.remove(&number);
-            self.timers.set(&Timer::Request(number), None);
+            self.timers.set(&ShareTimer::Request(number), None);
         }
-        let gone = self.sessions.iter().filter(|(_, session)| session.connection == connection);
-        for member in gone.map(|(member, _)| member.clone()).collect::<Vec<_>>() {
-            self.end_session(turn, &member);
+        let closed = self.sessions.iter().filter(|(_, session)| session.connection == connection);
+        for member in closed.map(|(member, _)| member.clone()).collect::<Vec<_>>() {
+            self.end_session(context, &member);
         }
-        self.settle(cx, turn);
+        self.complete_touched(cx, context);
     }
 
     /// Handles changes of partitions: new records, or another leader.
-    pub fn on_news(&mut self, cx: &mut Ctx, turn: &mut Turn, news: &LargeSet<PartitionId>) {
-        for id in news {
-            let leader_epoch = turn.replicas.leading(*id).map(|replica| replica.leader_epoch);
-            let first = ShareKey { partition: *id, group: Arc::from("") };
+    pub fn on_partitions_changed(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        changed: &LargeSet<PartitionId>,
+    ) {
+        for id in changed {
+            let leader_epoch = context.replicas.leader_replica(*id).map(|replica| replica.leader_epoch);
+            let first = SharePartitionKey { partition: *id, group: Arc::from("") };
             let known = self.partitions.range_mut(first..).take_while(|(key, _)| key.partition == *id);
-            let (mut gone, mut is_read) = (Vec::new(), false);
+            let (mut lost, mut is_read) = (Vec::new(), false);
             for (key, partition) in known {
                 is_read = true;
                 self.touched.append(&mut partition.waiting);
                 if leader_epoch != Some(partition.leader_epoch) {
-                    gone.push(key.clone());
+                    lost.push(key.clone());
                 }
             }
-            for key in gone {
-                self.give_up(&key, ErrorCode::NotLeaderOrFollower);
+            for key in lost {
+                self.unload_partition(&key, ErrorCode::NotLeaderOrFollower);
             }
             if !is_read {
-                turn.replicas.watch_for_shares(*id, false);
+                context.replicas.watch_for_shares(*id, false);
             }
         }
-        self.settle(cx, turn);
+        self.complete_touched(cx, context);
     }
 
     /// Forgets a share partition, and fails its acknowledgements.
-    fn give_up(&mut self, key: &ShareKey, error: ErrorCode) {
+    fn unload_partition(&mut self, key: &SharePartitionKey, error: ErrorCode) {
         let Some(mut partition) = self.partitions.remove(key) else { return };
-        self.timers.set(&Timer::Locks(key.clone()), None);
+        self.timers.set(&ShareTimer::Locks(key.clone()), None);
         self.touched.append(&mut partition.waiting);
-        self.answer_acks(&partition.take_acks(u64::MAX), error);
+        self.complete_acks(&partition.take_acks(u64::MAX), error);
     }
 
-    fn answer_acks(&mut self, places: &[AckOrigin], error: ErrorCode) {
-        for place in places {
-            if let Some(request) = self.requests.get_mut(&place.request) {
-                request.acks[place.at].1 = Some(error);
-                self.touched.insert(place.request);
+    fn complete_acks(&mut self, origins: &[AckOrigin], error: ErrorCode) {
+        for origin in origins {
+            if let Some(request) = self.requests.get_mut(&origin.request) {
+                request.acks[origin.index].1 = Some(error);
+                self.touched.insert(origin.request);
             }
         }
     }
 
     /// Handles a coordinator's response about a share partition.
-    pub fn on_state(&mut self, cx: &mut Ctx, turn: &mut Turn, asked: &ShareStateRequest, told: &ShareStateResponse) {
-        let key = ShareKey::new(&asked.group, asked.partition);
-        match asked.ask {
-            ShareStateAsk::Read { leader_epoch } => self.on_read(cx, turn, &key, leader_epoch, told),
-            ShareStateAsk::Write { leader_epoch, .. } => self.on_written(&key, leader_epoch, told.error),
-            _ => {}
-        }
-        self.settle(cx, turn);
-    }
-
-    fn on_read(
+    pub fn on_state_response(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        key: &ShareKey,
+        context: &mut CoordinatorContext,
+        request: &ShareStateRequest,
+        response: &ShareStateResponse,
+    ) {
+        let key = SharePartitionKey::new(&request.group, request.partition);
+        match request.op {
+            ShareStateOp::Read { leader_epoch } => self.on_state_read(cx, context, &key, leader_epoch, response),
+            ShareStateOp::Write { leader_epoch, .. } => self.on_state_written(&key, leader_epoch, response.error),
+            _ => {}
+        }
+        self.complete_touched(cx, context);
+    }
+
+    fn on_state_read(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        key: &SharePartitionKey,
         leader_epoch: i32,
         response: &ShareStateResponse,
     ) {
-        let is_meant = |of: &SharePartition| of.phase == Phase::Reading && of.leader_epoch == leader_epoch;
-        if !self.partitions.get(key).is_some_and(is_meant) {
+        let is_expected =
+            |of: &SharePartition| of.phase == SharePartitionState::Loading && of.leader_epoch == leader_epoch;
+        if !self.partitions.get(key).is_some_and(is_expected) {
             return;
         }
-        let opened = match response.error {
-            ErrorCode::None => opened(cx, turn, key, response),
-            error => Err(told(error)),
+        let loaded = match response.error {
+            ErrorCode::None => load_in_flight(cx, context, key, response),
+            error => Err(to_client_error(error)),
         };
         let partition = self.partitions.get_mut(key).expect("just seen");
-        match opened {
-            Ok(flight) => partition.open(response, flight),
-            Err(error) => partition.phase = Phase::Failed(error),
+        match loaded {
+            Ok(in_flight) => partition.open(response, in_flight),
+            Err(error) => partition.phase = SharePartitionState::Failed(error),
         }
-        self.changed(key);
+        self.on_partition_changed(key);
     }
 
-    fn on_written(&mut self, key: &ShareKey, leader_epoch: i32, error: ErrorCode) {
+    fn on_state_written(&mut self, key: &SharePartitionKey, leader_epoch: i32, error: ErrorCode) {
         let Some(partition) = self.partitions.get_mut(key).filter(|of| of.leader_epoch == leader_epoch) else { return };
         let Some(write) = partition.writing.take() else { return };
-        partition.flight.conclude(write, error.is_none());
-        let places = partition.take_acks(write);
-        let may_be_written = is_passing(error);
+        partition.in_flight.on_write_done(write, error.is_none());
+        let origins = partition.take_acks(write);
+        let may_be_written = is_retriable(error);
         let mut is_over = false;
         match (partition.phase, error) {
-            (Phase::Begins, ErrorCode::None) => partition.phase = Phase::Open,
-            (Phase::Begins, error) => partition.phase = Phase::Failed(told(error)),
+            (SharePartitionState::Initializing, ErrorCode::None) => partition.phase = SharePartitionState::Active,
+            (SharePartitionState::Initializing, error) => {
+                partition.phase = SharePartitionState::Failed(to_client_error(error))
+            }
             (_, ErrorCode::None) => {}
             // The next write contains the whole state, whatever the result of this one.
             _ if may_be_written => partition.is_dirty = true,
             _ => is_over = true,
         }
-        self.answer_acks(&places, told(error));
+        self.complete_acks(&origins, to_client_error(error));
         if is_over {
-            self.give_up(key, told(error));
+            self.unload_partition(key, to_client_error(error));
         } else {
-            self.changed(key);
+            self.on_partition_changed(key);
         }
     }
 
     /// Sets the timer of a share partition's locks.
-    pub(super) fn arm(&mut self, key: &ShareKey) {
-        let next = self.partitions.get(key).and_then(|partition| partition.flight.next_expiry());
-        self.timers.set(&Timer::Locks(key.clone()), next);
+    pub(super) fn arm_lock_timer(&mut self, key: &SharePartitionKey) {
+        let next = self.partitions.get(key).and_then(|partition| partition.in_flight.next_expiry());
+        self.timers.set(&ShareTimer::Locks(key.clone()), next);
     }
 
     /// Handles expired timers.
-    pub fn on_wake(&mut self, cx: &mut Ctx, turn: &mut Turn) {
-        while let Some(timer) = self.timers.due(cx.now) {
+    pub fn on_wake(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+        while let Some(timer) = self.timers.first_due(cx.now) {
             self.timers.set(&timer, None);
             match timer {
-                Timer::Request(number) => self.finish(cx, turn, number, false),
-                Timer::Locks(key) => {
-                    let limit = share_settings(turn.env.image, turn.env.config, &key.group).delivery_limit;
+                ShareTimer::Request(number) => self.try_complete(cx, context, number, false),
+                ShareTimer::Locks(key) => {
+                    let limit = share_group_config(context.env.image, context.env.config, &key.group).delivery_limit;
                     let Some(partition) = self.partitions.get_mut(&key) else { continue };
-                    partition.is_dirty |= partition.flight.expire(cx.now, limit);
-                    self.changed(&key);
+                    partition.is_dirty |= partition.in_flight.expire(cx.now, limit);
+                    self.on_partition_changed(&key);
                 }
             }
         }
-        self.settle(cx, turn);
+        self.complete_touched(cx, context);
     }
 }
 
 /// The stored state of a share partition, or the start offset of its group.
-fn opened(cx: &mut Ctx, turn: &Turn, key: &ShareKey, kept: &ShareStateResponse) -> Result<Flight, ErrorCode> {
-    let replica = turn.replicas.find(turn.env, key.partition, -1, Access::Leader)?;
-    if kept.start_offset != NO_START {
-        return Ok(Flight::load(kept.start_offset, &kept.batches, replica.log.end_offset()));
+fn load_in_flight(
+    cx: &mut Ctx,
+    context: &CoordinatorContext,
+    key: &SharePartitionKey,
+    stored: &ShareStateResponse,
+) -> Result<InFlightRecords, ErrorCode> {
+    let replica = context.replicas.find_replica(context.env, key.partition, -1, ReplicaAccess::Leader)?;
+    if stored.start_offset != NO_START_OFFSET {
+        return Ok(InFlightRecords::load(stored.start_offset, &stored.batches, replica.log.end_offset()));
     }
-    let settings = share_settings(turn.env.image, turn.env.config, &key.group);
+    let settings = share_group_config(context.env.image, context.env.config, &key.group);
     let start = match settings.reset {
-        Reset::Earliest => replica.log.start_offset(),
-        Reset::Latest => replica.high_watermark,
-        Reset::Since(ago_ms) => {
+        ShareOffsetReset::Earliest => replica.log.start_offset(),
+        ShareOffsetReset::Latest => replica.high_watermark,
+        ShareOffsetReset::ByDuration(ago_ms) => {
             let since_ms = cx.wall.0.saturating_sub(i64::try_from(ago_ms).unwrap_or(i64::MAX));
             let found = replica.log.offset_for_time(cx.log(), since_ms, replica.high_watermark);
-            let found = found.map_err(|error| Replicas::storage_failed(cx, &error))?;
+            let found = found.map_err(|error| ReplicaManager::on_read_error(cx, &error))?;
             found.map_or(replica.high_watermark, |found| found.offset)
         }
     };
-    Ok(Flight::new(start))
+    Ok(InFlightRecords::new(start))
 }

@@ -2,18 +2,17 @@
 //! given to one of them at a time, and each record is acknowledged on its own. Who is in a group is known in
 //! `group/share/`.
 //!
-//! - [`flight`], [`partition`], [`session`], [`leader`], [`fetch`]: the leader of a partition gives its records out and
+//! - [`in_flight`], [`partition`], [`session`], [`leader`], [`fetch`]: the leader of a partition gives its records out and
 //!   takes acknowledgements.
 //! - [`record`], [`shard`]: the coordinator of a share partition keeps in `__share_group_state` what has become of its
-//!   records. There is one [`shard::Shard`] per partition of that topic, hosted by `engine/coordinator/`.
-//! - [`calls`], [`work`]: leaders, group coordinators and administrators ask these coordinators.
+//!   records. There is one [`shard::ShareCoordinatorShard`] per partition of that topic, hosted by `engine/coordinator/`.
+//! - [`state_client`], [`state_operations`]: leaders, group coordinators and administrators ask these coordinators.
 //!
 //! Invariants: an acknowledgement is answered when its coordinator has it committed. A leader in an older epoch, or one
 //! that knows an older state, cannot write.
 
-pub(in crate::engine) mod calls;
 pub(in crate::engine) mod fetch;
-pub mod flight;
+pub mod in_flight;
 pub(in crate::engine) mod leader;
 pub(in crate::engine) mod partition;
 pub mod record;
@@ -21,7 +20,8 @@ pub(in crate::engine) mod session;
 pub mod settings;
 pub mod shard;
 pub mod snapshot;
-pub(in crate::engine) mod work;
+pub(in crate::engine) mod state_client;
+pub(in crate::engine) mod state_operations;
 
 #[cfg(test)]
 mod tests;
@@ -37,34 +37,34 @@ use uuid::Uuid;
 pub const SHARE_TOPIC: &str = "__share_group_state";
 
 /// All coordinators of share partitions on a broker.
-pub type ShareStates = Coordinators<shard::Shard>;
+pub type ShareCoordinators = Coordinators<shard::ShareCoordinatorShard>;
 
 /// One partition as one group reads it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ShareKey {
+pub struct SharePartitionKey {
     pub partition: PartitionId,
     pub group: Arc<str>,
 }
 
-impl ShareKey {
+impl SharePartitionKey {
     /// A partition as a group reads it.
-    pub fn new(group: &Arc<str>, partition: PartitionId) -> ShareKey {
-        ShareKey { partition, group: Arc::clone(group) }
+    pub fn new(group: &Arc<str>, partition: PartitionId) -> SharePartitionKey {
+        SharePartitionKey { partition, group: Arc::clone(group) }
     }
 
     /// The key for its coordinator (`SharePartitionKey.asCoordinatorKey`).
-    pub fn name(&self) -> String {
+    pub fn coordinator_key(&self) -> String {
         let topic = BASE64_URL_SAFE_NO_PAD.encode(self.partition.topic.0.as_bytes());
         format!("{}:{topic}:{}", self.group, self.partition.partition)
     }
 
     /// Reads such a key. A group's name may contain colons.
-    pub fn by_name(name: &str) -> Option<ShareKey> {
+    pub fn parse(name: &str) -> Option<SharePartitionKey> {
         let (rest, partition) = name.rsplit_once(':')?;
         let (group, topic) = rest.rsplit_once(':')?;
         let topic = Uuid::from_slice(&BASE64_URL_SAFE_NO_PAD.decode(topic).ok()?).ok()?;
         let partition = partition.parse().ok().filter(|number: &i32| *number >= 0)?;
-        let key = ShareKey { partition: PartitionId::new(TopicId(topic), partition), group: Arc::from(group) };
+        let key = SharePartitionKey { partition: PartitionId::new(TopicId(topic), partition), group: Arc::from(group) };
         Some(key).filter(|key| !key.group.is_empty())
     }
 }

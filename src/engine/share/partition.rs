@@ -5,9 +5,9 @@
 //! meanwhile are part of the next one, and repeated or failed writes do no harm. No record is delivered before the
 //! start offset of the group is stored.
 
-use crate::engine::share::flight::Flight;
+use crate::engine::share::in_flight::InFlightRecords;
 use crate::protocol::error::ErrorCode;
-use crate::protocol::share_state::{NO_START, ShareStateAsk, ShareStateResponse};
+use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateResponse};
 use crate::sorted::LargeSet;
 use std::sync::Arc;
 
@@ -16,23 +16,23 @@ use std::sync::Arc;
 pub struct AckOrigin {
     pub request: u64,
     /// The index of the partition in the request.
-    pub at: usize,
+    pub index: usize,
 }
 
 /// The phase of a share partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Phase {
+pub enum SharePartitionState {
     /// Its stored state is being read.
-    Reading,
+    Loading,
     /// The group's start offset is being stored.
-    Begins,
+    Initializing,
     /// Records are delivered.
-    Open,
+    Active,
     /// It cannot be served here. Fetches get the error, and the next one tries again.
     Failed(ErrorCode),
 }
 
-/// See the module.
+/// One share partition in its leader: the states of its records, and the writes that store them.
 #[derive(Debug, Clone)]
 pub struct SharePartition {
     /// The leader epoch of this broker.
@@ -41,9 +41,9 @@ pub struct SharePartition {
     pub state_epoch: i32,
     /// The number of the last write by an earlier leader.
     last_number: i32,
-    pub phase: Phase,
+    pub phase: SharePartitionState,
     /// The states of its records.
-    pub flight: Flight,
+    pub in_flight: InFlightRecords,
     /// The number of the next write.
     pub next_write: u64,
     /// The write in progress.
@@ -65,8 +65,8 @@ impl SharePartition {
             leader_epoch,
             state_epoch: 0,
             last_number: 0,
-            phase: Phase::Reading,
-            flight: Flight::new(0),
+            phase: SharePartitionState::Loading,
+            in_flight: InFlightRecords::new(0),
             next_write: 1,
             writing: None,
             is_dirty: false,
@@ -77,8 +77,11 @@ impl SharePartition {
     }
 
     /// The next write, if there are changes and no write is in progress.
-    pub fn next_ask(&mut self) -> Option<ShareStateAsk> {
-        if !self.is_dirty || self.writing.is_some() || !matches!(self.phase, Phase::Begins | Phase::Open) {
+    pub fn next_write_request(&mut self) -> Option<ShareStateOp> {
+        if !self.is_dirty
+            || self.writing.is_some()
+            || !matches!(self.phase, SharePartitionState::Initializing | SharePartitionState::Active)
+        {
             return None;
         }
         self.is_dirty = false;
@@ -87,36 +90,36 @@ impl SharePartition {
         let number = Some(self.last_number.wrapping_add(own.cast_signed()));
         self.writing = Some(self.next_write);
         self.next_write += 1;
-        let (start_offset, complete_count, batches) = self.flight.kept();
+        let (start_offset, complete_count, batches) = self.in_flight.to_stored();
         let (state_epoch, leader_epoch) = (self.state_epoch, self.leader_epoch);
-        Some(ShareStateAsk::Write { number, state_epoch, leader_epoch, start_offset, complete_count, batches })
+        Some(ShareStateOp::Write { number, state_epoch, leader_epoch, start_offset, complete_count, batches })
     }
 
     /// Removes and returns the acknowledgements that a write contained.
     pub fn take_acks(&mut self, write: u64) -> Vec<AckOrigin> {
-        self.acks.extract_if(.., |(wanted, _)| *wanted <= write).map(|(_, place)| place).collect()
+        self.acks.extract_if(.., |(needed, _)| *needed <= write).map(|(_, origin)| origin).collect()
     }
 
     /// Whether no member reads it and nothing is pending: then its stored state is complete.
     pub fn is_idle(&self) -> bool {
-        self.members.is_empty() && self.writing.is_none() && !self.is_dirty && !self.flight.has_locks()
+        self.members.is_empty() && self.writing.is_none() && !self.is_dirty && !self.in_flight.has_locks()
     }
 
     /// Takes over the stored state. Without a start offset in it, the group's start has to be stored first.
-    pub fn open(&mut self, kept: &ShareStateResponse, flight: Flight) {
-        self.state_epoch = kept.state_epoch;
-        self.last_number = kept.number;
-        self.flight = flight;
-        self.phase = Phase::Open;
-        if kept.start_offset == NO_START {
-            self.phase = Phase::Begins;
+    pub fn open(&mut self, stored: &ShareStateResponse, in_flight: InFlightRecords) {
+        self.state_epoch = stored.state_epoch;
+        self.last_number = stored.number;
+        self.in_flight = in_flight;
+        self.phase = SharePartitionState::Active;
+        if stored.start_offset == NO_START_OFFSET {
+            self.phase = SharePartitionState::Initializing;
             self.is_dirty = true;
         }
     }
 }
 
 /// The error for clients when the coordinator returns an error (`SharePartition.fetchPersisterError`).
-pub fn told(error: ErrorCode) -> ErrorCode {
+pub fn to_client_error(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => ErrorCode::NotLeaderOrFollower,
         // The group does not exist, or no longer.

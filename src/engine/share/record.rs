@@ -4,11 +4,11 @@
 //! Deviation from Kafka: every record is a complete snapshot, and the topic is compacted. Kafka also writes changes
 //! between snapshots, and deletes records before the oldest snapshot that is still needed.
 
-use crate::engine::coordinator::fields::{Malformed, Reader, put_length, put_varint};
-use crate::engine::group::record::put_string;
-use crate::engine::share::ShareKey;
+use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_varint};
+use crate::engine::group::record::put_legacy_string;
+use crate::engine::share::SharePartitionKey;
 use crate::protocol::ids::{PartitionId, TopicId};
-use crate::protocol::share_state::{Delivery, StateBatch};
+use crate::protocol::share_state::{DeliveryState, StateBatch};
 use bytes::{BufMut, Bytes, BytesMut};
 use uuid::Uuid;
 
@@ -40,17 +40,17 @@ pub struct ShareState {
 
 /// A record of the topic. `None` as value is a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareRecord {
+pub struct ShareStateRecord {
     /// The share partition.
-    pub key: ShareKey,
+    pub key: SharePartitionKey,
     pub value: Option<ShareState>,
 }
 
-impl ShareRecord {
+impl ShareStateRecord {
     pub fn key(&self) -> Bytes {
         let mut to = BytesMut::with_capacity(64);
         to.put_i16(SNAPSHOT_KEY);
-        put_string(&mut to, &self.key.group);
+        put_legacy_string(&mut to, &self.key.group);
         to.put_slice(self.key.partition.topic.0.as_bytes());
         to.put_i32(self.key.partition.partition);
         to.freeze()
@@ -90,21 +90,21 @@ impl ShareRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareRecord>, Malformed> {
-        let mut key = Reader::of_key(key);
+    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, MalformedRecordError> {
+        let mut key = FieldReader::for_key(key);
         if key.int16()? != SNAPSHOT_KEY {
             return Ok(None);
         }
         let group = key.string()?;
-        let topic = TopicId(Uuid::from_slice(key.take(16)?).map_err(|_| Malformed)?);
-        let key = ShareKey { partition: PartitionId::new(topic, key.int32()?), group };
+        let topic = TopicId(Uuid::from_slice(key.read_bytes(16)?).map_err(|_| MalformedRecordError)?);
+        let key = SharePartitionKey { partition: PartitionId::new(topic, key.int32()?), group };
         let value = value.map(read_state).transpose()?;
-        Ok(Some(ShareRecord { key, value }))
+        Ok(Some(ShareStateRecord { key, value }))
     }
 }
 
-fn read_state(bytes: &[u8]) -> Result<ShareState, Malformed> {
-    let (_, mut from) = Reader::of_value(bytes, 0)?;
+fn read_state(bytes: &[u8]) -> Result<ShareState, MalformedRecordError> {
+    let (_, mut from) = FieldReader::for_value(bytes, 0)?;
     let mut state = ShareState {
         snapshot_epoch: from.int32()?,
         state_epoch: from.int32()?,
@@ -115,25 +115,25 @@ fn read_state(bytes: &[u8]) -> Result<ShareState, Malformed> {
         written_at_ms: from.int64()?,
         batches: Vec::new(),
     };
-    for _ in 0..from.count()?.ok_or(Malformed)? {
+    for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
         let (first, last) = (from.int64()?, from.int64()?);
-        let state_of = Delivery::from_number(from.int8()?);
+        let state_of = DeliveryState::from_number(from.int8()?);
         state.batches.push(StateBatch { first, last, state: state_of, count: from.int16()? });
-        from.tags()?;
+        from.skip_tagged_fields()?;
     }
-    for (tag, bytes) in from.tagged()? {
+    for (tag, bytes) in from.tagged_fields()? {
         if tag == COMPLETE_COUNT {
-            state.complete_count = Reader::of_flexible(bytes).int32()?;
+            state.complete_count = FieldReader::flexible(bytes).int32()?;
         }
     }
     Ok(state)
 }
 
 /// Merges newer states into older ones: the newest counts. Drops records before the start offset.
-pub fn overlaid(old: &[StateBatch], new: &[StateBatch], start: i64) -> Vec<StateBatch> {
+pub fn merge_state_batches(old: &[StateBatch], new: &[StateBatch], start: i64) -> Vec<StateBatch> {
     let is_in_order = new.windows(2).all(|pair| pair[0].last < pair[1].first);
     if !is_in_order {
-        return new.iter().fold(old.to_vec(), |state, one| overlaid(&state, &[*one], start));
+        return new.iter().fold(old.to_vec(), |state, one| merge_state_batches(&state, &[*one], start));
     }
     let mut all: Vec<StateBatch> = Vec::with_capacity(old.len() + new.len());
     for batch in old {
@@ -171,13 +171,13 @@ mod tests {
     use super::*;
     use std::sync::Arc;
 
-    fn batch(first: i64, last: i64, state: Delivery, count: i16) -> StateBatch {
+    fn batch(first: i64, last: i64, state: DeliveryState, count: i16) -> StateBatch {
         StateBatch { first, last, state, count }
     }
 
     #[test]
     fn a_snapshots_bytes_are_kafkas() {
-        let key = ShareKey::new(&Arc::from("g"), PartitionId::new(TopicId(Uuid::from_u128(7)), 3));
+        let key = SharePartitionKey::new(&Arc::from("g"), PartitionId::new(TopicId(Uuid::from_u128(7)), 3));
         let value = ShareState {
             snapshot_epoch: 1,
             state_epoch: 2,
@@ -186,9 +186,9 @@ mod tests {
             complete_count: 4,
             created_at_ms: 99,
             written_at_ms: 100,
-            batches: vec![batch(11, 14, Delivery::Acknowledged, 1)],
+            batches: vec![batch(11, 14, DeliveryState::Acknowledged, 1)],
         };
-        let record = ShareRecord { key, value: Some(value) };
+        let record = ShareStateRecord { key, value: Some(value) };
         let mut bytes = vec![0, 0, 0, 1, b'g'];
         bytes.extend(7_u128.to_be_bytes());
         bytes.extend([0, 0, 0, 3]);
@@ -199,37 +199,41 @@ mod tests {
         bytes.extend([11_i64, 14].into_iter().flat_map(i64::to_be_bytes));
         bytes.extend([2, 0, 1, 0, 1, 0, 4, 0, 0, 0, 4]);
         assert_eq!(record.value().expect("a value")[..], bytes);
-        assert_eq!(ShareRecord::read(&record.key(), Some(&bytes)), Ok(Some(record.clone())));
+        assert_eq!(ShareStateRecord::read(&record.key(), Some(&bytes)), Ok(Some(record.clone())));
         for cut in 0..bytes.len() {
-            assert_eq!(ShareRecord::read(&record.key(), Some(&bytes[..cut])), Err(Malformed), "cut at {cut}");
+            assert_eq!(
+                ShareStateRecord::read(&record.key(), Some(&bytes[..cut])),
+                Err(MalformedRecordError),
+                "cut at {cut}"
+            );
         }
-        let gone = ShareRecord { value: None, ..record };
-        assert_eq!(ShareRecord::read(&gone.key(), None), Ok(Some(gone)));
-        assert_eq!(ShareRecord::read(&[0, 1], None), Ok(None));
+        let tombstone = ShareStateRecord { value: None, ..record };
+        assert_eq!(ShareStateRecord::read(&tombstone.key(), None), Ok(Some(tombstone)));
+        assert_eq!(ShareStateRecord::read(&[0, 1], None), Ok(None));
     }
 
     #[test]
-    fn what_was_told_last_holds_and_neighbours_become_one() {
-        use Delivery::{Acknowledged, Available};
+    fn newer_states_win_and_adjacent_batches_are_merged() {
+        use DeliveryState::{Acknowledged, Available};
         let old = [batch(0, 9, Available, 1), batch(10, 19, Acknowledged, 1)];
-        let told = overlaid(&old, &[batch(5, 9, Acknowledged, 1)], 2);
-        assert_eq!(told, [batch(2, 4, Available, 1), batch(5, 19, Acknowledged, 1)]);
-        let told = overlaid(&old, &[batch(3, 12, Available, 2)], 0);
-        assert_eq!(told, [batch(0, 2, Available, 1), batch(3, 12, Available, 2), batch(13, 19, Acknowledged, 1)]);
+        let merged = merge_state_batches(&old, &[batch(5, 9, Acknowledged, 1)], 2);
+        assert_eq!(merged, [batch(2, 4, Available, 1), batch(5, 19, Acknowledged, 1)]);
+        let merged = merge_state_batches(&old, &[batch(3, 12, Available, 2)], 0);
+        assert_eq!(merged, [batch(0, 2, Available, 1), batch(3, 12, Available, 2), batch(13, 19, Acknowledged, 1)]);
         // The same offsets twice in one request.
         let twice = [batch(0, 19, Available, 2), batch(4, 5, Acknowledged, 2)];
-        let told = overlaid(&old, &twice, 4);
-        assert_eq!(told, [batch(4, 5, Acknowledged, 2), batch(6, 19, Available, 2)]);
+        let merged = merge_state_batches(&old, &twice, 4);
+        assert_eq!(merged, [batch(4, 5, Acknowledged, 2), batch(6, 19, Available, 2)]);
     }
 
     #[test]
     fn a_coordinators_key_is_kafkas() {
         let topic = TopicId(Uuid::from_u128(0x0102_0304_0506_0708_090A_0B0C_0D0E_0F10));
-        let key = ShareKey::new(&Arc::from("a:b"), PartitionId::new(topic, 12));
-        assert_eq!(key.name(), "a:b:AQIDBAUGBwgJCgsMDQ4PEA:12");
-        assert_eq!(ShareKey::by_name(&key.name()), Some(key));
+        let key = SharePartitionKey::new(&Arc::from("a:b"), PartitionId::new(topic, 12));
+        assert_eq!(key.coordinator_key(), "a:b:AQIDBAUGBwgJCgsMDQ4PEA:12");
+        assert_eq!(SharePartitionKey::parse(&key.coordinator_key()), Some(key));
         for wrong in ["g", "g:1", "g:AQID:1", ":AQIDBAUGBwgJCgsMDQ4PEA:1", "g:AQIDBAUGBwgJCgsMDQ4PEA:-1"] {
-            assert_eq!(ShareKey::by_name(wrong), None, "{wrong}");
+            assert_eq!(SharePartitionKey::parse(wrong), None, "{wrong}");
         }
     }
 }

@@ -6,18 +6,18 @@ use crate::protocol::ids::{ConnectionId, PartitionId};
 use crate::sorted::SortedSet;
 
 /// The epoch that starts a session.
-pub const BEGINS: i32 = 0;
+pub const INITIAL_EPOCH: i32 = 0;
 /// The epoch that ends a session.
-pub const ENDS: i32 = -1;
+pub const FINAL_EPOCH: i32 = -1;
 
-/// See the module.
+/// The partitions that a member of a share group reads from this broker, and the epoch of its next request.
 #[derive(Debug, Clone)]
 pub struct ShareSession {
     /// The connection that it began on. Some clients acknowledge on another one, and close that when it is idle.
     pub connection: ConnectionId,
     next_epoch: i32,
     partitions: SortedSet<PartitionId>,
-    next_turn: usize,
+    rotation: usize,
     /// The fetch that waits.
     pub parked: Option<u64>,
 }
@@ -25,14 +25,14 @@ pub struct ShareSession {
 impl ShareSession {
     /// A session that has just started.
     pub fn new(connection: ConnectionId) -> ShareSession {
-        ShareSession { connection, next_epoch: 1, partitions: SortedSet::new(), next_turn: 0, parked: None }
+        ShareSession { connection, next_epoch: 1, partitions: SortedSet::new(), rotation: 0, parked: None }
     }
 
     /// Continues the session with its next request.
     ///
     /// # Errors
     /// `INVALID_SHARE_SESSION_EPOCH` if the epoch is not the next one.
-    pub fn go_on(&mut self, epoch: i32) -> Result<(), ErrorCode> {
+    pub fn advance_epoch(&mut self, epoch: i32) -> Result<(), ErrorCode> {
         if epoch != self.next_epoch {
             return Err(ErrorCode::InvalidShareSessionEpoch);
         }
@@ -51,12 +51,12 @@ impl ShareSession {
     }
 
     /// All partitions, with another one first each time.
-    pub fn in_turn(&mut self) -> Vec<PartitionId> {
+    pub fn rotated_partitions(&mut self) -> Vec<PartitionId> {
         let mut order: Vec<PartitionId> = self.partitions.iter().copied().collect();
         if !order.is_empty() {
-            self.next_turn %= order.len();
-            order.rotate_left(self.next_turn);
-            self.next_turn += 1;
+            self.rotation %= order.len();
+            order.rotate_left(self.rotation);
+            self.rotation += 1;
         }
         order
     }

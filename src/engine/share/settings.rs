@@ -5,49 +5,49 @@ use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::ConfigResource;
 
 /// The interval between a member's heartbeats, in milliseconds.
-pub const HEARTBEAT: &str = "share.heartbeat.interval.ms";
+pub const HEARTBEAT_INTERVAL_CONFIG: &str = "share.heartbeat.interval.ms";
 /// After how long a silent member is out, in milliseconds.
-pub const SESSION: &str = "share.session.timeout.ms";
+pub const SESSION_TIMEOUT_CONFIG: &str = "share.session.timeout.ms";
 /// For how long a member has a record, in milliseconds.
-pub const LOCK: &str = "share.record.lock.duration.ms";
+pub const LOCK_DURATION_CONFIG: &str = "share.record.lock.duration.ms";
 /// How often a record is delivered at most.
-pub const DELIVERIES: &str = "share.delivery.count.limit";
-/// How many records of a partition may be under way.
-pub const LOCKS: &str = "share.partition.max.record.locks";
+pub const DELIVERY_LIMIT_CONFIG: &str = "share.delivery.count.limit";
+/// The maximum number of records of a partition in flight.
+pub const MAX_LOCKS_CONFIG: &str = "share.partition.max.record.locks";
 /// The start position of a group.
-pub const RESET: &str = "share.auto.offset.reset";
+pub const OFFSET_RESET_CONFIG: &str = "share.auto.offset.reset";
 /// Which records of transactions it reads.
-pub const ISOLATION: &str = "share.isolation.level";
+pub const ISOLATION_LEVEL_CONFIG: &str = "share.isolation.level";
 /// Whether members may renew their locks.
-pub const RENEWS: &str = "share.renew.acknowledge.enable";
+pub const RENEW_ENABLE_CONFIG: &str = "share.renew.acknowledge.enable";
 
 /// The start position in a partition that the group has never read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reset {
+pub enum ShareOffsetReset {
     /// With the first record.
     Earliest,
     /// After the last record.
     Latest,
     /// At the records of the last milliseconds.
-    Since(u64),
+    ByDuration(u64),
 }
 
-impl Reset {
+impl ShareOffsetReset {
     /// Reads a value: `earliest`, `latest` or `by_duration:PnDTnHnMn.nS`.
-    pub fn read(value: &str) -> Option<Reset> {
+    pub fn parse(value: &str) -> Option<ShareOffsetReset> {
         let value = value.trim();
         if value.eq_ignore_ascii_case("earliest") {
-            return Some(Reset::Earliest);
+            return Some(ShareOffsetReset::Earliest);
         }
         if value.eq_ignore_ascii_case("latest") {
-            return Some(Reset::Latest);
+            return Some(ShareOffsetReset::Latest);
         }
-        duration_ms(value.strip_prefix("by_duration:")?).map(Reset::Since)
+        parse_duration_ms(value.strip_prefix("by_duration:")?).map(ShareOffsetReset::ByDuration)
     }
 }
 
 /// A duration of ISO 8601, as Java reads it, in milliseconds.
-fn duration_ms(text: &str) -> Option<u64> {
+fn parse_duration_ms(text: &str) -> Option<u64> {
     let text = text.to_ascii_uppercase();
     let (days, times) = text.strip_prefix('P')?.split_once('T').unwrap_or((&text[1..], ""));
     let (mut total, mut is_any) = (0_u64, false);
@@ -56,9 +56,9 @@ fn duration_ms(text: &str) -> Option<u64> {
     {
         for (unit, unit_ms) in units {
             let Some((number, after)) = rest.split_once(*unit) else { continue };
-            let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-            let whole: u64 = whole.parse().ok()?;
-            total = total.checked_add(whole.checked_mul(*unit_ms)?)?;
+            let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
+            let integer: u64 = integer.parse().ok()?;
+            total = total.checked_add(integer.checked_mul(*unit_ms)?)?;
             if !fraction.is_empty() {
                 if *unit != 'S' || !fraction.bytes().all(|digit| digit.is_ascii_digit()) {
                     return None;
@@ -74,9 +74,9 @@ fn duration_ms(text: &str) -> Option<u64> {
     is_any.then_some(total)
 }
 
-/// See the module.
+/// The effective configuration of a share group: its own values, else those of the brokers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ShareSettings {
+pub struct ShareGroupConfig {
     /// The interval between a member's heartbeats, in milliseconds.
     pub heartbeat_interval_ms: u64,
     /// After how long a silent member is out, in milliseconds.
@@ -85,30 +85,31 @@ pub struct ShareSettings {
     pub lock_ms: u64,
     /// How often a record is delivered at most.
     pub delivery_limit: i16,
-    /// How many records of a partition may be under way.
-    pub most_locks: i64,
+    /// The maximum number of records of a partition in flight.
+    pub max_locks: i64,
     /// The start position of the group.
-    pub reset: Reset,
+    pub reset: ShareOffsetReset,
     /// Whether it only reads committed records.
     pub read_committed: bool,
     /// Whether members may renew their locks.
-    pub renews: bool,
+    pub allows_renewal: bool,
 }
 
 /// The settings of a group, whether or not it exists.
-pub fn share_settings(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> ShareSettings {
+pub fn share_group_config(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> ShareGroupConfig {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let text = |name: &str| own.and_then(|own| own.get(name)).map(|value| value.trim());
     let number = |name: &str, default: u64| text(name).and_then(|value| value.parse().ok()).unwrap_or(default);
-    ShareSettings {
-        heartbeat_interval_ms: number(HEARTBEAT, cluster.share.heartbeat_interval_ms),
-        session_timeout_ms: number(SESSION, cluster.share.session_timeout_ms),
-        lock_ms: number(LOCK, cluster.share.record_lock_ms),
-        delivery_limit: i16::try_from(number(DELIVERIES, cluster.share.delivery_count_limit)).unwrap_or(i16::MAX),
-        most_locks: i64::try_from(number(LOCKS, cluster.share.max_record_locks)).unwrap_or(i64::MAX),
-        reset: text(RESET).and_then(Reset::read).unwrap_or(Reset::Latest),
-        read_committed: text(ISOLATION) == Some("read_committed"),
-        renews: text(RENEWS).is_none_or(|value| !value.eq_ignore_ascii_case("false")),
+    ShareGroupConfig {
+        heartbeat_interval_ms: number(HEARTBEAT_INTERVAL_CONFIG, cluster.share.heartbeat_interval_ms),
+        session_timeout_ms: number(SESSION_TIMEOUT_CONFIG, cluster.share.session_timeout_ms),
+        lock_ms: number(LOCK_DURATION_CONFIG, cluster.share.record_lock_ms),
+        delivery_limit: i16::try_from(number(DELIVERY_LIMIT_CONFIG, cluster.share.delivery_count_limit))
+            .unwrap_or(i16::MAX),
+        max_locks: i64::try_from(number(MAX_LOCKS_CONFIG, cluster.share.max_record_locks)).unwrap_or(i64::MAX),
+        reset: text(OFFSET_RESET_CONFIG).and_then(ShareOffsetReset::parse).unwrap_or(ShareOffsetReset::Latest),
+        read_committed: text(ISOLATION_LEVEL_CONFIG) == Some("read_committed"),
+        allows_renewal: text(RENEW_ENABLE_CONFIG).is_none_or(|value| !value.eq_ignore_ascii_case("false")),
     }
 }
 
@@ -117,21 +118,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reset_is_a_word_or_a_duration() {
+    fn an_offset_reset_is_a_keyword_or_a_duration() {
         let day_and_more = 86_400_000 + 2 * 3_600_000 + 3 * 60_000 + 4_500;
         for (text, reset) in [
-            ("earliest", Some(Reset::Earliest)),
-            (" latest ", Some(Reset::Latest)),
-            ("by_duration:P1DT2H3M4.5S", Some(Reset::Since(day_and_more))),
-            ("by_duration:PT10M", Some(Reset::Since(600_000))),
-            ("by_duration:P2D", Some(Reset::Since(172_800_000))),
+            ("earliest", Some(ShareOffsetReset::Earliest)),
+            (" latest ", Some(ShareOffsetReset::Latest)),
+            ("by_duration:P1DT2H3M4.5S", Some(ShareOffsetReset::ByDuration(day_and_more))),
+            ("by_duration:PT10M", Some(ShareOffsetReset::ByDuration(600_000))),
+            ("by_duration:P2D", Some(ShareOffsetReset::ByDuration(172_800_000))),
             ("by_duration:P", None),
             ("by_duration:-PT1S", None),
             ("by_duration:PT1", None),
             ("by_duration:PT1.5H", None),
             ("none", None),
         ] {
-            assert_eq!(Reset::read(text), reset, "{text}");
+            assert_eq!(ShareOffsetReset::parse(text), reset, "{text}");
         }
     }
 }

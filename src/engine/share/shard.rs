@@ -5,141 +5,150 @@
 //! committed, including the writes of an earlier coordinator. The epochs of a share partition only rise. A partition
 //! has no state unless the metadata of its coordinator had the partition when the state began.
 
-use crate::engine::coordinator::answer::write_error;
-use crate::engine::coordinator::{Coordinator, Led, Turn};
+use crate::engine::coordinator::deferred_response::map_write_error;
+use crate::engine::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition};
 use crate::engine::io::Ctx;
 use crate::engine::mutant::Mutant;
-use crate::engine::share::record::{ShareRecord, ShareState, overlaid};
-use crate::engine::share::{SHARE_TOPIC, ShareKey, ShareStates};
+use crate::engine::share::record::{ShareState, ShareStateRecord, merge_state_batches};
+use crate::engine::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
 use crate::engine::time::Instant;
 use crate::protocol::batch::Batch;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::protocol::records::{self, BatchBuilder};
-use crate::protocol::share_state::{NO_START, ShareStateAsk, ShareStateRequest, ShareStateResponse};
+use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
 use crate::sorted::LargeMap;
 
 /// The source of a request to a coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StateAsker {
+pub enum StateRequester {
     /// Another broker, with the number of its message.
     Peer(BrokerId, u64),
     /// This broker, with the number of its call.
-    Own(u64),
+    Local(u64),
 }
 
 /// A response with its receiver.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Told {
-    pub asker: StateAsker,
+pub struct AddressedResponse {
+    pub requester: StateRequester,
     pub response: ShareStateResponse,
 }
 
 /// State that the share coordinators on a broker share: responses that are ready.
 #[derive(Debug, Clone, Default)]
-pub struct ShareAnswers {
+pub struct ShareStateResponses {
     /// The responses.
-    pub told: Vec<Told>,
+    pub ready: Vec<AddressedResponse>,
 }
 
-/// See the module.
+/// The share coordinator of one partition of `__share_group_state`, with the stored states of its share partitions.
 #[derive(Debug, Clone)]
-pub struct Shard {
-    led: Led<Told>,
-    states: LargeMap<ShareKey, ShareState>,
+pub struct ShareCoordinatorShard {
+    partition: CoordinatorPartition<AddressedResponse>,
+    states: LargeMap<SharePartitionKey, ShareState>,
     /// The high watermark that commits all writes.
     end: i64,
-    told: Vec<Told>,
+    ready: Vec<AddressedResponse>,
 }
 
-impl ShareStates {
-    /// Handles a request about a share partition. [`ShareAnswers`] gets the response, at once or after the commit.
-    pub(in crate::engine) fn ask(
+impl ShareCoordinators {
+    /// Handles a request about a share partition. [`ShareStateResponses`] gets the response, at once or after the commit.
+    pub(in crate::engine) fn operation(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        asker: StateAsker,
+        context: &mut CoordinatorContext,
+        requester: StateRequester,
         request: &ShareStateRequest,
     ) {
-        let key = ShareKey::new(&request.group, request.partition);
-        let asked = self.with_shard(cx, turn, &key.name(), |shard, cx, turn, _| {
-            shard.answer(cx, turn, asker, &key, request);
+        let key = SharePartitionKey::new(&request.group, request.partition);
+        let handled = self.with_shard(cx, context, &key.coordinator_key(), |shard, cx, context, _| {
+            shard.handle_request(cx, context, requester, &key, request);
         });
-        if let Err(error) = asked {
-            self.common.told.push(Told { asker, response: ShareStateResponse::plain(request.api_name(), error) });
+        if let Err(error) = handled {
+            self.shared.ready.push(AddressedResponse {
+                requester,
+                response: ShareStateResponse::from_error(request.api_name(), error),
+            });
         }
     }
 }
 
-impl Shard {
+impl ShareCoordinatorShard {
     pub fn id(&self) -> PartitionId {
-        self.led.id()
+        self.partition.id()
     }
 
     /// The stored states, by share partition.
-    pub fn states(&self) -> &LargeMap<ShareKey, ShareState> {
+    pub fn states(&self) -> &LargeMap<SharePartitionKey, ShareState> {
         &self.states
     }
 
-    fn answer(
+    fn handle_request(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
-        asker: StateAsker,
-        key: &ShareKey,
+        context: &mut CoordinatorContext,
+        requester: StateRequester,
+        key: &SharePartitionKey,
         request: &ShareStateRequest,
     ) {
         let api_name = request.api_name();
-        let refused = |error| Told { asker, response: ShareStateResponse::plain(api_name, error) };
+        let error_response =
+            |error| AddressedResponse { requester, response: ShareStateResponse::from_error(api_name, error) };
         // The sender may know a new topic before this broker, which would remove its state as that of a deleted topic.
-        let begins = matches!(request.ask, ShareStateAsk::Initialize { .. });
-        if begins && turn.env.image.partition(key.partition).is_none() {
-            return self.told.push(refused(ErrorCode::UnknownTopicOrPartition));
+        let begins = matches!(request.op, ShareStateOp::Initialize { .. });
+        if begins && context.env.image.partition(key.partition).is_none() {
+            return self.ready.push(error_response(ErrorCode::UnknownTopicOrPartition));
         }
-        let decided = match decide(self.states.get(key), &request.ask, cx.wall.0) {
+        let decided = match next_state(self.states.get(key), &request.op, cx.wall.0) {
             Ok(decided) => decided,
-            Err(error) => return self.told.push(refused(error)),
+            Err(error) => return self.ready.push(error_response(error)),
         };
         if let Some(value) = decided
-            && let Err(error) = self.write(cx, turn, vec![ShareRecord { key: key.clone(), value }])
+            && let Err(error) = self.write(cx, context, vec![ShareStateRecord { key: key.clone(), value }])
         {
-            return self.told.push(refused(write_error(error)));
+            return self.ready.push(error_response(map_write_error(error)));
         }
-        let mut response = ShareStateResponse::plain(api_name, ErrorCode::None);
+        let mut response = ShareStateResponse::from_error(api_name, ErrorCode::None);
         if let Some(state) = self.states.get(key) {
             response.state_epoch = state.state_epoch;
             response.number = state.snapshot_epoch;
             response.leader_epoch = state.leader_epoch;
             response.start_offset = state.start_offset;
             response.complete_count = state.complete_count;
-            if matches!(request.ask, ShareStateAsk::Read { .. }) {
+            if matches!(request.op, ShareStateOp::Read { .. }) {
                 response.batches.clone_from(&state.batches);
             }
         }
-        let told = Told { asker, response };
-        let high_watermark = turn.replicas.coordinated(self.id()).map_or(0, |log| log.high_watermark);
-        if high_watermark >= self.end || cx.has(Mutant::ShareStateAnsweredAtOnce) {
-            self.told.push(told);
+        let addressed = AddressedResponse { requester, response };
+        let high_watermark = context.replicas.leader_log_info(self.id()).map_or(0, |log| log.high_watermark);
+        if high_watermark >= self.end || cx.has_mutant(Mutant::ShareStateAnsweredAtOnce) {
+            self.ready.push(addressed);
         } else {
-            let deadline = cx.now.plus_millis(turn.env.config.offsets_commit_timeout_ms);
-            self.led.wait(self.end, deadline, told);
+            let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
+            self.partition.await_commit(self.end, deadline, addressed);
         }
     }
 
     /// Appends states or tombstones, and applies them.
-    fn write(&mut self, cx: &mut Ctx, turn: &mut Turn, written: Vec<ShareRecord>) -> Result<(), ErrorCode> {
+    fn write(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        written: Vec<ShareStateRecord>,
+    ) -> Result<(), ErrorCode> {
         let mut builder = BatchBuilder::new();
         for record in &written {
             builder.push(cx.wall.0, Some(&record.key()), record.value().as_deref(), &[]);
         }
         let batch = builder.build().map_err(|_| ErrorCode::UnknownServerError)?;
-        self.end = self.led.append(cx, turn, vec![batch])?;
+        self.end = self.partition.append(cx, context, vec![batch])?;
         written.into_iter().for_each(|record| self.apply(record));
         Ok(())
     }
 
     /// Applies a record. Only this changes a state: in an active coordinator, while one loads, and after a failover.
-    fn apply(&mut self, record: ShareRecord) {
+    fn apply(&mut self, record: ShareStateRecord) {
         match record.value {
             Some(state) => self.states.insert(record.key, state),
             None => self.states.remove(&record.key),
@@ -147,21 +156,25 @@ impl Shard {
     }
 
     /// Removes the states of deleted topics.
-    pub(in crate::engine) fn forget_topics(&mut self, cx: &mut Ctx, turn: &mut Turn) {
-        let is_gone = |key: &&ShareKey| !turn.env.image.topics.contains_key(&key.partition.topic);
-        let gone: Vec<ShareRecord> =
-            self.states.keys().filter(is_gone).map(|key| ShareRecord { key: key.clone(), value: None }).collect();
-        if !gone.is_empty() {
+    pub(in crate::engine) fn remove_deleted_topics(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+        let is_deleted = |key: &&SharePartitionKey| !context.env.image.topics.contains_key(&key.partition.topic);
+        let tombstones: Vec<ShareStateRecord> = self
+            .states
+            .keys()
+            .filter(is_deleted)
+            .map(|key| ShareStateRecord { key: key.clone(), value: None })
+            .collect();
+        if !tombstones.is_empty() {
             // If this write fails, the next coordinator repeats it when it becomes active.
-            let _ = self.write(cx, turn, gone);
+            let _ = self.write(cx, context, tombstones);
         }
     }
 }
 
 /// The change that a request makes: `None`, a new state, or a tombstone.
-fn decide(
+fn next_state(
     before: Option<&ShareState>,
-    ask: &ShareStateAsk,
+    operation: &ShareStateOp,
     wall_ms: i64,
 ) -> Result<Option<Option<ShareState>>, ErrorCode> {
     let next = |before: &ShareState| ShareState {
@@ -169,8 +182,8 @@ fn decide(
         written_at_ms: wall_ms,
         ..before.clone()
     };
-    match *ask {
-        ShareStateAsk::Initialize { state_epoch, start_offset } => match before {
+    match *operation {
+        ShareStateOp::Initialize { state_epoch, start_offset } => match before {
             Some(before) if state_epoch < before.state_epoch => Err(ErrorCode::FencedStateEpoch),
             // A repeated request does not reset the state.
             Some(before) if state_epoch == before.state_epoch => Ok(None),
@@ -185,7 +198,7 @@ fn decide(
                 batches: Vec::new(),
             }))),
         },
-        ShareStateAsk::Read { leader_epoch } => {
+        ShareStateOp::Read { leader_epoch } => {
             let before = before.ok_or(ErrorCode::InvalidRequest)?;
             if leader_epoch < before.leader_epoch {
                 return Err(ErrorCode::FencedLeaderEpoch);
@@ -193,7 +206,7 @@ fn decide(
             let is_new = leader_epoch > before.leader_epoch;
             Ok(is_new.then(|| Some(ShareState { leader_epoch, ..next(before) })))
         }
-        ShareStateAsk::Write { number, state_epoch, leader_epoch, start_offset, complete_count, ref batches } => {
+        ShareStateOp::Write { number, state_epoch, leader_epoch, start_offset, complete_count, ref batches } => {
             let before = before.ok_or(ErrorCode::InvalidRequest)?;
             if leader_epoch >= 0 && leader_epoch < before.leader_epoch {
                 return Err(ErrorCode::FencedLeaderEpoch);
@@ -209,38 +222,42 @@ fn decide(
             if number.wrapping_sub(before.snapshot_epoch) <= 0 {
                 return Ok(None);
             }
-            let start_offset = if start_offset == NO_START { before.start_offset } else { start_offset };
+            let start_offset = if start_offset == NO_START_OFFSET { before.start_offset } else { start_offset };
             Ok(Some(Some(ShareState {
                 snapshot_epoch: number,
                 leader_epoch: leader_epoch.max(before.leader_epoch),
                 start_offset,
                 complete_count,
-                batches: overlaid(&before.batches, batches, start_offset),
+                batches: merge_state_batches(&before.batches, batches, start_offset),
                 ..next(before)
             })))
         }
-        ShareStateAsk::Delete => Ok(before.map(|_| None)),
-        ShareStateAsk::Summary => Ok(None),
+        ShareStateOp::Delete => Ok(before.map(|_| None)),
+        ShareStateOp::Summary => Ok(None),
     }
 }
 
-impl Coordinator for Shard {
+impl Coordinator for ShareCoordinatorShard {
     const TOPIC: &'static str = SHARE_TOPIC;
-    const LOADS: &'static str = "a share coordinator loads";
-    const WRITE_TIMES_OUT: &'static str = "the write of a share partition's state times out";
-    type After = Told;
-    type Common = ShareAnswers;
+    const LOADING_REASON: &'static str = "a share coordinator loads";
+    const WRITE_TIMEOUT_REASON: &'static str = "the write of a share partition's state times out";
+    type FollowUp = AddressedResponse;
+    type Shared = ShareStateResponses;
 
-    fn new(_cx: &Ctx, _turn: &Turn, led: Led<Told>) -> Shard {
-        Shard { led, states: LargeMap::new(), end: 0, told: Vec::new() }
+    fn new(
+        _cx: &Ctx,
+        _context: &CoordinatorContext,
+        partition: CoordinatorPartition<AddressedResponse>,
+    ) -> ShareCoordinatorShard {
+        ShareCoordinatorShard { partition, states: LargeMap::new(), end: 0, ready: Vec::new() }
     }
 
-    fn led(&self) -> &Led<Told> {
-        &self.led
+    fn partition(&self) -> &CoordinatorPartition<AddressedResponse> {
+        &self.partition
     }
 
-    fn led_mut(&mut self) -> &mut Led<Told> {
-        &mut self.led
+    fn partition_mut(&mut self) -> &mut CoordinatorPartition<AddressedResponse> {
+        &mut self.partition
     }
 
     fn replay(&mut self, batch: &Batch) {
@@ -252,24 +269,30 @@ impl Coordinator for Shard {
         for record in found.map_while(Result::ok) {
             let Some(key) = record.key else { continue };
             // Skips records that cannot be read: no share partition here could use them.
-            if let Ok(Some(read)) = ShareRecord::read(&key, record.value.as_deref()) {
+            if let Ok(Some(read)) = ShareStateRecord::read(&key, record.value.as_deref()) {
                 self.apply(read);
             }
         }
     }
 
-    fn activate(&mut self, cx: &mut Ctx, turn: &mut Turn) {
-        self.forget_topics(cx, turn);
+    fn activate(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+        self.remove_deleted_topics(cx, context);
     }
 
     fn commit(&mut self, _cx: &mut Ctx, _high_watermark: i64) {}
 
-    fn conclude(&mut self, _cx: &mut Ctx, _turn: &mut Turn, after: Told, result: Result<(), ErrorCode>) {
-        self.told.push(match result {
+    fn on_write_complete(
+        &mut self,
+        _cx: &mut Ctx,
+        _context: &mut CoordinatorContext,
+        after: AddressedResponse,
+        result: Result<(), ErrorCode>,
+    ) {
+        self.ready.push(match result {
             Ok(()) => after,
-            Err(error) => Told {
-                response: ShareStateResponse::plain(after.response.api_name, write_error(error)),
-                asker: after.asker,
+            Err(error) => AddressedResponse {
+                response: ShareStateResponse::from_error(after.response.api_name, map_write_error(error)),
+                requester: after.requester,
             },
         });
     }
@@ -278,17 +301,17 @@ impl Coordinator for Shard {
         None
     }
 
-    fn on_due(&mut self, _cx: &mut Ctx, _turn: &mut Turn) {}
+    fn on_due(&mut self, _cx: &mut Ctx, _context: &mut CoordinatorContext) {}
 
-    fn settle(&mut self, _cx: &mut Ctx, _turn: &mut Turn, common: &mut ShareAnswers) {
-        common.told.append(&mut self.told);
+    fn flush(&mut self, _cx: &mut Ctx, _context: &mut CoordinatorContext, common: &mut ShareStateResponses) {
+        common.ready.append(&mut self.ready);
     }
 
-    fn unload(mut self, _cx: &mut Ctx, common: &mut ShareAnswers) {
-        common.told.append(&mut self.told);
-        for Told { asker, response } in self.led.take_waiting() {
-            let response = ShareStateResponse::plain(response.api_name, ErrorCode::NotCoordinator);
-            common.told.push(Told { asker, response });
+    fn unload(mut self, _cx: &mut Ctx, common: &mut ShareStateResponses) {
+        common.ready.append(&mut self.ready);
+        for AddressedResponse { requester, response } in self.partition.take_waiting() {
+            let response = ShareStateResponse::from_error(response.api_name, ErrorCode::NotCoordinator);
+            common.ready.push(AddressedResponse { requester, response });
         }
     }
 }

@@ -2,17 +2,17 @@
 
 use crate::engine::config::ClusterConfig;
 use crate::engine::controller::image::MetadataImage;
-use crate::engine::share::flight::RecordState;
-use crate::engine::share::leader::Shares;
-use crate::engine::share::partition::Phase;
-use crate::engine::share::settings::share_settings;
+use crate::engine::share::in_flight::RecordState;
+use crate::engine::share::leader::SharePartitionManager;
+use crate::engine::share::partition::SharePartitionState;
+use crate::engine::share::settings::share_group_config;
 use crate::engine::time::Instant;
 use crate::protocol::ids::PartitionId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// The maximum number of ranges that are shown for a share partition.
-const MOST_STRETCHES: usize = 200;
+const RANGES_MAX: usize = 200;
 
 /// The state of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub enum ShareRecordState {
 
 /// Adjacent records with the same state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ShareStretch {
+pub struct ShareRecordRange {
     /// The first offset.
     pub first: i64,
     pub last: i64,
@@ -62,28 +62,29 @@ pub struct SharePartitionSnapshot {
     #[serde(default)]
     pub delivery_limit: i16,
     /// The states of the records between, in order; only the first ranges if there are very many.
-    pub stretches: Vec<ShareStretch>,
+    #[serde(rename = "stretches")]
+    pub ranges: Vec<ShareRecordRange>,
 }
 
-impl Shares {
+impl SharePartitionManager {
     /// The share partitions that this broker leads and that members read.
     pub fn snapshot(&self, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<SharePartitionSnapshot> {
-        let open = self.partitions.iter().filter(|(_, partition)| partition.phase == Phase::Open);
+        let open = self.partitions.iter().filter(|(_, partition)| partition.phase == SharePartitionState::Active);
         open.map(|(key, partition)| {
-            let stretch = |(first, of): (i64, &crate::engine::share::flight::Stretch)| {
+            let to_range = |(first, of): (i64, &crate::engine::share::in_flight::OffsetRange)| {
                 let (state, lock) = match &of.state {
                     RecordState::Available => (ShareRecordState::Available, None),
-                    RecordState::Acquired(lock) | RecordState::Ending { lock, .. } => {
+                    RecordState::Acquired(lock) | RecordState::Acknowledging { lock, .. } => {
                         (ShareRecordState::Acquired, Some(lock))
                     }
                     RecordState::Acknowledged => (ShareRecordState::Acknowledged, None),
                     RecordState::Archived => (ShareRecordState::Archived, None),
                 };
-                ShareStretch {
+                ShareRecordRange {
                     first,
                     last: of.last,
                     state,
-                    deliveries: of.count,
+                    deliveries: of.delivery_count,
                     member: lock.map(|lock| Arc::clone(&lock.member)),
                     until: lock.map(|lock| lock.until),
                 }
@@ -91,12 +92,12 @@ impl Shares {
             SharePartitionSnapshot {
                 group: Arc::clone(&key.group),
                 partition: key.partition,
-                start: partition.flight.start(),
-                end: partition.flight.end(),
-                acknowledged: partition.flight.finished().acknowledged,
-                archived: partition.flight.finished().archived,
-                delivery_limit: share_settings(image, cluster, &key.group).delivery_limit,
-                stretches: partition.flight.stretches().take(MOST_STRETCHES).map(stretch).collect(),
+                start: partition.in_flight.start(),
+                end: partition.in_flight.end(),
+                acknowledged: partition.in_flight.finished().acknowledged,
+                archived: partition.in_flight.finished().archived,
+                delivery_limit: share_group_config(image, cluster, &key.group).delivery_limit,
+                ranges: partition.in_flight.ranges().take(RANGES_MAX).map(to_range).collect(),
             }
         })
         .collect()

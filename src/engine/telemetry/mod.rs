@@ -9,7 +9,7 @@
 
 pub mod subscriptions;
 
-use crate::engine::api::{BrokerApi, Caller};
+use crate::engine::api::{BrokerApi, RequestContext};
 use crate::engine::broker::Broker;
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::io::Ctx;
@@ -17,7 +17,7 @@ use crate::engine::time::Instant;
 use crate::protocol::compression::Compression;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::ConnectionId;
-use crate::protocol::telemetry::Measured;
+use crate::protocol::telemetry::ClientMetrics;
 use crate::sorted::LargeMap;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -26,7 +26,7 @@ use kafka_protocol::messages::{
     PushTelemetryResponse,
 };
 use kafka_protocol::protocol::StrBytes;
-use subscriptions::Asked;
+use subscriptions::RequestedMetrics;
 use uuid::Uuid;
 
 /// The maximum number of known clients (`CACHE_MAX_SIZE`). The least recently active ones are dropped first.
@@ -46,53 +46,53 @@ pub fn software_of(request: &ApiVersionsRequest) -> Option<(&str, &str)> {
 
 /// The subscription of a client, and its last requests.
 #[derive(Debug, Clone)]
-struct Instance {
+struct ClientInstance {
     connection: ConnectionId,
-    asked: Asked,
+    metrics: RequestedMetrics,
     subscription_id: i32,
-    got_at: Option<Instant>,
+    subscribed_at: Option<Instant>,
     pushed_at: Option<Instant>,
     /// The client needs new subscriptions, and may request them at once.
-    may_ask_again: bool,
+    may_resubscribe: bool,
     /// The client has sent its last push.
-    has_ended: bool,
+    is_terminated: bool,
 }
 
-impl Instance {
-    fn heard_at(&self) -> Option<Instant> {
-        self.got_at.max(self.pushed_at)
+impl ClientInstance {
+    fn last_request_at(&self) -> Option<Instant> {
+        self.subscribed_at.max(self.pushed_at)
     }
 
     fn is_due(&self, now: Instant, since: Option<Instant>) -> bool {
-        since.is_none_or(|since| since.plus_millis(self.asked.interval_ms) <= now)
+        since.is_none_or(|since| since.plus_millis(self.metrics.interval_ms) <= now)
     }
 }
 
-/// See the module.
+/// The clients that push metrics to this broker, with their subscriptions (KIP-714).
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct Telemetry {
-    instances: LargeMap<Uuid, Instance>,
+pub(in crate::engine) struct ClientMetricsManager {
+    instances: LargeMap<Uuid, ClientInstance>,
     /// The name and version of clients' software, by connection.
     software: LargeMap<ConnectionId, (String, String)>,
 }
 
-impl Telemetry {
-    /// Notes the software of a client from its ApiVersions request.
-    pub fn introduced(&mut self, connection: ConnectionId, request: &ApiVersionsRequest) {
+impl ClientMetricsManager {
+    /// Records the software of a client from its ApiVersions request.
+    pub fn on_api_versions(&mut self, connection: ConnectionId, request: &ApiVersionsRequest) {
         if let Some((name, version)) = software_of(request) {
             self.software.insert(connection, (name.to_owned(), version.to_owned()));
         }
     }
 
     /// Forgets a closed connection.
-    pub fn closed(&mut self, connection: ConnectionId) {
+    pub fn on_connection_closed(&mut self, connection: ConnectionId) {
         self.software.remove(&connection);
         self.instances.retain(|_, instance| instance.connection != connection);
     }
 
     /// The state of a client with the current subscriptions.
-    fn instance(&mut self, image: &MetadataImage, id: Uuid, caller: &Caller) -> &mut Instance {
-        let asked = Asked::of(image, |attribute| match attribute {
+    fn instance(&mut self, image: &MetadataImage, id: Uuid, caller: &RequestContext) -> &mut ClientInstance {
+        let metrics = RequestedMetrics::for_client(image, |attribute| match attribute {
             "client_id" => caller.header.client_id.clone(),
             "client_instance_id" => Some(BASE64_URL_SAFE_NO_PAD.encode(id)),
             "client_software_name" => self.software.get(&caller.connection).map(|(name, _)| name.clone()),
@@ -101,52 +101,53 @@ impl Telemetry {
             _ => None,
         });
         if self.instances.len() >= INSTANCES_MAX && !self.instances.contains_key(&id) {
-            let oldest = self.instances.iter().min_by_key(|(_, instance)| instance.heard_at()).map(|(id, _)| *id);
+            let oldest =
+                self.instances.iter().min_by_key(|(_, instance)| instance.last_request_at()).map(|(id, _)| *id);
             if let Some(oldest) = oldest {
                 self.instances.remove(&oldest);
             }
         }
-        let fresh = |asked: Asked| Instance {
+        let fresh = |metrics: RequestedMetrics| ClientInstance {
             connection: caller.connection,
-            subscription_id: subscription_id(&asked, id),
-            asked,
-            got_at: None,
+            subscription_id: subscription_id(&metrics, id),
+            metrics,
+            subscribed_at: None,
             pushed_at: None,
-            may_ask_again: false,
-            has_ended: false,
+            may_resubscribe: false,
+            is_terminated: false,
         };
-        let instance = self.instances.entry(id).or_insert_with(|| fresh(asked.clone()));
-        if instance.asked != asked {
-            *instance = fresh(asked);
+        let instance = self.instances.entry(id).or_insert_with(|| fresh(metrics.clone()));
+        if instance.metrics != metrics {
+            *instance = fresh(metrics);
         }
         instance
     }
 
-    fn subscribe(
+    fn get_subscriptions(
         &mut self,
         cx: &mut Ctx,
         image: &MetadataImage,
         max_bytes: i32,
-        caller: &Caller,
+        caller: &RequestContext,
         request: &GetTelemetrySubscriptionsRequest,
     ) -> GetTelemetrySubscriptionsResponse {
         let given = request.client_instance_id;
         let id = if given.is_nil() { cx.rng.uuid() } else { given };
         let instance = self.instance(image, id, caller);
         let response = GetTelemetrySubscriptionsResponse::default();
-        if !instance.may_ask_again && !instance.is_due(cx.now, instance.heard_at()) {
+        if !instance.may_resubscribe && !instance.is_due(cx.now, instance.last_request_at()) {
             return response.with_error_code(ErrorCode::ThrottlingQuotaExceeded.code());
         }
-        (instance.got_at, instance.may_ask_again) = (Some(cx.now), false);
-        let metrics = instance.asked.metrics.iter().map(|name| StrBytes::from_string(name.clone()));
+        (instance.subscribed_at, instance.may_resubscribe) = (Some(cx.now), false);
+        let names = instance.metrics.metrics.iter().map(|name| StrBytes::from_string(name.clone()));
         response
             .with_client_instance_id(id)
             .with_subscription_id(instance.subscription_id)
             .with_accepted_compression_types(CODECS.map(|codec| codec.number() as i8).into())
-            .with_push_interval_ms(i32::try_from(instance.asked.interval_ms).unwrap_or(i32::MAX))
+            .with_push_interval_ms(i32::try_from(instance.metrics.interval_ms).unwrap_or(i32::MAX))
             .with_telemetry_max_bytes(max_bytes)
             .with_delta_temporality(true)
-            .with_requested_metrics(metrics.collect())
+            .with_requested_metrics(names.collect())
     }
 
     fn push(
@@ -154,7 +155,7 @@ impl Telemetry {
         now: Instant,
         image: &MetadataImage,
         max_bytes: i32,
-        caller: &Caller,
+        caller: &RequestContext,
         request: &PushTelemetryRequest,
     ) -> ErrorCode {
         // Ids that Kafka reserves (`Uuid.RESERVED`).
@@ -162,48 +163,48 @@ impl Telemetry {
             return ErrorCode::InvalidRequest;
         }
         let instance = self.instance(image, request.client_instance_id, caller);
-        if std::mem::replace(&mut instance.has_ended, request.terminating) {
-            instance.has_ended = true;
+        if std::mem::replace(&mut instance.is_terminated, request.terminating) {
+            instance.is_terminated = true;
             return ErrorCode::InvalidRequest;
         }
         // The first push after a subscription can come at any time.
-        let is_first = instance.got_at > instance.pushed_at;
+        let is_first = instance.subscribed_at > instance.pushed_at;
         if !is_first && !instance.is_due(now, instance.pushed_at) && !request.terminating {
             return ErrorCode::ThrottlingQuotaExceeded;
         }
         instance.pushed_at = Some(now);
         let codec = Compression::from_number(request.compression_type.into());
-        let refusal = match codec {
+        let error = match codec {
             _ if request.subscription_id != instance.subscription_id => ErrorCode::UnknownSubscriptionId,
             None => ErrorCode::UnsupportedCompressionType,
             Some(_) if request.metrics.len() > usize::try_from(max_bytes).unwrap_or(0) => ErrorCode::TelemetryTooLarge,
-            Some(codec) => match Measured::read(codec, &request.metrics) {
+            Some(codec) => match ClientMetrics::decode(codec, &request.metrics) {
                 Ok(_) => ErrorCode::None,
                 Err(_) => ErrorCode::InvalidRecord,
             },
         };
-        instance.may_ask_again =
-            matches!(refusal, ErrorCode::UnknownSubscriptionId | ErrorCode::UnsupportedCompressionType);
-        refusal
+        instance.may_resubscribe =
+            matches!(error, ErrorCode::UnknownSubscriptionId | ErrorCode::UnsupportedCompressionType);
+        error
     }
 }
 
 /// An id that differs between sets of subscriptions and between clients.
-fn subscription_id(asked: &Asked, id: Uuid) -> i32 {
-    let words = format!("{:?} {} {id}", asked.metrics, asked.interval_ms);
-    crc32c::crc32c(words.as_bytes()).cast_signed()
+fn subscription_id(metrics: &RequestedMetrics, id: Uuid) -> i32 {
+    let text = format!("{:?} {} {id}", metrics.metrics, metrics.interval_ms);
+    crc32c::crc32c(text.as_bytes()).cast_signed()
 }
 
 impl BrokerApi for GetTelemetrySubscriptionsRequest {
-    fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self) {
+    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let max_bytes = broker.config.cluster.clients.telemetry_max_bytes;
-        let response = broker.telemetry.subscribe(cx, &broker.image, max_bytes, &caller, &request);
+        let response = broker.telemetry.get_subscriptions(cx, &broker.image, max_bytes, &caller, &request);
         cx.respond(caller.token, response);
     }
 }
 
 impl BrokerApi for PushTelemetryRequest {
-    fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self) {
+    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let max_bytes = broker.config.cluster.clients.telemetry_max_bytes;
         let error = broker.telemetry.push(cx.now, &broker.image, max_bytes, &caller, &request);
         cx.respond(caller.token, PushTelemetryResponse::default().with_error_code(error.code()));

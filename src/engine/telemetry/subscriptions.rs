@@ -1,10 +1,10 @@
 //! Subscriptions of client metrics: the configurations of CLIENT_METRICS resources (`ClientMetricsConfigs`), and their
 //! meaning for a client.
 //!
-//! The subscription [`OWN`] always exists, and requests the metrics that the console shows. Its settings can be changed
+//! The subscription [`BUILT_IN_SUBSCRIPTION`] always exists, and requests the metrics that the console shows. Its settings can be changed
 //! like any others; with an empty list of `metrics` it requests nothing.
 
-use crate::engine::controller::config_table::{self, Scope, list};
+use crate::engine::controller::config_table::{self, ConfigScope, split_list};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::ConfigResource;
 use crate::engine::pattern;
@@ -12,11 +12,11 @@ use crate::protocol::telemetry;
 use crate::sorted::{SortedMap, SortedSet};
 
 /// The subscription that is there from the start.
-pub const OWN: &str = "kafkarium";
+pub const BUILT_IN_SUBSCRIPTION: &str = "kafkarium";
 /// How often clients push for it, in milliseconds.
-const OWN_INTERVAL_MS: u64 = 10_000;
+const BUILT_IN_INTERVAL_MS: u64 = 10_000;
 /// Requests all metrics (`ALL_SUBSCRIBED_METRICS_CONFIG`).
-const ALL: &str = "*";
+const ALL_METRICS: &str = "*";
 /// The attributes that a pattern can match.
 const ATTRIBUTES: [&str; 6] = [
     "client_id",
@@ -31,9 +31,12 @@ const ATTRIBUTES: [&str; 6] = [
 pub fn value(image: &MetadataImage, subscription: &str, key: &str) -> String {
     let own = image.config(&ConfigResource::ClientMetrics(subscription.to_owned()), key);
     let built_in = || match key {
-        "metrics" if subscription == OWN => telemetry::names().collect::<Vec<_>>().join(","),
-        "interval.ms" if subscription == OWN => OWN_INTERVAL_MS.to_string(),
-        _ => config_table::find(Scope::ClientMetrics, key).and_then(|def| def.default).unwrap_or_default().to_owned(),
+        "metrics" if subscription == BUILT_IN_SUBSCRIPTION => telemetry::metric_names().collect::<Vec<_>>().join(","),
+        "interval.ms" if subscription == BUILT_IN_SUBSCRIPTION => BUILT_IN_INTERVAL_MS.to_string(),
+        _ => config_table::find(ConfigScope::ClientMetrics, key)
+            .and_then(|def| def.default)
+            .unwrap_or_default()
+            .to_owned(),
     };
     own.map_or_else(built_in, str::to_owned)
 }
@@ -44,28 +47,28 @@ pub fn names(image: &MetadataImage) -> SortedSet<String> {
         ConfigResource::ClientMetrics(name) => Some(name.clone()),
         _ => None,
     });
-    set.chain([OWN.to_owned()]).collect()
+    set.chain([BUILT_IN_SUBSCRIPTION.to_owned()]).collect()
 }
 
 /// Whether a subscription may have these settings.
 ///
 /// # Errors
 /// Why not, in Kafka's words.
-pub fn check(values: &SortedMap<String, String>) -> Result<(), String> {
+pub fn validate(values: &SortedMap<String, String>) -> Result<(), String> {
     for (name, value) in values {
-        let Some(def) = config_table::find(Scope::ClientMetrics, name) else {
+        let Some(def) = config_table::find(ConfigScope::ClientMetrics, name) else {
             return Err(format!("Unknown client metrics configuration: {name}"));
         };
         def.validate(value)?;
         if name == "match" {
-            list(value).try_for_each(|part| patterned(part).map(drop))?;
+            split_list(value).try_for_each(|part| parse_match(part).map(drop))?;
         }
     }
     Ok(())
 }
 
 /// The attribute and the expression of a part of `match`.
-fn patterned(part: &str) -> Result<(&str, regex_lite::Regex), String> {
+fn parse_match(part: &str) -> Result<(&str, regex_lite::Regex), String> {
     let illegal = || format!("Illegal client matching pattern: {part}");
     let (attribute, expression) = part.split_once('=').ok_or_else(illegal)?;
     if !ATTRIBUTES.contains(&attribute.trim()) || expression.contains('=') {
@@ -76,34 +79,35 @@ fn patterned(part: &str) -> Result<(&str, regex_lite::Regex), String> {
 
 /// The metrics that a client has to push.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Asked {
+pub(super) struct RequestedMetrics {
     /// Names of metrics, or prefixes of them.
     pub metrics: SortedSet<String>,
     /// How often it pushes them.
     pub interval_ms: u64,
 }
 
-impl Asked {
+impl RequestedMetrics {
     /// Combines all subscriptions that match a client. `attribute` returns the client's attributes.
-    pub fn of(image: &MetadataImage, attribute: impl Fn(&str) -> Option<String>) -> Asked {
-        let default = config_table::find(Scope::ClientMetrics, "interval.ms").and_then(|def| def.default?.parse().ok());
-        let mut asked = Asked { metrics: SortedSet::new(), interval_ms: default.unwrap_or(300_000) };
+    pub fn for_client(image: &MetadataImage, attribute: impl Fn(&str) -> Option<String>) -> RequestedMetrics {
+        let default =
+            config_table::find(ConfigScope::ClientMetrics, "interval.ms").and_then(|def| def.default?.parse().ok());
+        let mut requested = RequestedMetrics { metrics: SortedSet::new(), interval_ms: default.unwrap_or(300_000) };
         for name in names(image) {
             let matches = value(image, &name, "match");
-            let is_meant = list(&matches).all(|part| {
-                let Ok((wanted, expression)) = patterned(part) else { return false };
-                attribute(wanted).is_some_and(|value| expression.is_match(&value))
+            let is_match = split_list(&matches).all(|part| {
+                let Ok((key, expression)) = parse_match(part) else { return false };
+                attribute(key).is_some_and(|value| expression.is_match(&value))
             });
             let metrics = value(image, &name, "metrics");
-            if is_meant && list(&metrics).next().is_some() {
-                asked.metrics.extend(list(&metrics).map(str::to_owned));
-                let interval_ms = value(image, &name, "interval.ms").trim().parse().unwrap_or(asked.interval_ms);
-                asked.interval_ms = asked.interval_ms.min(interval_ms);
+            if is_match && split_list(&metrics).next().is_some() {
+                requested.metrics.extend(split_list(&metrics).map(str::to_owned));
+                let interval_ms = value(image, &name, "interval.ms").trim().parse().unwrap_or(requested.interval_ms);
+                requested.interval_ms = requested.interval_ms.min(interval_ms);
             }
         }
-        if asked.metrics.contains(ALL) {
-            asked.metrics = SortedSet::from([ALL.to_owned()]);
+        if requested.metrics.contains(ALL_METRICS) {
+            requested.metrics = SortedSet::from([ALL_METRICS.to_owned()]);
         }
-        asked
+        requested
     }
 }

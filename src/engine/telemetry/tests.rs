@@ -1,7 +1,7 @@
 //! Tests when clients may push their metrics, and which pushes are refused.
 
 use crate::engine::group::tests::{Cluster, text};
-use crate::engine::telemetry::subscriptions::OWN;
+use crate::engine::telemetry::subscriptions::BUILT_IN_SUBSCRIPTION;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use bytes::Bytes;
@@ -11,15 +11,15 @@ use uuid::Uuid;
 
 impl Cluster {
     fn subscriptions(&mut self, id: Uuid) -> m::GetTelemetrySubscriptionsResponse {
-        let ask = m::GetTelemetrySubscriptionsRequest::default().with_client_instance_id(id);
-        match self.ask(0, Request::GetTelemetrySubscriptions(ask)) {
+        let request = m::GetTelemetrySubscriptionsRequest::default().with_client_instance_id(id);
+        match self.request(0, Request::GetTelemetrySubscriptions(request)) {
             Response::GetTelemetrySubscriptions(response) => response,
             other => panic!("{other:?}"),
         }
     }
 
     fn push(&mut self, push: &m::PushTelemetryRequest) -> ErrorCode {
-        match self.ask(0, Request::PushTelemetry(push.clone())) {
+        match self.request(0, Request::PushTelemetry(push.clone())) {
             Response::PushTelemetry(response) => ErrorCode::from_code(response.error_code),
             other => panic!("{other:?}"),
         }
@@ -34,7 +34,7 @@ impl Cluster {
         let resource = AlterConfigsResource::default().with_resource_type(16).with_resource_name(text(name));
         let resource = resource.with_configs(settings.iter().map(config).collect());
         let alter = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-        match self.ask(1, Request::IncrementalAlterConfigs(alter)) {
+        match self.request(1, Request::IncrementalAlterConfigs(alter)) {
             Response::IncrementalAlterConfigs(response) => ErrorCode::from_code(response.responses[0].error_code),
             other => panic!("{other:?}"),
         }
@@ -46,19 +46,22 @@ fn names(response: &m::GetTelemetrySubscriptionsResponse) -> Vec<&str> {
 }
 
 #[test]
-fn a_client_is_asked_and_pushes_at_its_interval() {
+fn a_client_gets_its_subscription_and_pushes_at_its_interval() {
     let mut cluster = Cluster::new();
-    let told = cluster.subscriptions(Uuid::nil());
-    assert_eq!((told.error_code, told.push_interval_ms, told.accepted_compression_types.len()), (0, 10_000, 4));
-    assert!(names(&told).contains(&"org.apache.kafka.consumer.time.between.poll.max"));
-    let id = told.client_instance_id;
+    let response = cluster.subscriptions(Uuid::nil());
+    assert_eq!(
+        (response.error_code, response.push_interval_ms, response.accepted_compression_types.len()),
+        (0, 10_000, 4)
+    );
+    assert!(names(&response).contains(&"org.apache.kafka.consumer.time.between.poll.max"));
+    let id = response.client_instance_id;
     assert!(!id.is_nil());
     assert_eq!(cluster.subscriptions(id).error_code, ErrorCode::ThrottlingQuotaExceeded.code());
     let push =
-        m::PushTelemetryRequest::default().with_client_instance_id(id).with_subscription_id(told.subscription_id);
+        m::PushTelemetryRequest::default().with_client_instance_id(id).with_subscription_id(response.subscription_id);
     assert_eq!(cluster.push(&push), ErrorCode::None, "the first comes when it likes");
     assert_eq!(cluster.push(&push), ErrorCode::ThrottlingQuotaExceeded);
-    cluster.pass(10_000);
+    cluster.advance(10_000);
     assert_eq!(cluster.push(&push), ErrorCode::None);
     let last = push.clone().with_terminating(true);
     assert_eq!(cluster.push(&last), ErrorCode::None, "the last one too");
@@ -66,15 +69,15 @@ fn a_client_is_asked_and_pushes_at_its_interval() {
 }
 
 #[test]
-fn what_cannot_be_taken_is_refused_by_its_name() {
-    let mut cluster = Cluster::with(|config| config.clients.telemetry_max_bytes = 64);
-    let told = cluster.subscriptions(Uuid::nil());
+fn an_invalid_push_is_rejected_with_its_error_code() {
+    let mut cluster = Cluster::with_config(|config| config.clients.telemetry_max_bytes = 64);
+    let response = cluster.subscriptions(Uuid::nil());
     let good = m::PushTelemetryRequest::default()
-        .with_client_instance_id(told.client_instance_id)
-        .with_subscription_id(told.subscription_id);
+        .with_client_instance_id(response.client_instance_id)
+        .with_subscription_id(response.subscription_id);
     let wrong = [
         (good.clone().with_client_instance_id(Uuid::nil()), ErrorCode::InvalidRequest),
-        (good.clone().with_subscription_id(told.subscription_id ^ 1), ErrorCode::UnknownSubscriptionId),
+        (good.clone().with_subscription_id(response.subscription_id ^ 1), ErrorCode::UnknownSubscriptionId),
         (good.clone().with_compression_type(9), ErrorCode::UnsupportedCompressionType),
         (good.clone().with_metrics(Bytes::from_static(&[0; 65])), ErrorCode::TelemetryTooLarge),
         (good.clone().with_metrics(Bytes::from_static(&[0xFF; 20])), ErrorCode::InvalidRecord),
@@ -82,13 +85,13 @@ fn what_cannot_be_taken_is_refused_by_its_name() {
     ];
     for (push, error) in wrong {
         assert_eq!(cluster.push(&push), error, "{push:?}");
-        cluster.pass(10_000);
+        cluster.advance(10_000);
     }
     assert_eq!(cluster.push(&good), ErrorCode::None);
 }
 
 #[test]
-fn another_subscription_is_told_at_once() {
+fn a_changed_subscription_can_be_requested_at_once() {
     let mut cluster = Cluster::new();
     let before = cluster.subscriptions(Uuid::nil());
     let id = before.client_instance_id;
@@ -104,11 +107,11 @@ fn another_subscription_is_told_at_once() {
         ErrorCode::None
     );
     assert_eq!(cluster.push(&push.with_subscription_id(before.subscription_id)), ErrorCode::UnknownSubscriptionId);
-    let told = cluster.subscriptions(id);
-    assert_eq!((told.error_code, told.push_interval_ms), (0, 500));
-    assert!(names(&told).contains(&"org.apache.kafka.consumer.") && !names(&told).contains(&"*"));
+    let response = cluster.subscriptions(id);
+    assert_eq!((response.error_code, response.push_interval_ms), (0, 500));
+    assert!(names(&response).contains(&"org.apache.kafka.consumer.") && !names(&response).contains(&"*"));
     // The default subscription can be set to request no metrics.
-    assert_eq!(cluster.subscribe(OWN, &[("metrics", Some(""))]), ErrorCode::None);
+    assert_eq!(cluster.subscribe(BUILT_IN_SUBSCRIPTION, &[("metrics", Some(""))]), ErrorCode::None);
     assert_eq!(names(&cluster.subscriptions(id)), ["org.apache.kafka.consumer."]);
     assert_eq!(cluster.subscribe("others", &[("metrics", None), ("match", None)]), ErrorCode::None);
 }

@@ -1,5 +1,5 @@
 //! Transaction coordination (KIP-98, KIP-360, KIP-890): a broker coordinates the transactional ids whose partition of `__transaction_state` it leads.
-//! There is one [`Shard`] per partition, hosted by `engine/coordinator/`. Related: markers that are written for coordinators (`marking.rs`), and
+//! There is one [`TransactionShard`] per partition, hosted by `engine/coordinator/`. Related: markers that are written for coordinators (`markers.rs`), and
 //! requests from leaders whether a partition is in a transaction (`verification.rs`).
 //!
 //! As for groups, a decision creates records, which go through the replicated log and are executed when they are committed. `metadata.rs` has the
@@ -8,12 +8,12 @@
 //! Not here: transactions in the log of a partition (`log/transactions.rs`), offsets in transactions (`group/`), and external two-phase commit
 //! (KIP-939).
 
-pub(in crate::engine) mod answers;
-pub(in crate::engine) mod marking;
+pub(in crate::engine) mod markers;
 pub mod metadata;
 mod outgoing;
 pub mod record;
 pub mod requests;
+pub(in crate::engine) mod responses;
 pub mod shard;
 pub mod snapshot;
 pub(in crate::engine) mod verification;
@@ -22,33 +22,33 @@ pub(in crate::engine) mod verification;
 pub(in crate::engine) mod tests;
 
 use crate::engine::controller::image::MetadataImage;
-use crate::engine::coordinator::{Answer, Coordinators, Turn};
+use crate::engine::coordinator::{CoordinatorContext, Coordinators, DeferredResponse};
 use crate::engine::io::{Ctx, RequestToken};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-pub(in crate::engine) use requests::{AddAsker, Added, Outgoing};
-use shard::Shard;
+pub(in crate::engine) use requests::{AddPartitionsResult, AddRequester, TxnMessage};
+use shard::TransactionShard;
 
 /// The topic with the state of transactional ids.
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// All coordinators of transactions on a broker.
-pub type Transactions = Coordinators<Shard>;
+pub type TransactionCoordinators = Coordinators<TransactionShard>;
 
 /// What happens when a state is committed, or its write fails.
 #[derive(Debug, Clone)]
-pub enum After {
+pub enum AfterCommit {
     /// Sends a response: this one, or one with the error of the write.
-    Answer {
+    Respond {
         token: RequestToken,
         /// The response if the write succeeds.
-        answer: Answer,
+        response: DeferredResponse,
     },
     /// A part of an AddPartitionsToTxn request is done.
-    Added {
+    CompleteAdd {
         request: u64,
         /// The index of its transaction.
-        place: usize,
+        index: usize,
     },
     /// No request waits.
     Nothing,
@@ -56,23 +56,23 @@ pub enum After {
 
 /// The coordinator of a transactional id, if there is one.
 pub fn coordinator_of(image: &MetadataImage, id: &str) -> Option<BrokerId> {
-    Transactions::coordinator_of(image, id)
+    TransactionCoordinators::coordinator_of(image, id)
 }
 
-impl Transactions {
+impl TransactionCoordinators {
     /// Handles the response to a request for markers; `None` if there was none.
-    pub(in crate::engine) fn on_marked(
+    pub(in crate::engine) fn on_marker_results(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
+        context: &mut CoordinatorContext,
         number: u64,
         results: Option<&[Vec<ErrorCode>]>,
     ) {
-        let Some(sent) = self.common.take_sent(number) else { return };
-        self.with_partition(cx, turn, sent.shard, |shard, cx, _| {
+        let Some(sent) = self.shared.take_sent(number) else { return };
+        self.with_partition(cx, context, sent.shard, |shard, cx, _| {
             for (at, (id, marker)) in sent.markers.iter().enumerate() {
                 let results = results.and_then(|results| results.get(at)).map_or(&[][..], Vec::as_slice);
-                shard.marked(cx, id, marker, results);
+                shard.on_marker_results(cx, id, marker, results);
             }
         });
     }

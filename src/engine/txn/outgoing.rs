@@ -2,76 +2,76 @@
 
 use crate::engine::broker::Broker;
 use crate::engine::io::Ctx;
-use crate::engine::rpc::{Purpose, Rpc};
-use crate::engine::txn::marking::MarkerAsker;
-use crate::engine::txn::{AddAsker, Added, Outgoing};
+use crate::engine::rpc::{Rpc, RpcPurpose};
+use crate::engine::txn::markers::MarkerRequester;
+use crate::engine::txn::{AddPartitionsResult, AddRequester, TxnMessage};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::peer::{AddPartitionsToTxnResponse, PeerRequest, PeerResponse, WriteTxnMarkersRequest};
 
 impl Broker {
     /// Sends the requests of coordinators, and passes on the results of markers. False if there were none.
-    pub(in crate::engine) fn send_for_transactions(&mut self, cx: &mut Ctx) -> bool {
-        let mut marked = self.replicas.take_marked();
-        marked.append(&mut self.groups.common.marked);
-        for (place, error) in &marked {
-            self.marked(cx, *place, *error);
+    pub(in crate::engine) fn send_transaction_messages(&mut self, cx: &mut Ctx) -> bool {
+        let mut results = self.replicas.take_marker_results();
+        results.append(&mut self.groups.shared.marker_results);
+        for (marker_id, error) in &results {
+            self.on_marker_result(cx, *marker_id, *error);
         }
-        let outgoing = self.txns.common.take_outgoing();
-        let has_any = !marked.is_empty() || !outgoing.is_empty();
+        let outgoing = self.txns.shared.take_outgoing();
+        let has_any = !results.is_empty() || !outgoing.is_empty();
         for message in outgoing {
-            self.send_out(cx, message);
+            self.send_transaction_message(cx, message);
         }
         has_any
     }
 
-    fn send_out(&mut self, cx: &mut Ctx, message: Outgoing) {
+    fn send_transaction_message(&mut self, cx: &mut Ctx, message: TxnMessage) {
         match message {
-            Outgoing::Markers { to, number, markers } if to == self.config.broker => {
-                self.write_markers(cx, MarkerAsker::Own(number), markers);
+            TxnMessage::Markers { to, number, markers } if to == self.config.broker => {
+                self.write_markers(cx, MarkerRequester::Local(number), markers);
             }
-            Outgoing::Markers { to, number, markers } => {
+            TxnMessage::Markers { to, number, markers } => {
                 let request = PeerRequest::WriteTxnMarkers(WriteTxnMarkersRequest { markers });
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
-                self.rpc.send(cx, to, Purpose::TxnMarkers(number), request, timeout_ms);
+                self.rpc.send(cx, to, RpcPurpose::TxnMarkers(number), request, timeout_ms);
             }
-            Outgoing::Added { asker, results } => self.tell_added(cx, asker, results),
+            TxnMessage::Added { requester, results } => self.respond_add_partitions(cx, requester, results),
         }
     }
 
-    fn tell_added(&mut self, cx: &mut Ctx, asker: AddAsker, results: Vec<Added>) {
-        let flat = |results: Vec<Added>| -> Vec<ErrorCode> {
+    fn respond_add_partitions(&mut self, cx: &mut Ctx, requester: AddRequester, results: Vec<AddPartitionsResult>) {
+        let flat = |results: Vec<AddPartitionsResult>| -> Vec<ErrorCode> {
             results.into_iter().flat_map(|added| added.results).map(|(_, error)| error).collect()
         };
-        match asker {
-            AddAsker::Client(token, version) => {
-                let response = crate::engine::api::add_partitions_to_txn::on_wire(version, results);
+        match requester {
+            AddRequester::Client(token, version) => {
+                let response = crate::engine::api::add_partitions_to_txn::build_response(version, results);
                 cx.respond(token, response);
             }
-            AddAsker::Peer(broker, correlation_id) => {
+            AddRequester::Peer(broker, correlation_id) => {
                 let response = AddPartitionsToTxnResponse { results: flat(results) };
                 Rpc::respond(cx, broker, correlation_id, PeerResponse::AddPartitionsToTxn(response));
             }
-            AddAsker::Own(number) => self.on_verified(cx, number, Some(flat(results))),
+            AddRequester::Local(number) => self.on_verified(cx, number, Some(flat(results))),
         }
     }
 
     /// Handles another broker's response to a coordinator's markers; `None` if there was none.
-    pub(in crate::engine) fn on_markers_answered(&mut self, cx: &mut Ctx, number: u64, answer: Option<PeerResponse>) {
-        let results = match answer {
+    pub(in crate::engine) fn on_markers_response(&mut self, cx: &mut Ctx, number: u64, reply: Option<PeerResponse>) {
+        let results = match reply {
             Some(PeerResponse::WriteTxnMarkers(response)) => Some(response.results),
             _ => None,
         };
-        self.with_txns(cx, |txns, cx, turn| txns.on_marked(cx, turn, number, results.as_deref()));
+        self.with_txns(cx, |txns, cx, context| txns.on_marker_results(cx, context, number, results.as_deref()));
     }
 
     /// Handles a coordinator's response to a leader's verification request; `None` if there was none.
-    pub(in crate::engine) fn on_verification_answered(
+    pub(in crate::engine) fn on_verification_response(
         &mut self,
         cx: &mut Ctx,
         number: u64,
-        answer: Option<PeerResponse>,
+        reply: Option<PeerResponse>,
     ) {
-        let results = match answer {
+        let results = match reply {
             Some(PeerResponse::AddPartitionsToTxn(response)) => Some(response.results),
             _ => None,
         };

@@ -4,14 +4,14 @@
 //! Values are written in version 1, the first flexible one (as `transaction.version` 1 and 2 do); both versions are
 //! read. An unknown type of key is no error, because a later broker may have written it.
 
-use crate::engine::coordinator::fields::{Malformed, Reader, put_length, put_text, put_varint};
-use crate::engine::txn::metadata::{NO_EPOCH, NO_PRODUCER, Partition, TransactionMetadata, TransactionStatus};
+use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
+use crate::engine::txn::metadata::{NO_EPOCH, NO_PRODUCER, TopicPartition, TransactionMetadata, TransactionStatus};
 use crate::sorted::{SortedMap, SortedSet};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::sync::Arc;
 
-const KEY: i16 = 0;
-const VALUE: i16 = 1;
+const KEY_VERSION: i16 = 0;
+const VALUE_VERSION: i16 = 1;
 const FLEXIBLE_FROM: i16 = 1;
 const PREVIOUS_PRODUCER_ID: u32 = 0;
 const NEXT_PRODUCER_ID: u32 = 1;
@@ -29,7 +29,7 @@ pub struct TransactionRecord {
 impl TransactionRecord {
     pub fn key(&self) -> Bytes {
         let mut to = BytesMut::with_capacity(4 + self.id.len());
-        to.put_i16(KEY);
+        to.put_i16(KEY_VERSION);
         to.put_i16(i16::try_from(self.id.len()).expect("a name from the wire is as short"));
         to.put_slice(self.id.as_bytes());
         to.freeze()
@@ -37,29 +37,29 @@ impl TransactionRecord {
 
     /// The record's value; `None` for a tombstone.
     pub fn value(&self) -> Option<Bytes> {
-        self.value.as_ref().map(write)
+        self.value.as_ref().map(encode_value)
     }
 
     /// Reads a key and a value; `None` if the key's type or the value's version is unknown.
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionRecord>, Malformed> {
-        let mut key = Reader::of_key(key);
-        if key.int16()? != KEY {
+    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionRecord>, MalformedRecordError> {
+        let mut key = FieldReader::for_key(key);
+        if key.int16()? != KEY_VERSION {
             return Ok(None);
         }
         let id = key.string()?;
         let Some(bytes) = value else { return Ok(Some(TransactionRecord { id, value: None })) };
-        let (version, mut from) = Reader::of_value(bytes, FLEXIBLE_FROM)?;
-        let is_known = version <= VALUE;
-        is_known.then(|| Ok(TransactionRecord { id, value: Some(read(&mut from)?) })).transpose()
+        let (version, mut from) = FieldReader::for_value(bytes, FLEXIBLE_FROM)?;
+        let is_known = version <= VALUE_VERSION;
+        is_known.then(|| Ok(TransactionRecord { id, value: Some(decode_value(&mut from)?) })).transpose()
     }
 }
 
-fn write(value: &TransactionMetadata) -> Bytes {
+fn encode_value(value: &TransactionMetadata) -> Bytes {
     let mut to = BytesMut::with_capacity(64);
-    to.put_i16(VALUE);
+    to.put_i16(VALUE_VERSION);
     to.put_i64(value.producer_id);
     to.put_i16(value.producer_epoch);
     to.put_i32(value.timeout_ms);
@@ -73,7 +73,7 @@ fn write(value: &TransactionMetadata) -> Bytes {
         }
         put_length(&mut to, topics.len());
         for (topic, partitions) in topics {
-            put_text(&mut to, topic);
+            put_string(&mut to, topic);
             put_length(&mut to, partitions.len());
             partitions.iter().for_each(|partition| to.put_i32(*partition));
             put_varint(&mut to, 0);
@@ -104,18 +104,18 @@ fn write(value: &TransactionMetadata) -> Bytes {
     to.freeze()
 }
 
-fn read(from: &mut Reader) -> Result<TransactionMetadata, Malformed> {
+fn decode_value(from: &mut FieldReader) -> Result<TransactionMetadata, MalformedRecordError> {
     let producer_id = from.int64()?;
     let producer_epoch = from.int16()?;
     let timeout_ms = from.int32()?;
-    let status = TransactionStatus::from_number(from.int8()?).ok_or(Malformed)?;
-    let mut partitions: SortedSet<Partition> = SortedSet::new();
-    for _ in 0..from.count()?.unwrap_or(0) {
+    let status = TransactionStatus::from_number(from.int8()?).ok_or(MalformedRecordError)?;
+    let mut partitions: SortedSet<TopicPartition> = SortedSet::new();
+    for _ in 0..from.array_length()?.unwrap_or(0) {
         let topic = from.string()?;
-        for _ in 0..from.count()?.ok_or(Malformed)? {
+        for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
             partitions.insert((Arc::clone(&topic), from.int32()?));
         }
-        from.tags()?;
+        from.skip_tagged_fields()?;
     }
     let updated_at_ms = from.int64()?;
     let started_at_ms = from.int64()?;
@@ -132,8 +132,8 @@ fn read(from: &mut Reader) -> Result<TransactionMetadata, Malformed> {
         updated_at_ms,
         client_version: 0,
     };
-    for (tag, bytes) in from.tagged()? {
-        let mut value = Reader::of_flexible(bytes);
+    for (tag, bytes) in from.tagged_fields()? {
+        let mut value = FieldReader::flexible(bytes);
         match tag {
             PREVIOUS_PRODUCER_ID => found.previous_producer_id = value.int64()?,
             NEXT_PRODUCER_ID => found.next_producer_id = value.int64()?,
@@ -196,13 +196,17 @@ mod tests {
     }
 
     #[test]
-    fn every_cut_is_refused() {
+    fn truncated_bytes_are_rejected() {
         let (key, value) = (record().key(), record().value().expect("a value"));
         for cut in 0..value.len() {
-            assert_eq!(TransactionRecord::read(&key, Some(&value[..cut])), Err(Malformed), "cut at {cut}");
+            assert_eq!(TransactionRecord::read(&key, Some(&value[..cut])), Err(MalformedRecordError), "cut at {cut}");
         }
         for cut in 0..key.len() {
-            assert_eq!(TransactionRecord::read(&key[..cut], Some(&value)), Err(Malformed), "key cut at {cut}");
+            assert_eq!(
+                TransactionRecord::read(&key[..cut], Some(&value)),
+                Err(MalformedRecordError),
+                "key cut at {cut}"
+            );
         }
     }
 }

@@ -2,7 +2,7 @@
 //! outgoing requests.
 
 use crate::engine::io::RequestToken;
-use crate::engine::txn::metadata::Partition;
+use crate::engine::txn::metadata::TopicPartition;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::TxnMarker;
@@ -11,35 +11,35 @@ use std::sync::Arc;
 
 /// A part of an AddPartitionsToTxn that is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) struct Done {
+pub(in crate::engine) struct CompletedAdd {
     pub request: u64,
     /// Which of its transactions.
-    pub place: usize,
+    pub index: usize,
     pub error: ErrorCode,
 }
 
 /// The origin of a request to add partitions to transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) enum AddAsker {
+pub(in crate::engine) enum AddRequester {
     /// A client, in a version of the API.
     Client(RequestToken, i16),
     /// Another broker.
     Peer(BrokerId, u64),
     /// A leader on this broker, with the number of its request.
-    Own(u64),
+    Local(u64),
 }
 
 /// The partitions of one transaction in an AddPartitionsToTxn, with their results.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::engine) struct Added {
+pub(in crate::engine) struct AddPartitionsResult {
     /// The transactional id.
     pub id: Arc<str>,
-    pub results: Vec<(Partition, ErrorCode)>,
+    pub results: Vec<(TopicPartition, ErrorCode)>,
 }
 
 /// A message from a coordinator.
 #[derive(Debug, Clone)]
-pub(in crate::engine) enum Outgoing {
+pub(in crate::engine) enum TxnMessage {
     /// Markers for a broker; the response has this number.
     Markers {
         /// The broker that leads the partitions.
@@ -48,58 +48,59 @@ pub(in crate::engine) enum Outgoing {
         markers: Vec<TxnMarker>,
     },
     /// An AddPartitionsToTxn is done.
-    Added { asker: AddAsker, results: Vec<Added> },
+    Added { requester: AddRequester, results: Vec<AddPartitionsResult> },
 }
 
 #[derive(Debug, Clone)]
-struct Add {
-    asker: AddAsker,
-    results: Vec<Added>,
+struct PendingAdd {
+    requester: AddRequester,
+    results: Vec<AddPartitionsResult>,
     left: usize,
 }
 
 /// Markers that were sent, without a response yet.
 #[derive(Debug, Clone)]
-pub(super) struct Sent {
+pub(super) struct SentMarkers {
     /// The partition of the coordinator that sent them.
     pub shard: i32,
     /// The markers, with the transactional ids that they belong to.
     pub markers: Vec<(Arc<str>, TxnMarker)>,
 }
 
-/// See the module.
+/// The state that a broker's transaction coordinators share: pending AddPartitionsToTxn requests, sent markers, and
+/// outgoing messages.
 #[derive(Debug, Clone, Default)]
 pub struct TransactionRequests {
-    adds: LargeMap<u64, Add>,
-    sent: LargeMap<u64, Sent>,
+    adds: LargeMap<u64, PendingAdd>,
+    sent: LargeMap<u64, SentMarkers>,
     last: u64,
-    outgoing: Vec<Outgoing>,
+    outgoing: Vec<TxnMessage>,
 }
 
 impl TransactionRequests {
     /// Adds a coordinator's markers for a broker.
-    pub(super) fn send(&mut self, to: BrokerId, shard: i32, markers: Vec<(Arc<str>, TxnMarker)>) {
+    pub(super) fn queue_markers(&mut self, to: BrokerId, shard: i32, markers: Vec<(Arc<str>, TxnMarker)>) {
         self.last += 1;
-        let wanted = markers.iter().map(|(_, marker)| marker.clone()).collect();
-        self.sent.insert(self.last, Sent { shard, markers });
-        self.outgoing.push(Outgoing::Markers { to, number: self.last, markers: wanted });
+        let to_send = markers.iter().map(|(_, marker)| marker.clone()).collect();
+        self.sent.insert(self.last, SentMarkers { shard, markers });
+        self.outgoing.push(TxnMessage::Markers { to, number: self.last, markers: to_send });
     }
 
     /// Removes and returns sent markers after a response or a failure.
-    pub(super) fn take_sent(&mut self, number: u64) -> Option<Sent> {
+    pub(super) fn take_sent(&mut self, number: u64) -> Option<SentMarkers> {
         self.sent.remove(&number)
     }
 
     /// Drops the requests of an unloaded coordinator.
-    pub(super) fn forget(&mut self, shard: i32) {
+    pub(super) fn drop_sent_by(&mut self, shard: i32) {
         self.sent.retain(|_, sent| sent.shard != shard);
     }
 
     /// Registers an AddPartitionsToTxn and returns its number. It is done with its last transaction.
-    pub(in crate::engine) fn begin_add(&mut self, asker: AddAsker, results: Vec<Added>) -> u64 {
+    pub(in crate::engine) fn begin_add(&mut self, requester: AddRequester, results: Vec<AddPartitionsResult>) -> u64 {
         self.last += 1;
         let left = results.len();
-        self.adds.insert(self.last, Add { asker, results, left });
+        self.adds.insert(self.last, PendingAdd { requester, results, left });
         if left == 0 {
             self.finish_add(self.last);
         }
@@ -107,9 +108,14 @@ impl TransactionRequests {
     }
 
     /// The partitions of one transaction each have a result of their own.
-    pub(in crate::engine) fn added(&mut self, request: u64, place: usize, results: impl Fn(&Partition) -> ErrorCode) {
+    pub(in crate::engine) fn set_add_results(
+        &mut self,
+        request: u64,
+        index: usize,
+        results: impl Fn(&TopicPartition) -> ErrorCode,
+    ) {
         let Some(add) = self.adds.get_mut(&request) else { return };
-        for (partition, result) in &mut add.results[place].results {
+        for (partition, result) in &mut add.results[index].results {
             if result.is_none() {
                 *result = results(partition);
             }
@@ -121,19 +127,19 @@ impl TransactionRequests {
     }
 
     /// Transactions of such requests are done.
-    pub(super) fn finish(&mut self, done: Vec<Done>) {
-        for Done { request, place, error } in done {
-            self.added(request, place, |_| error);
+    pub(super) fn complete_adds(&mut self, done: Vec<CompletedAdd>) {
+        for CompletedAdd { request, index, error } in done {
+            self.set_add_results(request, index, |_| error);
         }
     }
 
     fn finish_add(&mut self, request: u64) {
         let add = self.adds.remove(&request).expect("a request that is under way");
-        self.outgoing.push(Outgoing::Added { asker: add.asker, results: add.results });
+        self.outgoing.push(TxnMessage::Added { requester: add.requester, results: add.results });
     }
 
     /// Removes and returns the coordinators' messages.
-    pub(in crate::engine) fn take_outgoing(&mut self) -> Vec<Outgoing> {
+    pub(in crate::engine) fn take_outgoing(&mut self) -> Vec<TxnMessage> {
         std::mem::take(&mut self.outgoing)
     }
 }

@@ -7,16 +7,16 @@
 //! - Markers are sent only when the end of a transaction is committed, and it is complete only when all are written. A
 //!   new coordinator continues from the state in the log.
 
-use crate::engine::coordinator::answer::write_error;
-use crate::engine::coordinator::{Coordinator, Led, Turn};
+use crate::engine::coordinator::deferred_response::map_write_error;
+use crate::engine::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition};
 use crate::engine::io::Ctx;
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::{EventKind, TransactionEvent};
 use crate::engine::time::Instant;
-use crate::engine::txn::metadata::{Partition, TransactionMetadata, TransactionStatus};
+use crate::engine::txn::metadata::{TopicPartition, TransactionMetadata, TransactionStatus};
 use crate::engine::txn::record::TransactionRecord;
-use crate::engine::txn::requests::{Done, TransactionRequests};
-use crate::engine::txn::{After, TRANSACTIONS_TOPIC};
+use crate::engine::txn::requests::{CompletedAdd, TransactionRequests};
+use crate::engine::txn::{AfterCommit, TRANSACTIONS_TOPIC};
 use crate::protocol::batch::Batch;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
@@ -31,77 +31,77 @@ const MARKER_RETRY_MS: u64 = 50;
 
 /// The markers of a transaction that is ending.
 #[derive(Debug, Clone, Default)]
-struct Markers {
+struct PendingMarkers {
     /// Still to be sent.
-    left: SortedSet<Partition>,
+    unsent: SortedSet<TopicPartition>,
     /// Sent, without a response yet.
-    asked: SortedSet<Partition>,
+    in_flight: SortedSet<TopicPartition>,
     /// When the `left` ones are sent again. There is one timer for all: with one per response, each refusal would double the requests.
     retry_at: Option<Instant>,
 }
 
 /// One transactional id.
 #[derive(Debug, Clone, Default)]
-struct Entry {
+struct TransactionEntry {
     /// The state from the log; `None` after it was removed.
     state: Option<TransactionMetadata>,
     /// If the state is uncommitted: the high watermark that commits it, and the last committed state.
     pending: Option<(i64, Option<TransactionMetadata>)>,
-    markers: Option<Markers>,
+    markers: Option<PendingMarkers>,
     /// A start time in the future, from a broker with a wrong clock, and the time from which the transaction counts as open.
-    misdated: Option<(i64, i64)>,
+    future_start: Option<(i64, i64)>,
 }
 
-impl Entry {
+impl TransactionEntry {
     /// Whether its transaction has exceeded its timeout. If its start time is in the future, the time since that was noticed counts. Otherwise
     /// the transaction would stay open for as long as the previous coordinator's clock was ahead.
     fn is_overdue(&mut self, now_ms: i64) -> bool {
         let Some(state) = &self.state else { return false };
         let began_at_ms = state.started_at_ms;
-        self.misdated = self.misdated.filter(|(misdated, _)| *misdated == began_at_ms);
-        if began_at_ms > now_ms && self.misdated.is_none_or(|(_, since)| since > now_ms) {
-            self.misdated = Some((began_at_ms, now_ms));
+        self.future_start = self.future_start.filter(|(future_start, _)| *future_start == began_at_ms);
+        if began_at_ms > now_ms && self.future_start.is_none_or(|(_, since)| since > now_ms) {
+            self.future_start = Some((began_at_ms, now_ms));
         }
-        let since_ms = self.misdated.map_or(began_at_ms, |(_, since)| since);
-        state.is_too_long(now_ms.saturating_sub(since_ms))
+        let since_ms = self.future_start.map_or(began_at_ms, |(_, since)| since);
+        state.is_timed_out(now_ms.saturating_sub(since_ms))
     }
 }
 
 /// The markers for each broker, with their transactional ids.
 type MarkersByBroker = SortedMap<BrokerId, Vec<(Arc<str>, TxnMarker)>>;
 
-/// See the module.
+/// The transaction coordinator of one partition of `__transaction_state`, with the states of its transactional ids.
 #[derive(Debug, Clone)]
-pub struct Shard {
-    led: Led<After>,
-    entries: LargeMap<Arc<str>, Entry>,
+pub struct TransactionShard {
+    partition: CoordinatorPartition<AfterCommit>,
+    entries: LargeMap<Arc<str>, TransactionEntry>,
     /// Uncommitted writes: the high watermark that commits each, and its transactional id.
     uncommitted: VecDeque<(i64, Arc<str>)>,
     /// Transactional ids whose markers are to be sent now.
     to_send: SortedSet<Arc<str>>,
     retries: LargeSet<(Instant, Arc<str>)>,
     sweep_at: Instant,
-    done: Vec<Done>,
+    done: Vec<CompletedAdd>,
 }
 
-impl Shard {
+impl TransactionShard {
     pub fn id(&self) -> PartitionId {
-        self.led.id()
+        self.partition.id()
     }
 
     /// Whether it has loaded its partition.
     pub fn is_active(&self) -> bool {
-        self.led.is_loaded()
+        self.partition.is_loaded()
     }
 
     /// The committed state of each transactional id, by name.
     pub fn committed(&self) -> impl Iterator<Item = (&Arc<str>, &TransactionMetadata)> {
         self.entries.iter().filter_map(|(id, entry)| {
-            let shown = match &entry.pending {
+            let visible = match &entry.pending {
                 Some((_, before)) => before.as_ref(),
                 None => entry.state.as_ref(),
             };
-            shown.map(|state| (id, state))
+            visible.map(|state| (id, state))
         })
     }
 
@@ -111,7 +111,7 @@ impl Shard {
     }
 
     /// The committed state of a transactional id.
-    pub fn shown(&self, id: &str) -> Option<&TransactionMetadata> {
+    pub fn committed_state(&self, id: &str) -> Option<&TransactionMetadata> {
         let entry = self.entries.get(id)?;
         match &entry.pending {
             Some((_, before)) => before.as_ref(),
@@ -123,7 +123,7 @@ impl Shard {
     ///
     /// # Errors
     /// `CONCURRENT_TRANSACTIONS` while the last decision is not committed.
-    pub(in crate::engine) fn current(&self, id: &str) -> Result<Option<&TransactionMetadata>, ErrorCode> {
+    pub(in crate::engine) fn current_state(&self, id: &str) -> Result<Option<&TransactionMetadata>, ErrorCode> {
         match self.entries.get(id) {
             Some(entry) if entry.pending.is_some() => Err(ErrorCode::ConcurrentTransactions),
             Some(entry) => Ok(entry.state.as_ref()),
@@ -135,8 +135,8 @@ impl Shard {
     ///
     /// # Errors
     /// `CONCURRENT_TRANSACTIONS`, or `INVALID_PRODUCER_ID_MAPPING` if the id is unknown.
-    pub(in crate::engine) fn known(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
-        self.current(id)?.ok_or(ErrorCode::InvalidProducerIdMapping)
+    pub(in crate::engine) fn existing_state(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
+        self.current_state(id)?.ok_or(ErrorCode::InvalidProducerIdMapping)
     }
 
     /// The state with which leaders verify that partitions are in a transaction. It is the committed one, even if a new one is being
@@ -145,12 +145,12 @@ impl Shard {
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING` if the id is unknown; `COORDINATOR_LOAD_IN_PROGRESS` while it is not certain that
     /// an earlier coordinator's write is committed.
-    pub(in crate::engine) fn verifiable(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
+    pub(in crate::engine) fn state_for_verification(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
         let pending = self.entries.get(id).and_then(|entry| entry.pending.as_ref());
-        if pending.is_some_and(|(end, _)| self.led.is_inherited(*end)) {
+        if pending.is_some_and(|(end, _)| self.partition.is_inherited(*end)) {
             return Err(ErrorCode::CoordinatorLoadInProgress);
         }
-        self.shown(id).ok_or(ErrorCode::InvalidProducerIdMapping)
+        self.committed_state(id).ok_or(ErrorCode::InvalidProducerIdMapping)
     }
 
     /// Applies a state, in an active coordinator and while one loads. Only this changes a transactional id.
@@ -168,7 +168,7 @@ impl Shard {
 
     /// The markers to send now, by the leaders of their partitions. Deleted partitions need none. Completes
     /// transactions that wait for no marker.
-    fn take_markers(&mut self, cx: &mut Ctx, turn: &mut Turn) -> MarkersByBroker {
+    fn take_markers(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) -> MarkersByBroker {
         let mut by_broker = MarkersByBroker::new();
         for id in std::mem::take(&mut self.to_send) {
             let Some(entry) = self.entries.get_mut(&id) else { continue };
@@ -177,21 +177,21 @@ impl Shard {
                 producer_id: state.producer_id,
                 producer_epoch: state.producer_epoch,
                 commits: state.status == TransactionStatus::PrepareCommit,
-                coordinator_epoch: self.led.leader_epoch(),
+                coordinator_epoch: self.partition.leader_epoch(),
                 transaction_version: state.client_version,
                 partitions: Vec::new(),
             };
-            let mut by_leader: SortedMap<BrokerId, Vec<Partition>> = SortedMap::new();
-            for partition in std::mem::take(&mut markers.left) {
-                let topic = turn.env.image.topic_ids.get(&*partition.0).copied();
-                let found = topic.and_then(|topic| turn.env.image.partition(PartitionId::new(topic, partition.1)));
+            let mut by_leader: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();
+            for partition in std::mem::take(&mut markers.unsent) {
+                let topic = context.env.image.topic_ids.get(&*partition.0).copied();
+                let found = topic.and_then(|topic| context.env.image.partition(PartitionId::new(topic, partition.1)));
                 match found.map(|found| found.leader) {
                     None => {}
                     Some(None) => {
-                        markers.left.insert(partition);
+                        markers.unsent.insert(partition);
                     }
                     Some(Some(leader)) => {
-                        markers.asked.insert(partition.clone());
+                        markers.in_flight.insert(partition.clone());
                         by_leader.entry(leader).or_default().push(partition);
                     }
                 }
@@ -200,10 +200,10 @@ impl Shard {
                 let marker = TxnMarker { partitions, ..marker.clone() };
                 by_broker.entry(leader).or_default().push((Arc::clone(&id), marker));
             }
-            if !markers.left.is_empty() {
+            if !markers.unsent.is_empty() {
                 self.retry_later(cx, &id);
-            } else if markers.asked.is_empty() {
-                self.complete(cx, turn, &id);
+            } else if markers.in_flight.is_empty() {
+                self.complete(cx, context, &id);
             }
         }
         by_broker
@@ -219,12 +219,12 @@ impl Shard {
     }
 
     /// Completes a transaction whose markers are all written.
-    fn complete(&mut self, cx: &mut Ctx, turn: &mut Turn, id: &Arc<str>) {
+    fn complete(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) {
         let entry = &self.entries[id];
         let Some(state) = entry.state.as_ref().filter(|_| entry.pending.is_none()) else { return };
         let complete = state.complete(cx.wall.0);
         let commits = complete.status == TransactionStatus::CompleteCommit;
-        if self.write(cx, turn, id, Some(complete), After::Nothing) {
+        if self.write(cx, context, id, Some(complete), AfterCommit::Nothing) {
             let event = TransactionEvent::Ended { transactional_id: id.to_string(), commits };
             cx.emit(EventKind::Transaction(event));
         } else {
@@ -233,7 +233,7 @@ impl Shard {
     }
 
     /// Handles the results of markers that were sent.
-    pub(super) fn marked(&mut self, cx: &Ctx, id: &Arc<str>, marker: &TxnMarker, results: &[ErrorCode]) {
+    pub(super) fn on_marker_results(&mut self, cx: &Ctx, id: &Arc<str>, marker: &TxnMarker, results: &[ErrorCode]) {
         let Some(entry) = self.entries.get_mut(id) else { return };
         let (Some(state), Some(markers)) = (&entry.state, &mut entry.markers) else { return };
         if (state.producer_id, state.producer_epoch) != (marker.producer_id, marker.producer_epoch) {
@@ -243,31 +243,31 @@ impl Shard {
         for (partition, result) in marker.partitions.iter().zip(results) {
             match result {
                 // The partition has a later epoch of the producer, so the transaction has ended there.
-                ErrorCode::InvalidProducerEpoch if cx.has(Mutant::MarkerRepetitionRefused) => {
-                    markers.asked.remove(partition);
-                    markers.left.insert(partition.clone());
+                ErrorCode::InvalidProducerEpoch if cx.has_mutant(Mutant::MarkerRepetitionRefused) => {
+                    markers.in_flight.remove(partition);
+                    markers.unsent.insert(partition.clone());
                 }
                 ErrorCode::None | ErrorCode::UnsupportedForMessageFormat | ErrorCode::InvalidProducerEpoch => {
-                    markers.asked.remove(partition);
+                    markers.in_flight.remove(partition);
                 }
                 // Also if there is a newer coordinator: this broker soon learns that, or becomes it again.
                 _ => {
-                    markers.asked.remove(partition);
-                    markers.left.insert(partition.clone());
+                    markers.in_flight.remove(partition);
+                    markers.unsent.insert(partition.clone());
                 }
             }
         }
-        if !markers.left.is_empty() {
+        if !markers.unsent.is_empty() {
             self.retry_later(cx, id);
-        } else if markers.asked.is_empty() {
+        } else if markers.in_flight.is_empty() {
             self.to_send.insert(Arc::clone(id));
         }
     }
 
     /// Aborts transactions after their timeout, and removes expired transactional ids.
-    fn sweep(&mut self, cx: &mut Ctx, turn: &mut Turn) {
+    fn abort_and_expire(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         let now_ms = cx.wall.0;
-        let expiration_ms = i64::try_from(turn.env.config.transactional_id_expiration_ms).unwrap_or(i64::MAX);
+        let expiration_ms = i64::try_from(context.env.config.transactional_id_expiration_ms).unwrap_or(i64::MAX);
         let (mut overdue, mut expired) = (Vec::new(), Vec::new());
         for (id, entry) in self.entries.iter_mut().filter(|(_, entry)| entry.pending.is_none()) {
             if entry.is_overdue(now_ms) {
@@ -279,17 +279,17 @@ impl Shard {
         for id in overdue {
             let state = self.entries[&id].state.as_ref().expect("just seen");
             // Without an available producer id the next sweep retries.
-            let Ok(fenced) = state.fence(now_ms, &mut || turn.producer_ids.take()) else {
-                turn.producer_ids.want();
+            let Ok(fenced) = state.fence(now_ms, &mut || context.producer_ids.next_id()) else {
+                context.producer_ids.request_block();
                 continue;
             };
-            if self.write(cx, turn, &id, Some(fenced), After::Nothing) {
+            if self.write(cx, context, &id, Some(fenced), AfterCommit::Nothing) {
                 let event = TransactionEvent::TimedOut { transactional_id: id.to_string() };
                 cx.emit(EventKind::Transaction(event));
             }
         }
         for id in expired {
-            self.write(cx, turn, &id, None, After::Nothing);
+            self.write(cx, context, &id, None, AfterCommit::Nothing);
         }
     }
 
@@ -298,70 +298,70 @@ impl Shard {
     pub(in crate::engine) fn write(
         &mut self,
         cx: &mut Ctx,
-        turn: &mut Turn,
+        context: &mut CoordinatorContext,
         id: &Arc<str>,
         state: Option<TransactionMetadata>,
-        after: After,
+        after: AfterCommit,
     ) -> bool {
         let record = TransactionRecord { id: Arc::clone(id), value: state };
         let mut builder = BatchBuilder::new();
         builder.push(cx.wall.0, Some(&record.key()), record.value().as_deref(), &[]);
         let appended = match builder.build() {
-            Ok(batch) => self.led.append(cx, turn, vec![batch]),
+            Ok(batch) => self.partition.append(cx, context, vec![batch]),
             Err(_) => Err(ErrorCode::UnknownServerError),
         };
         match appended {
             Ok(end) => {
                 self.apply(end, id, record.value);
-                let deadline = cx.now.plus_millis(turn.env.config.peer_request_timeout_ms);
-                self.led.wait(end, deadline, after);
+                let deadline = cx.now.plus_millis(context.env.config.peer_request_timeout_ms);
+                self.partition.await_commit(end, deadline, after);
                 true
             }
             Err(error) => {
-                self.follow_up(cx, after, Err(error));
+                self.complete_write(cx, after, Err(error));
                 false
             }
         }
     }
 
     /// Handles what depends on a write that is committed or has failed.
-    fn follow_up(&mut self, cx: &mut Ctx, after: After, result: Result<(), ErrorCode>) {
-        let result = result.map_err(write_error);
+    fn complete_write(&mut self, cx: &mut Ctx, after: AfterCommit, result: Result<(), ErrorCode>) {
+        let result = result.map_err(map_write_error);
         match after {
-            After::Answer { token, answer } => cx.respond(token, answer.concluded(result)),
-            After::Added { request, place } => {
-                self.done.push(Done { request, place, error: result.err().unwrap_or(ErrorCode::None) });
+            AfterCommit::Respond { token, response } => cx.respond(token, response.into_response(result)),
+            AfterCommit::CompleteAdd { request, index } => {
+                self.done.push(CompletedAdd { request, index, error: result.err().unwrap_or(ErrorCode::None) });
             }
-            After::Nothing => {}
+            AfterCommit::Nothing => {}
         }
     }
 }
 
-impl Coordinator for Shard {
+impl Coordinator for TransactionShard {
     const TOPIC: &'static str = TRANSACTIONS_TOPIC;
-    const LOADS: &'static str = "a transaction coordinator loads";
-    const WRITE_TIMES_OUT: &'static str = "a transaction's write times out";
-    type After = After;
-    type Common = TransactionRequests;
+    const LOADING_REASON: &'static str = "a transaction coordinator loads";
+    const WRITE_TIMEOUT_REASON: &'static str = "a transaction's write times out";
+    type FollowUp = AfterCommit;
+    type Shared = TransactionRequests;
 
-    fn new(cx: &Ctx, turn: &Turn, led: Led<After>) -> Shard {
-        Shard {
-            led,
+    fn new(cx: &Ctx, context: &CoordinatorContext, partition: CoordinatorPartition<AfterCommit>) -> TransactionShard {
+        TransactionShard {
+            partition,
             entries: LargeMap::new(),
             uncommitted: VecDeque::new(),
             to_send: SortedSet::new(),
             retries: LargeSet::new(),
-            sweep_at: cx.now.plus_millis(turn.env.config.transaction_sweep_interval_ms),
+            sweep_at: cx.now.plus_millis(context.env.config.transaction_sweep_interval_ms),
             done: Vec::new(),
         }
     }
 
-    fn led(&self) -> &Led<After> {
-        &self.led
+    fn partition(&self) -> &CoordinatorPartition<AfterCommit> {
+        &self.partition
     }
 
-    fn led_mut(&mut self) -> &mut Led<After> {
-        &mut self.led
+    fn partition_mut(&mut self) -> &mut CoordinatorPartition<AfterCommit> {
+        &mut self.partition
     }
 
     fn replay(&mut self, batch: &Batch) {
@@ -378,8 +378,8 @@ impl Coordinator for Shard {
         }
     }
 
-    fn activate(&mut self, cx: &mut Ctx, _turn: &mut Turn) {
-        if cx.has(Mutant::PreparedForgotten) {
+    fn activate(&mut self, cx: &mut Ctx, _context: &mut CoordinatorContext) {
+        if cx.has_mutant(Mutant::PreparedForgotten) {
             self.uncommitted.clear();
             self.entries.values_mut().for_each(|entry| entry.pending = None);
         }
@@ -405,7 +405,8 @@ impl Coordinator for Shard {
                 }
                 Some(state) if state.status.is_prepared() => {
                     let commits = state.status == TransactionStatus::PrepareCommit;
-                    entry.markers = Some(Markers { left: state.partitions.clone(), ..Markers::default() });
+                    entry.markers =
+                        Some(PendingMarkers { unsent: state.partitions.clone(), ..PendingMarkers::default() });
                     let event = TransactionEvent::Ending { transactional_id: id.to_string(), commits };
                     cx.emit(EventKind::Transaction(event));
                     self.to_send.insert(id);
@@ -415,8 +416,14 @@ impl Coordinator for Shard {
         }
     }
 
-    fn conclude(&mut self, cx: &mut Ctx, _turn: &mut Turn, after: After, result: Result<(), ErrorCode>) {
-        self.follow_up(cx, after, result);
+    fn on_write_complete(
+        &mut self,
+        cx: &mut Ctx,
+        _context: &mut CoordinatorContext,
+        after: AfterCommit,
+        result: Result<(), ErrorCode>,
+    ) {
+        self.complete_write(cx, after, result);
     }
 
     fn next_due(&self) -> Option<(Instant, &'static str)> {
@@ -426,7 +433,7 @@ impl Coordinator for Shard {
         [retry, sweep].into_iter().flatten().min()
     }
 
-    fn on_due(&mut self, cx: &mut Ctx, turn: &mut Turn) {
+    fn on_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         while let Some((at, id)) = self.retries.first().cloned() {
             if at > cx.now {
                 break;
@@ -440,27 +447,27 @@ impl Coordinator for Shard {
             }
         }
         if self.sweep_at <= cx.now {
-            self.sweep_at = cx.now.plus_millis(turn.env.config.transaction_sweep_interval_ms);
-            self.sweep(cx, turn);
+            self.sweep_at = cx.now.plus_millis(context.env.config.transaction_sweep_interval_ms);
+            self.abort_and_expire(cx, context);
         }
     }
 
-    fn settle(&mut self, cx: &mut Ctx, turn: &mut Turn, common: &mut TransactionRequests) {
+    fn flush(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, common: &mut TransactionRequests) {
         let number = self.id().partition;
-        for (to, markers) in self.take_markers(cx, turn) {
-            common.send(to, number, markers);
+        for (to, markers) in self.take_markers(cx, context) {
+            common.queue_markers(to, number, markers);
         }
-        common.finish(std::mem::take(&mut self.done));
+        common.complete_adds(std::mem::take(&mut self.done));
     }
 
     fn unload(mut self, cx: &mut Ctx, common: &mut TransactionRequests) {
         let id = self.id();
-        for after in self.led.take_waiting() {
-            self.follow_up(cx, after, Err(ErrorCode::NotCoordinator));
+        for after in self.partition.take_waiting() {
+            self.complete_write(cx, after, Err(ErrorCode::NotCoordinator));
         }
         cx.emit(EventKind::Transaction(TransactionEvent::CoordinatorUnloaded { partition: id }));
-        common.finish(self.done);
-        common.forget(id.partition);
+        common.complete_adds(self.done);
+        common.drop_sent_by(id.partition);
     }
 }
 
@@ -469,17 +476,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transaction_that_began_in_the_future_counts_from_when_that_was_seen() {
-        let begun = TransactionMetadata {
+    fn a_start_time_in_the_future_counts_from_when_it_was_detected() {
+        let ongoing = TransactionMetadata {
             status: TransactionStatus::Ongoing,
             started_at_ms: 100_000,
             ..TransactionMetadata::new(7, 1_000, 0)
         };
-        let mut entry = Entry { state: Some(begun.clone()), ..Entry::default() };
+        let mut entry = TransactionEntry { state: Some(ongoing.clone()), ..TransactionEntry::default() };
         assert!(!entry.is_overdue(40_000) && !entry.is_overdue(41_000) && entry.is_overdue(41_001));
-        entry.state = Some(TransactionMetadata { started_at_ms: 41_500, ..begun.clone() });
+        entry.state = Some(TransactionMetadata { started_at_ms: 41_500, ..ongoing.clone() });
         assert!(!entry.is_overdue(42_500) && entry.is_overdue(42_501));
-        let mut entry = Entry { state: Some(begun), ..Entry::default() };
+        let mut entry = TransactionEntry { state: Some(ongoing), ..TransactionEntry::default() };
         assert!(!entry.is_overdue(101_000) && entry.is_overdue(101_001));
     }
 }

@@ -1,6 +1,6 @@
 //! The state of transactions for people.
 
-use crate::engine::txn::Transactions;
+use crate::engine::txn::TransactionCoordinators;
 use crate::engine::txn::metadata::{TransactionMetadata, TransactionStatus};
 use std::sync::Arc;
 
@@ -21,10 +21,10 @@ impl TransactionSnapshot {
     }
 }
 
-impl Transactions {
+impl TransactionCoordinators {
     /// The transactional ids that are coordinated here, by partition and name.
     pub fn snapshot(&self) -> Vec<TransactionSnapshot> {
-        let of = |shard: &super::shard::Shard| {
+        let of = |shard: &super::shard::TransactionShard| {
             let partition = shard.id().partition;
             let one = |(id, state): (&Arc<str>, &TransactionMetadata)| TransactionSnapshot {
                 id: Arc::clone(id),

@@ -32,58 +32,58 @@ macro_rules! own_messages {
 pub(super) use own_messages;
 
 /// The maximum preallocation for the claimed length of an array.
-const ROOM: usize = 64;
+const MAX_PREALLOCATED: usize = 64;
 
-/// A value of a field.
-pub trait Field: Sized {
+/// A type that can be written and read as a field of a message, in the flexible encoding.
+pub trait WireField: Sized {
     /// Writes it.
-    fn put(&self, to: &mut BytesMut);
+    fn write_to(&self, to: &mut BytesMut);
     /// Reads it.
     ///
     /// # Errors
     /// If its bytes are not there, or make no sense.
-    fn take(from: &mut Bytes) -> Result<Self, String>;
+    fn read_from(from: &mut Bytes) -> Result<Self, String>;
 }
 
 /// A value that may be null.
-pub trait Nullable: Sized {
+pub trait NullableField: Sized {
     /// Writes it, or null.
-    fn put_nullable(value: Option<&Self>, to: &mut BytesMut);
+    fn write_nullable(value: Option<&Self>, to: &mut BytesMut);
     /// Reads it.
     ///
     /// # Errors
-    /// As [`Field::take`].
-    fn take_nullable(from: &mut Bytes) -> Result<Option<Self>, String>;
+    /// As [`WireField::read_from`].
+    fn read_nullable(from: &mut Bytes) -> Result<Option<Self>, String>;
 }
 
-impl<T: Nullable> Field for Option<T> {
-    fn put(&self, to: &mut BytesMut) {
-        T::put_nullable(self.as_ref(), to);
+impl<T: NullableField> WireField for Option<T> {
+    fn write_to(&self, to: &mut BytesMut) {
+        T::write_nullable(self.as_ref(), to);
     }
 
-    fn take(from: &mut Bytes) -> Result<Option<T>, String> {
-        T::take_nullable(from)
+    fn read_from(from: &mut Bytes) -> Result<Option<T>, String> {
+        T::read_nullable(from)
     }
 }
 
-fn short<E>(_: E) -> String {
+fn truncated_error<E>(_: E) -> String {
     "it ends too early".to_owned()
 }
 
-macro_rules! numbers {
+macro_rules! impl_number_fields {
     ($($kind:ty, $put:ident, $take:ident;)*) => {
-        $(impl Field for $kind {
-            fn put(&self, to: &mut BytesMut) {
+        $(impl WireField for $kind {
+            fn write_to(&self, to: &mut BytesMut) {
                 to.$put(*self);
             }
 
-            fn take(from: &mut Bytes) -> Result<$kind, String> {
-                from.$take().map_err(short)
+            fn read_from(from: &mut Bytes) -> Result<$kind, String> {
+                from.$take().map_err(truncated_error)
             }
         })*
     };
 }
-numbers! {
+impl_number_fields! {
     i8, put_i8, try_get_i8;
     i16, put_i16, try_get_i16;
     u16, put_u16, try_get_u16;
@@ -91,13 +91,13 @@ numbers! {
     i64, put_i64, try_get_i64;
 }
 
-impl Field for bool {
-    fn put(&self, to: &mut BytesMut) {
+impl WireField for bool {
+    fn write_to(&self, to: &mut BytesMut) {
         to.put_u8(u8::from(*self));
     }
 
-    fn take(from: &mut Bytes) -> Result<bool, String> {
-        Ok(from.try_get_u8().map_err(short)? != 0)
+    fn read_from(from: &mut Bytes) -> Result<bool, String> {
+        Ok(from.try_get_u8().map_err(truncated_error)? != 0)
     }
 }
 
@@ -113,7 +113,7 @@ pub fn put_varint(to: &mut BytesMut, mut value: u32) {
 fn take_varint(from: &mut Bytes) -> Result<u32, String> {
     let mut value = 0_u32;
     for shift in (0..35).step_by(7) {
-        let byte = from.try_get_u8().map_err(short)?;
+        let byte = from.try_get_u8().map_err(truncated_error)?;
         value |= u32::from(byte & 0x7F).checked_shl(shift).unwrap_or(0);
         if byte & 0x80 == 0 {
             return Ok(value);
@@ -129,54 +129,54 @@ fn put_length(to: &mut BytesMut, length: Option<usize>) {
 
 fn take_length(from: &mut Bytes) -> Result<Option<usize>, String> {
     let length = take_varint(from)?.checked_sub(1);
-    length.map(|length| usize::try_from(length).map_err(short)).transpose()
+    length.map(|length| usize::try_from(length).map_err(truncated_error)).transpose()
 }
 
-impl Nullable for StrBytes {
-    fn put_nullable(value: Option<&StrBytes>, to: &mut BytesMut) {
+impl NullableField for StrBytes {
+    fn write_nullable(value: Option<&StrBytes>, to: &mut BytesMut) {
         put_length(to, value.map(|text| text.len()));
         to.put_slice(value.map_or("", |text| text.as_str()).as_bytes());
     }
 
-    fn take_nullable(from: &mut Bytes) -> Result<Option<StrBytes>, String> {
+    fn read_nullable(from: &mut Bytes) -> Result<Option<StrBytes>, String> {
         let Some(length) = take_length(from)? else { return Ok(None) };
         if length > from.remaining() {
-            return Err(short(()));
+            return Err(truncated_error(()));
         }
         StrBytes::try_from(from.split_to(length)).map(Some).map_err(|error| error.to_string())
     }
 }
 
-impl<T: Field> Nullable for Vec<T> {
-    fn put_nullable(value: Option<&Vec<T>>, to: &mut BytesMut) {
+impl<T: WireField> NullableField for Vec<T> {
+    fn write_nullable(value: Option<&Vec<T>>, to: &mut BytesMut) {
         put_length(to, value.map(Vec::len));
-        value.into_iter().flatten().for_each(|element| element.put(to));
+        value.into_iter().flatten().for_each(|element| element.write_to(to));
     }
 
-    fn take_nullable(from: &mut Bytes) -> Result<Option<Vec<T>>, String> {
+    fn read_nullable(from: &mut Bytes) -> Result<Option<Vec<T>>, String> {
         let Some(length) = take_length(from)? else { return Ok(None) };
-        let mut elements = Vec::with_capacity(length.min(ROOM));
+        let mut elements = Vec::with_capacity(length.min(MAX_PREALLOCATED));
         for _ in 0..length {
-            elements.push(T::take(from)?);
+            elements.push(T::read_from(from)?);
         }
         Ok(Some(elements))
     }
 }
 
-macro_rules! never_null {
+macro_rules! impl_non_null_fields {
     ($($kind:ty $(, $of:ident)?;)*) => {
-        $(impl$(<$of: Field>)? Field for $kind {
-            fn put(&self, to: &mut BytesMut) {
-                Nullable::put_nullable(Some(self), to);
+        $(impl$(<$of: WireField>)? WireField for $kind {
+            fn write_to(&self, to: &mut BytesMut) {
+                NullableField::write_nullable(Some(self), to);
             }
 
-            fn take(from: &mut Bytes) -> Result<$kind, String> {
-                Nullable::take_nullable(from)?.ok_or_else(|| "null where a value has to be".to_owned())
+            fn read_from(from: &mut Bytes) -> Result<$kind, String> {
+                NullableField::read_nullable(from)?.ok_or_else(|| "null where a value has to be".to_owned())
             }
         })*
     };
 }
-never_null! {
+impl_non_null_fields! {
     StrBytes;
     Vec<T>, T;
 }
@@ -185,9 +185,9 @@ never_null! {
 pub(super) fn skip_tags(from: &mut Bytes) -> Result<(), String> {
     for _ in 0..take_varint(from)? {
         take_varint(from)?;
-        let size = usize::try_from(take_varint(from)?).map_err(short)?;
+        let size = usize::try_from(take_varint(from)?).map_err(truncated_error)?;
         if size > from.remaining() {
-            return Err(short(()));
+            return Err(truncated_error(()));
         }
         from.advance(size);
     }
@@ -201,30 +201,30 @@ macro_rules! message {
         #[derive(Debug, Clone, PartialEq, Eq, Default)]
         pub struct $name { $($(#[$field_doc])* pub $field: $kind,)* }
 
-        impl $crate::protocol::messages::Field for $name {
-            fn put(&self, to: &mut bytes::BytesMut) {
-                $($crate::protocol::messages::Field::put(&self.$field, to);)*
+        impl $crate::protocol::messages::WireField for $name {
+            fn write_to(&self, to: &mut bytes::BytesMut) {
+                $($crate::protocol::messages::WireField::write_to(&self.$field, to);)*
                 bytes::BufMut::put_u8(to, 0);
             }
 
-            fn take(from: &mut bytes::Bytes) -> Result<$name, String> {
-                let value = $name { $($field: $crate::protocol::messages::Field::take(from)?,)* };
+            fn read_from(from: &mut bytes::Bytes) -> Result<$name, String> {
+                let value = $name { $($field: $crate::protocol::messages::WireField::read_from(from)?,)* };
                 $crate::protocol::messages::skip_tags(from)?;
                 Ok(value)
             }
         }
 
-        impl $crate::protocol::messages::Nullable for $name {
-            fn put_nullable(value: Option<&$name>, to: &mut bytes::BytesMut) {
+        impl $crate::protocol::messages::NullableField for $name {
+            fn write_nullable(value: Option<&$name>, to: &mut bytes::BytesMut) {
                 bytes::BufMut::put_i8(to, if value.is_some() { 1 } else { -1 });
                 if let Some(value) = value {
-                    $crate::protocol::messages::Field::put(value, to);
+                    $crate::protocol::messages::WireField::write_to(value, to);
                 }
             }
 
-            fn take_nullable(from: &mut bytes::Bytes) -> Result<Option<$name>, String> {
-                let is_there = <i8 as $crate::protocol::messages::Field>::take(from)? >= 0;
-                if is_there { $crate::protocol::messages::Field::take(from).map(Some) } else { Ok(None) }
+            fn read_nullable(from: &mut bytes::Bytes) -> Result<Option<$name>, String> {
+                let is_there = <i8 as $crate::protocol::messages::WireField>::read_from(from)? >= 0;
+                if is_there { $crate::protocol::messages::WireField::read_from(from).map(Some) } else { Ok(None) }
             }
         }
     };
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_reads_back_and_a_later_versions_fields_are_passed_over() {
+    fn a_message_round_trips_and_unknown_tagged_fields_are_skipped() {
         let sample = Sample {
             number: 7,
             text: StrBytes::from_static_str("orders"),
@@ -266,15 +266,15 @@ mod tests {
             inside: Some(Inside { is_it: true }),
         };
         let mut bytes = BytesMut::new();
-        sample.put(&mut bytes);
+        sample.write_to(&mut bytes);
         assert_eq!(&bytes[..], b"\0\0\0\x07\x07orders\0\x03\0\x01\0\x02\x01\x01\0\0");
-        assert_eq!(Sample::take(&mut bytes.clone().freeze()), Ok(sample.clone()));
+        assert_eq!(Sample::read_from(&mut bytes.clone().freeze()), Ok(sample.clone()));
         for end in 0..bytes.len() {
-            assert!(Sample::take(&mut bytes.clone().freeze().slice(..end)).is_err(), "cut at {end}");
+            assert!(Sample::read_from(&mut bytes.clone().freeze().slice(..end)).is_err(), "cut at {end}");
         }
         let last = bytes.len() - 1;
         bytes.truncate(last);
         bytes.put_slice(&[1, 9, 2, 0xAB, 0xCD]);
-        assert_eq!(Sample::take(&mut bytes.freeze()), Ok(sample));
+        assert_eq!(Sample::read_from(&mut bytes.freeze()), Ok(sample));
     }
 }

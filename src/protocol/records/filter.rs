@@ -10,15 +10,15 @@ use bytes::{Buf, BufMut, BytesMut};
 
 use super::Compression;
 
-/// The result for a batch.
+/// The result of filtering the records of a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Filtered {
+pub enum FilterResult {
     /// All records remain: the batch is unchanged.
-    Same,
+    Unchanged,
     /// Some records remain.
-    Some(Batch),
+    Partial(Batch),
     /// No record remains.
-    Nothing,
+    Empty,
 }
 
 /// Keeps the wanted records. A `delete_horizon_ms` is when compaction may remove the tombstones. It replaces the base
@@ -29,8 +29,8 @@ pub enum Filtered {
 pub fn filter(
     batch: &Batch,
     delete_horizon_ms: Option<i64>,
-    mut is_wanted: impl FnMut(&Record) -> bool,
-) -> Result<Filtered, RecordError> {
+    mut should_retain: impl FnMut(&Record) -> bool,
+) -> Result<FilterResult, RecordError> {
     let mut header = batch.header;
     let base_timestamp = delete_horizon_ms.unwrap_or(header.base_timestamp);
     let mut records = iterate(batch)?;
@@ -39,7 +39,7 @@ pub fn filter(
     for _ in 0..header.record_count.max(0) {
         let mut bytes = take_nullable(&mut records.bytes)?.ok_or(RecordError::Malformed)?;
         let record = decode_record(&batch.header, bytes.clone())?;
-        if !is_wanted(&record) {
+        if !should_retain(&record) {
             continue;
         }
         count += 1;
@@ -55,10 +55,10 @@ pub fn filter(
         body.put_slice(&bytes);
     }
     if count == 0 {
-        return Ok(Filtered::Nothing);
+        return Ok(FilterResult::Empty);
     }
     if count == header.record_count && delete_horizon_ms.is_none() {
-        return Ok(Filtered::Same);
+        return Ok(FilterResult::Unchanged);
     }
     if delete_horizon_ms.is_some() {
         header = header.with_delete_horizon();
@@ -69,13 +69,13 @@ pub fn filter(
         header.max_timestamp = max_timestamp;
     }
     let codec = Compression::from_number(header.compression()).expect("the batch was unpacked with it");
-    Ok(Filtered::Some(Batch::seal(header, codec.compress(body.freeze())?)))
+    Ok(FilterResult::Partial(Batch::from_parts(header, codec.compress(body.freeze())?)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::records::testing::decoded_by_the_crate;
+    use crate::protocol::records::testing::decode_with_library;
     use crate::protocol::records::{BatchBuilder, decode};
 
     fn batch(codec: Compression) -> Batch {
@@ -87,27 +87,27 @@ mod tests {
     }
 
     #[test]
-    fn what_stays_keeps_its_place_and_its_time_in_every_codec() {
+    fn retained_records_keep_offset_and_timestamp_in_every_codec() {
         for codec in Compression::ALL {
             let batch = batch(codec);
-            let whole = decode(&batch).expect("records");
-            assert_eq!(filter(&batch, None, |_| true), Ok(Filtered::Same));
-            assert_eq!(filter(&batch, None, |_| false), Ok(Filtered::Nothing));
+            let original = decode(&batch).expect("records");
+            assert_eq!(filter(&batch, None, |_| true), Ok(FilterResult::Unchanged));
+            assert_eq!(filter(&batch, None, |_| false), Ok(FilterResult::Empty));
             for horizon in [None, Some(90_000_000), Some(0)] {
                 let filtered = filter(&batch, horizon, |record| record.offset != 11).expect("readable");
-                let Filtered::Some(left) = filtered else { panic!("{filtered:?}") };
+                let FilterResult::Partial(left) = filtered else { panic!("{filtered:?}") };
                 assert!(left.crc_is_valid());
-                assert_eq!(decode(&left).expect("records"), [whole[0].clone(), whole[2].clone()]);
+                assert_eq!(decode(&left).expect("records"), [original[0].clone(), original[2].clone()]);
                 assert_eq!(
                     (left.header.base_offset, left.header.last_offset(), left.header.base_sequence),
                     (10, 12, 7)
                 );
                 assert_eq!((left.header.max_timestamp, left.header.delete_horizon_ms()), (1_000, horizon));
-                let theirs = decoded_by_the_crate(&left).expect("the crate reads it");
+                let theirs = decode_with_library(&left).expect("the crate reads it");
                 let theirs = theirs.iter().map(|record| (record.offset, record.timestamp)).collect::<Vec<_>>();
                 assert_eq!(theirs, [(10, 1_000), (12, 900)]);
             }
-            let empty = batch.emptied();
+            let empty = batch.without_records();
             assert!(empty.crc_is_valid() && empty.header.record_count == 0);
             assert_eq!((empty.header.last_offset(), empty.header.last_sequence()), (12, 9));
             assert_eq!(decode(&empty), Ok(Vec::new()));

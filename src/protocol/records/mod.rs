@@ -7,11 +7,11 @@ use crate::protocol::batch::{Batch, BatchHeader};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 mod filter;
-mod outline;
+mod scan;
 
 pub use crate::protocol::compression::Compression;
-pub use filter::{Filtered, filter};
-pub use outline::{Outline, outline, renumber};
+pub use filter::{FilterResult, filter};
+pub use scan::{RecordSummary, renumber, scan_records};
 
 /// Why a batch's body cannot be read or written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -30,7 +30,7 @@ pub enum RecordError {
     Malformed,
     /// This many bytes are left after the last record.
     #[error("{0} bytes lie behind the last record")]
-    LeftOver(usize),
+    TrailingBytes(usize),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -177,7 +177,7 @@ impl BatchBuilder {
     /// If there is no record.
     pub fn build(self) -> Result<Batch, RecordError> {
         assert!(!self.is_empty(), "a batch holds at least one record");
-        Ok(Batch::seal(self.header, self.compression.compress(self.records.freeze())?))
+        Ok(Batch::from_parts(self.header, self.compression.compress(self.records.freeze())?))
     }
 }
 
@@ -193,37 +193,37 @@ pub fn decode(batch: &Batch) -> Result<Vec<Record>, RecordError> {
 ///
 /// # Errors
 /// If the body cannot be decompressed.
-pub fn iterate(batch: &Batch) -> Result<Records, RecordError> {
+pub fn iterate(batch: &Batch) -> Result<RecordIter, RecordError> {
     let codec = batch.header.compression();
     let compression = Compression::from_number(codec).ok_or(RecordError::UnknownCompression(codec))?;
-    Ok(Records {
+    Ok(RecordIter {
         header: batch.header,
-        left: batch.header.record_count.max(0),
+        remaining: batch.header.record_count.max(0),
         bytes: compression.decompress(batch.body())?,
     })
 }
 
 /// The iterator of [`iterate`]. It ends after the first error.
 #[derive(Debug, Clone)]
-pub struct Records {
+pub struct RecordIter {
     header: BatchHeader,
-    left: i32,
+    remaining: i32,
     bytes: Bytes,
 }
 
-impl Iterator for Records {
+impl Iterator for RecordIter {
     type Item = Result<Record, RecordError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.left == 0 {
+        if self.remaining == 0 {
             return None;
         }
-        self.left -= 1;
+        self.remaining -= 1;
         let record = take_nullable(&mut self.bytes)
             .and_then(|bytes| bytes.ok_or(RecordError::Malformed))
             .and_then(|bytes| decode_record(&self.header, bytes));
         if record.is_err() {
-            self.left = 0;
+            self.remaining = 0;
         }
         Some(record)
     }
@@ -307,10 +307,10 @@ pub(super) mod testing {
     use kafka_protocol::records::{Compression as Codec, Record, RecordBatchDecoder};
 
     /// Decodes a batch with the crate, but with our codecs, which are tested against other clients.
-    pub(in crate::protocol) fn decoded_by_the_crate(batch: &Batch) -> Result<Vec<Record>, String> {
-        let unpack = |packed: &mut Bytes, codec: Codec| {
+    pub(in crate::protocol) fn decode_with_library(batch: &Batch) -> Result<Vec<Record>, String> {
+        let unpack = |compressed: &mut Bytes, codec: Codec| {
             let codec = Compression::from_number(codec as i16).expect("both have the same numbers");
-            Ok(codec.decompress(packed)?)
+            Ok(codec.decompress(compressed)?)
         };
         let read = RecordBatchDecoder::decode_with_custom_compression(&mut batch.to_bytes(), Some(unpack));
         read.map(|read| read.records).map_err(|error| format!("{error:#}"))
@@ -319,10 +319,10 @@ pub(super) mod testing {
 
 #[cfg(test)]
 mod tests {
-    use super::testing::decoded_by_the_crate;
+    use super::testing::decode_with_library;
     use super::*;
 
-    fn built(compression: Compression) -> Batch {
+    fn build_batch(compression: Compression) -> Batch {
         let mut builder =
             BatchBuilder::new().base_offset(10).leader_epoch(3).producer(5, 0, 2).compression(compression);
         builder.push(1_000, Some(b"k"), Some(b"v"), &[("h".to_owned(), Some(Bytes::from_static(b"x")))]);
@@ -336,12 +336,12 @@ mod tests {
         for compression in
             [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd]
         {
-            let batch = built(compression);
+            let batch = build_batch(compression);
             assert!(batch.crc_is_valid());
             let ours = decode(&batch).expect("records");
             assert_eq!(ours.iter().map(|record| record.offset).collect::<Vec<_>>(), [10, 11, 12]);
             assert_eq!(ours.iter().map(|record| record.timestamp).collect::<Vec<_>>(), [1_000, 999, 1_500]);
-            let theirs = decoded_by_the_crate(&batch).expect("the crate reads it");
+            let theirs = decode_with_library(&batch).expect("the crate reads it");
             assert_eq!(theirs.len(), 3);
             for (ours, theirs) in ours.iter().zip(&theirs) {
                 assert_eq!((ours.offset, ours.timestamp), (theirs.offset, theirs.timestamp));
@@ -353,16 +353,16 @@ mod tests {
     }
 
     #[test]
-    fn hostile_bodies_are_refused() {
-        let batch = built(Compression::None);
+    fn malformed_bodies_are_rejected() {
+        let batch = build_batch(Compression::None);
         for cut in 0..batch.body().len() {
             let body = batch.body().slice(..cut);
-            assert!(decode(&Batch::seal(batch.header, body)).is_err(), "cut at {cut}");
+            assert!(decode(&Batch::from_parts(batch.header, body)).is_err(), "cut at {cut}");
         }
         let mut header = batch.header;
         header.record_count = i32::MAX;
-        assert_eq!(decode(&Batch::seal(header, batch.body().clone())), Err(RecordError::Malformed));
+        assert_eq!(decode(&Batch::from_parts(header, batch.body().clone())), Err(RecordError::Malformed));
         header.attributes = 6;
-        assert_eq!(decode(&Batch::seal(header, batch.body().clone())), Err(RecordError::UnknownCompression(6)));
+        assert_eq!(decode(&Batch::from_parts(header, batch.body().clone())), Err(RecordError::UnknownCompression(6)));
     }
 }

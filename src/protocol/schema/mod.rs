@@ -2,7 +2,7 @@
 //!
 //! The tables in `schema/` are generated from Kafka's message definitions by `examples/generate_schema.rs`, whose header has the command; their own
 //! headers name the Kafka release. Run it again after a change of `api.rs`. The tables only describe where a field starts and ends: `walk.rs` uses
-//! them to check bytes before `kafka-protocol` decodes them, and `tree.rs` to name fields. Nothing here encodes a message.
+//! them to check bytes before `kafka-protocol` decodes them, and `field_tree.rs` to name fields. Nothing here encodes a message.
 
 mod requests;
 mod responses;

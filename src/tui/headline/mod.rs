@@ -10,14 +10,15 @@ mod disk;
 #[cfg(test)]
 mod tests;
 
-use super::numbers::{bytes, count, offset, plural, span_ms};
+use super::numbers::{format_bytes, format_count, format_offset, format_span, plural};
 use super::screens::Screen;
 use super::screens::cluster::headline as cluster;
 use super::screens::groups::headline as groups;
 use super::screens::quorum::headline as quorum;
 use super::screens::wire::headline as wire;
 use crate::common::picture::view::{
-    BrokerCard, BrokerId, BrokerState, CatchUp, ClusterView, Death, PartitionSeverity, WhyAbout, WorstPartition,
+    BrokerCard, BrokerId, BrokerState, CatchUp, ClusterView, ExplainSubject, OutageSummary, PartitionSeverity,
+    WorstPartition,
 };
 
 /// The tone of a part of a headline.
@@ -30,14 +31,14 @@ pub enum Tone {
     /// Something is lost or does not work.
     Bad,
     /// Something waits.
-    Waits,
+    Waiting,
     /// Which keys help: left out where there are no keys.
     Keys,
 }
 
-/// How bad it is: the colour of the chip.
+/// The severity of a headline, which sets the colour of its chip.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mood {
+pub enum HeadlineLevel {
     /// Nothing to do.
     Good,
     /// Worth a look.
@@ -57,30 +58,30 @@ pub struct Headline {
     /// One or two words in capitals.
     pub chip: String,
     /// The chip's colour.
-    pub mood: Mood,
+    pub level: HeadlineLevel,
     /// The sentence in three lengths, the shortest first.
-    pub lengths: [Sentence; 3],
+    pub variants: [Sentence; 3],
     /// What `w` explains.
-    pub about: WhyAbout,
+    pub about: ExplainSubject,
 }
 
 impl Headline {
     /// The same headline with another subject for `w`.
-    pub(super) fn about(self, about: WhyAbout) -> Headline {
+    pub(super) fn about(self, about: ExplainSubject) -> Headline {
         Headline { about, ..self }
     }
 
-    /// The longest length that fits in `cells`, or else the shortest.
-    pub fn fitting(&self, cells: u16) -> &Sentence {
+    /// The longest variant that fits in `cells`, or else the shortest.
+    pub fn longest_fitting(&self, cells: u16) -> &Sentence {
         let fits = |sentence: &&Sentence| {
             sentence.iter().map(|(_, text)| super::pen::width(text)).fold(0, u16::saturating_add) <= cells
         };
-        self.lengths.iter().rev().find(fits).unwrap_or(&self.lengths[0])
+        self.variants.iter().rev().find(fits).unwrap_or(&self.variants[0])
     }
 
-    /// The longest length as text, for where there are no keys.
-    pub fn said(&self) -> String {
-        let parts = self.lengths[2].iter().filter(|(tone, _)| *tone != Tone::Keys);
+    /// The longest variant as plain text, without key hints.
+    pub fn to_text(&self) -> String {
+        let parts = self.variants[2].iter().filter(|(tone, _)| *tone != Tone::Keys);
         parts.map(|(_, text)| &text[..]).collect::<String>().trim_end().to_owned()
     }
 }
@@ -94,66 +95,67 @@ pub(super) fn strong(text: impl Into<String>) -> (Tone, String) {
 pub(super) fn bad(text: impl Into<String>) -> (Tone, String) {
     (Tone::Bad, text.into())
 }
-pub(super) fn waits(text: impl Into<String>) -> (Tone, String) {
-    (Tone::Waits, text.into())
+pub(super) fn waiting(text: impl Into<String>) -> (Tone, String) {
+    (Tone::Waiting, text.into())
 }
 pub(super) fn keys(text: impl Into<String>) -> (Tone, String) {
     (Tone::Keys, text.into())
 }
 
-pub(super) fn headline(chip: impl Into<String>, mood: Mood, lengths: [Sentence; 3]) -> Headline {
-    Headline { chip: chip.into(), mood, lengths, about: WhyAbout::Headline }
+pub(super) fn headline(chip: impl Into<String>, level: HeadlineLevel, variants: [Sentence; 3]) -> Headline {
+    Headline { chip: chip.into(), level, variants, about: ExplainSubject::Headline }
 }
 
-/// A broker that failed longer ago is a state, not news.
-const NEWS_MS: u64 = 30_000;
+/// How long the failure of a broker counts as recent, and is shown as a failover.
+const RECENT_MS: u64 = 30_000;
 
 /// The headline of the cluster.
-pub fn of(view: &ClusterView) -> Headline {
-    let mut told = told(view);
+pub fn cluster_headline(view: &ClusterView) -> Headline {
+    let mut selected = select_headline(view);
     if view.host.attached.is_some() {
         // The keys that heal a fault work only on the user's own cluster.
-        told.lengths.iter_mut().for_each(|sentence| sentence.retain(|(tone, _)| *tone != Tone::Keys));
+        selected.variants.iter_mut().for_each(|sentence| sentence.retain(|(tone, _)| *tone != Tone::Keys));
     }
-    told
+    selected
 }
 
-fn told(view: &ClusterView) -> Headline {
-    let asks = |told: Option<Headline>, about: WhyAbout| told.map(|told| told.about(about));
-    let of_quorum = |told| asks(told, WhyAbout::Quorum);
-    attached::silent(view)
-        .or_else(|| nobody_up(view))
+fn select_headline(view: &ClusterView) -> Headline {
+    let with_subject =
+        |candidate: Option<Headline>, about: ExplainSubject| candidate.map(|candidate| candidate.about(about));
+    let of_quorum = |candidate| with_subject(candidate, ExplainSubject::Quorum);
+    attached::no_response(view)
+        .or_else(|| all_brokers_down(view))
         .or_else(|| rule_broken(view))
         .or_else(|| records_lost(view))
-        .or_else(|| disk::lost_for_good(view))
-        .or_else(|| asks(wire::stopped(view), WhyAbout::Clock))
-        .or_else(|| groups::of(view))
-        .or_else(|| of_quorum(quorum::of(view)))
-        .or_else(|| of_quorum(quorum::elected(view)))
-        .or_else(|| quorum::no_spare(view))
-        .or_else(|| attached::found_down(view))
+        .or_else(|| disk::permanent_loss(view))
+        .or_else(|| with_subject(wire::paused(view), ExplainSubject::Clock))
+        .or_else(|| groups::for_selected_group(view))
+        .or_else(|| of_quorum(quorum::quorum_problem(view)))
+        .or_else(|| of_quorum(quorum::new_controller(view)))
+        .or_else(|| quorum::no_spare_voter(view))
+        .or_else(|| attached::down_since_attach(view))
         .or_else(|| broker_down(view))
-        .or_else(|| asks(no_leader(view), worst(view, PartitionSeverity::NoLeader)))
-        .or_else(|| asks(catching_up(view), worst(view, PartitionSeverity::MissingCopy)))
-        .or_else(|| asks(stalled(view), worst(view, PartitionSeverity::Stalled)))
-        .or_else(|| groups::stuck(view))
-        .or_else(|| disk::repaired(view))
-        .or_else(|| moves(view))
-        .or_else(|| asks(under_replicated(view), worst(view, PartitionSeverity::MissingCopy)))
-        .or_else(|| empty(view))
+        .or_else(|| with_subject(no_leader(view), worst_partition(view, PartitionSeverity::NoLeader)))
+        .or_else(|| with_subject(catching_up(view), worst_partition(view, PartitionSeverity::MissingCopy)))
+        .or_else(|| with_subject(stalled(view), worst_partition(view, PartitionSeverity::Stalled)))
+        .or_else(|| groups::stuck_group(view))
+        .or_else(|| disk::repairable_loss(view))
+        .or_else(|| reassigning(view))
+        .or_else(|| with_subject(under_replicated(view), worst_partition(view, PartitionSeverity::MissingCopy)))
+        .or_else(|| empty_cluster(view))
         // In reverse order: the view of a lesson also has messages, and their headline comes last.
         .or_else(|| Screen::ALL.into_iter().rev().find_map(|screen| (screen.parts().headline)(view)))
-        .unwrap_or_else(|| cluster::healthy(view))
+        .unwrap_or_else(|| cluster::healthy_headline(view))
 }
 
 /// The worst partition of this severity, which the headline names.
-fn worst(view: &ClusterView, severity: PartitionSeverity) -> WhyAbout {
-    let worst = view.situation.worst.iter().find(|worst| worst.severity == severity);
-    worst.map_or(WhyAbout::Headline, |worst| WhyAbout::Partition(worst.name.clone()))
+fn worst_partition(view: &ClusterView, severity: PartitionSeverity) -> ExplainSubject {
+    let worst = view.health.worst.iter().find(|worst| worst.severity == severity);
+    worst.map_or(ExplainSubject::Headline, |worst| ExplainSubject::Partition(worst.name.clone()))
 }
 
 /// The key that brings a broker back. It cannot start while its disk accepts no writes.
-fn way_back(view: &ClusterView, broker: BrokerId) -> &'static str {
+fn recovery_hint(view: &ClusterView, broker: BrokerId) -> &'static str {
     match view.brokers.iter().find(|card| card.id == broker) {
         Some(card) if card.state == BrokerState::Suspended => "S resumes it",
         Some(card) if card.cannot_start() => "H heals its disk",
@@ -161,32 +163,32 @@ fn way_back(view: &ClusterView, broker: BrokerId) -> &'static str {
     }
 }
 
-fn nobody_up(view: &ClusterView) -> Option<Headline> {
+fn all_brokers_down(view: &ClusterView) -> Option<Headline> {
     let brokers = view.brokers.len() as u64;
-    if brokers > 0 && view.brokers.iter().any(|card| card.state.answers()) {
+    if brokers > 0 && view.brokers.iter().any(|card| card.state.is_responsive()) {
         return None;
     }
     if let Some(starting) = view.brokers.iter().find(|card| card.state == BrokerState::Starting) {
-        let since = span_ms(view.at_ms.saturating_sub(starting.since_ms));
-        let who = plural(brokers, "broker");
+        let since = format_span(view.at_ms.saturating_sub(starting.since_ms));
+        let subject = plural(brokers, "broker");
         return Some(headline(
             "STARTING",
-            Mood::Notice,
+            HeadlineLevel::Notice,
             [
-                vec![strong(format!("{who} starting for {since}."))],
+                vec![strong(format!("{subject} starting for {since}."))],
                 vec![
-                    strong(format!("{who} starting for {since}: ")),
+                    strong(format!("{subject} starting for {since}: ")),
                     plain("logs are read, then a controller is elected."),
                 ],
                 vec![
-                    strong(format!("{who} starting for {since}: ")),
+                    strong(format!("{subject} starting for {since}: ")),
                     plain(
                         "each reads its log, then they elect a controller and register. Clients can connect already.",
                     ),
                 ],
             ],
         )
-        .about(WhyAbout::Broker(starting.id)));
+        .about(ExplainSubject::Broker(starting.id)));
     }
     let frozen = view.brokers.iter().filter(|card| card.state == BrokerState::Suspended).count();
     let key = match frozen {
@@ -200,7 +202,7 @@ fn nobody_up(view: &ClusterView) -> Option<Headline> {
     Some(
         headline(
             "NO BROKER",
-            Mood::Bad,
+            HeadlineLevel::Bad,
             [
                 vec![bad("No broker answers."), keys(format!(" {key} it."))],
                 vec![
@@ -215,18 +217,18 @@ fn nobody_up(view: &ClusterView) -> Option<Headline> {
                 ],
             ],
         )
-        .about(last.map_or(WhyAbout::Headline, |card| WhyAbout::Broker(card.id))),
+        .about(last.map_or(ExplainSubject::Headline, |card| ExplainSubject::Broker(card.id))),
     )
 }
 
 /// Worse than lost records: the cluster has broken one of its guarantees.
 fn rule_broken(view: &ClusterView) -> Option<Headline> {
     let broken = view.verdict.broken.as_ref()?;
-    let ago = span_ms(view.at_ms.saturating_sub(broken.at_ms));
+    let ago = format_span(view.at_ms.saturating_sub(broken.at_ms));
     let rule = || bad(format!("{} does not hold", broken.rule));
     Some(headline(
         "RULE BROKEN",
-        Mood::Bad,
+        HeadlineLevel::Bad,
         [
             vec![rule(), plain(".")],
             vec![rule(), plain(format!(" since {ago} ago."))],
@@ -236,17 +238,17 @@ fn rule_broken(view: &ClusterView) -> Option<Headline> {
 }
 
 fn records_lost(view: &ClusterView) -> Option<Headline> {
-    let lost = view.situation.lost.as_ref()?;
+    let lost = view.health.lost.as_ref()?;
     let records = plural(lost.count, "acknowledged record");
     let were = if lost.count == 1 { "is" } else { "are" };
     let offsets = if lost.first_offset == lost.last_offset {
-        format!("offset {}", offset(lost.first_offset))
+        format!("offset {}", format_offset(lost.first_offset))
     } else {
-        format!("offsets {} to {}", offset(lost.first_offset), offset(lost.last_offset))
+        format!("offsets {} to {}", format_offset(lost.first_offset), format_offset(lost.last_offset))
     };
     Some(headline(
         "RECORDS LOST",
-        Mood::Bad,
+        HeadlineLevel::Bad,
         [
             vec![bad(format!("{records} lost")), plain(format!(" in {}.", lost.name))],
             vec![bad(format!("{records} {were} lost")), plain(format!(" in {}: {}.", lost.name, lost.rule))],
@@ -255,7 +257,7 @@ fn records_lost(view: &ClusterView) -> Option<Headline> {
     ))
 }
 
-fn how(state: &BrokerState) -> (&'static str, &'static str) {
+fn down_phrases(state: &BrokerState) -> (&'static str, &'static str) {
     match state {
         BrokerState::Suspended => ("was suspended", "has been suspended for"),
         BrokerState::Stopped | BrokerState::Stopping => ("was stopped", "has been stopped for"),
@@ -267,26 +269,26 @@ fn how(state: &BrokerState) -> (&'static str, &'static str) {
 }
 
 fn broker_down(view: &ClusterView) -> Option<Headline> {
-    let death = view.situation.last_death.as_ref().filter(|death| death.back_at_ms.is_none())?;
+    let death = view.health.last_outage.as_ref().filter(|death| death.back_at_ms.is_none())?;
     let ago_ms = view.at_ms.saturating_sub(death.at_ms);
     let waiting = view.totals.no_leader > 0 && death.elected == 0;
-    let told = match death.fence_at_ms {
-        Some(fence_at) if fence_at > view.at_ms && waiting => before_the_fence(view, death, fence_at),
-        _ if ago_ms < NEWS_MS && (death.elected > 0 || view.totals.no_leader > 0) => failover(view, death),
+    let selected = match death.fence_at_ms {
+        Some(fence_at) if fence_at > view.at_ms && waiting => before_fencing(view, death, fence_at),
+        _ if ago_ms < RECENT_MS && (death.elected > 0 || view.totals.no_leader > 0) => failover(view, death),
         _ => still_down(view, death),
     };
-    Some(told.about(WhyAbout::Broker(death.broker)))
+    Some(selected.about(ExplainSubject::Broker(death.broker)))
 }
 
-fn before_the_fence(view: &ClusterView, death: &Death, fence_at: u64) -> Headline {
-    let silent = span_ms(view.at_ms.saturating_sub(death.at_ms));
-    let in_ms = span_ms(fence_at - view.at_ms);
+fn before_fencing(view: &ClusterView, death: &OutageSummary, fence_at: u64) -> Headline {
+    let silent = format_span(view.at_ms.saturating_sub(death.at_ms));
+    let in_ms = format_span(fence_at - view.at_ms);
     let leaderless = plural(u64::from(view.totals.no_leader), "partition");
     let have = if view.totals.no_leader == 1 { "has" } else { "have" };
     let broker = death.broker;
     headline(
         format!("BROKER {broker} DOWN"),
-        Mood::Bad,
+        HeadlineLevel::Bad,
         [
             vec![bad(format!("No heartbeat for {silent}. ")), strong(format!("{leaderless} wait."))],
             vec![
@@ -303,21 +305,21 @@ fn before_the_fence(view: &ClusterView, death: &Death, fence_at: u64) -> Headlin
     )
 }
 
-fn failover(view: &ClusterView, death: &Death) -> Headline {
-    let ago = span_ms(view.at_ms.saturating_sub(death.at_ms));
-    let (died, _) = how(&death.state);
+fn failover(view: &ClusterView, death: &OutageSummary) -> Headline {
+    let ago = format_span(view.at_ms.saturating_sub(death.at_ms));
+    let (died, _) = down_phrases(&death.state);
     let subject = format!("Broker {} {died} {ago} ago. ", death.broker);
     let elected = plural(u64::from(death.elected), "partition");
-    let took = span_ms(death.took_ms);
-    let worst = |severity| view.situation.worst.iter().find(|worst| worst.severity == severity);
+    let took = format_span(death.took_ms);
+    let worst = |severity| view.health.worst.iter().find(|worst| worst.severity == severity);
     let offline = worst(PartitionSeverity::NoLeader);
     let stalled = worst(PartitionSeverity::Stalled);
     let mut short = vec![strong(subject.clone())];
     let new_leaders = plural(u64::from(death.elected), "new leader");
     short.push(match (death.elected, view.totals.no_leader) {
         (_, 0) => plain(format!("{new_leaders}.")),
-        (0, gone) => bad(format!("{gone} without a leader.")),
-        (_, gone) => plain(format!("{new_leaders}, {gone} gone.")),
+        (0, leaderless) => bad(format!("{leaderless} without a leader.")),
+        (_, leaderless) => plain(format!("{new_leaders}, {leaderless} gone.")),
     });
     let mut medium = vec![strong(subject.clone())];
     let mut long = medium.clone();
@@ -336,8 +338,8 @@ fn failover(view: &ClusterView, death: &Death) -> Headline {
         if cells(&short_end) <= 55 {
             short = short_end;
         }
-        let why = "Each was in sync, so no acknowledged record is lost. ";
-        for (sentence, most, end) in [(&mut medium, 95, " Nothing acknowledged is lost."), (&mut long, 135, why)] {
+        let reason = "Each was in sync, so no acknowledged record is lost. ";
+        for (sentence, most, end) in [(&mut medium, 95, " Nothing acknowledged is lost."), (&mut long, 135, reason)] {
             if cells(sentence) + super::pen::width(end) <= most {
                 sentence.push(plain(end));
             }
@@ -345,9 +347,9 @@ fn failover(view: &ClusterView, death: &Death) -> Headline {
     }
     if let Some(offline) = offline {
         match (death.elected, view.totals.no_leader) {
-            (0, gone @ 2..) => {
-                medium.push(strong(format!("{gone} partitions have no leader.")));
-                long.push(bad(format!("{gone} partitions have no leader. ")));
+            (0, leaderless @ 2..) => {
+                medium.push(strong(format!("{leaderless} partitions have no leader.")));
+                long.push(bad(format!("{leaderless} partitions have no leader. ")));
             }
             (elected, _) => {
                 // The partitions with a new leader come first.
@@ -358,13 +360,13 @@ fn failover(view: &ClusterView, death: &Death) -> Headline {
         }
     }
     if let Some(stalled) = stalled {
-        let clause = waits_clause(stalled);
+        let clause = stalled_clause(stalled);
         // With long names the least important fact is left out.
         if cells(&long) + super::pen::width(&clause) <= 135 {
-            long.push(waits(clause));
+            long.push(waiting(clause));
         }
     }
-    headline("FAILOVER", Mood::Bad, [short, medium, long])
+    headline("FAILOVER", HeadlineLevel::Bad, [short, medium, long])
 }
 
 /// A partition without a leader, and the reason. `lacks` is the verb.
@@ -377,30 +379,30 @@ fn offline_clause(offline: &WorstPartition, lacks: &str) -> Sentence {
     }
 }
 
-fn waits_clause(stalled: &WorstPartition) -> String {
+fn stalled_clause(stalled: &WorstPartition) -> String {
     match stalled.waits_for {
         Some(broker) => format!("{} waits for {broker}.", stalled.name),
         None => format!("{} waits.", stalled.name),
     }
 }
 
-fn still_down(view: &ClusterView, death: &Death) -> Headline {
-    let ago = span_ms(view.at_ms.saturating_sub(death.at_ms));
-    let (died, has_been) = how(&death.state);
+fn still_down(view: &ClusterView, death: &OutageSummary) -> Headline {
+    let ago = format_span(view.at_ms.saturating_sub(death.at_ms));
+    let (died, has_been) = down_phrases(&death.state);
     let missing = plural(u64::from(view.totals.missing_copy), "partition");
     let are = if view.totals.missing_copy == 1 { "is" } else { "are" };
     let broker = death.broker;
-    let key = way_back(view, broker);
-    let mood = if view.totals.no_leader > 0 { Mood::Bad } else { Mood::Notice };
+    let key = recovery_hint(view, broker);
+    let level = if view.totals.no_leader > 0 { HeadlineLevel::Bad } else { HeadlineLevel::Notice };
     let mut long = vec![
         strong(format!("Broker {broker} {has_been} {ago}. ")),
         plain(format!("{missing} {are} under-replicated; each has a leader. ")),
     ];
-    if let Some(worst) = view.situation.worst.first().filter(|worst| worst.severity != PartitionSeverity::MissingCopy) {
+    if let Some(worst) = view.health.worst.first().filter(|worst| worst.severity != PartitionSeverity::MissingCopy) {
         long[1] = plain(format!("{missing} {are} under-replicated. "));
         match worst.severity {
             PartitionSeverity::NoLeader => long.extend(offline_clause(worst, "has no leader")),
-            _ => long.push(waits(format!("{} ", waits_clause(worst)))),
+            _ => long.push(waiting(format!("{} ", stalled_clause(worst)))),
         }
     }
     long.push(keys(format!("{key}.")));
@@ -410,7 +412,7 @@ fn still_down(view: &ClusterView, death: &Death) -> Headline {
     }
     headline(
         format!("BROKER {broker} DOWN"),
-        mood,
+        level,
         [
             vec![strong(format!("Broker {broker} {died} {ago} ago. ")), keys(format!("{key}."))],
             vec![
@@ -424,13 +426,13 @@ fn still_down(view: &ClusterView, death: &Death) -> Headline {
 }
 
 fn no_leader(view: &ClusterView) -> Option<Headline> {
-    let worst = view.situation.worst.iter().find(|worst| worst.severity == PartitionSeverity::NoLeader)?;
-    let ago = span_ms(view.at_ms.saturating_sub(worst.since_ms));
+    let worst = view.health.worst.iter().find(|worst| worst.severity == PartitionSeverity::NoLeader)?;
+    let ago = format_span(view.at_ms.saturating_sub(worst.since_ms));
     let others = u64::from(view.totals.no_leader.saturating_sub(1));
-    let and = if others > 0 { format!(" and {} more", count(others)) } else { String::new() };
+    let and = if others > 0 { format!(" and {} more", format_count(others)) } else { String::new() };
     let have = if others > 0 { "have" } else { "has" };
     let name = &worst.name;
-    let (short_why, long_why) = match worst.waits_for {
+    let (short_reason, long_reason) = match worst.waits_for {
         Some(broker) => (
             format!(" Only broker {broker} has every record."),
             format!(" Only broker {broker} has every record; nothing can be read or written until it is back."),
@@ -439,28 +441,28 @@ fn no_leader(view: &ClusterView) -> Option<Headline> {
     };
     Some(headline(
         "NO LEADER",
-        Mood::Bad,
+        HeadlineLevel::Bad,
         [
             vec![bad(format!("{name}{and} {have} no leader"))],
-            vec![bad(format!("{name}{and} {have} had no leader for {ago}.")), plain(short_why)],
-            vec![bad(format!("{name}{and} {have} had no leader for {ago}.")), plain(long_why)],
+            vec![bad(format!("{name}{and} {have} had no leader for {ago}.")), plain(short_reason)],
+            vec![bad(format!("{name}{and} {have} had no leader for {ago}.")), plain(long_reason)],
         ],
     ))
 }
 
 fn catching_up(view: &ClusterView) -> Option<Headline> {
-    let CatchUp { broker, replicas, records, cut } = view.situation.catching_up.first()?.clone();
-    let behind = count(records);
+    let CatchUp { broker, replicas, records, truncated } = view.health.catching_up.first()?.clone();
+    let behind = format_count(records);
     let replicas = plural(u64::from(replicas), "replica");
-    let cut_clause = match cut {
+    let cut_clause = match truncated {
         0 => String::new(),
         1 => "It truncated 1 unreplicated record and fetches what it missed: ".to_string(),
-        _ => format!("It truncated {} unreplicated records and fetches what it missed: ", count(cut)),
+        _ => format!("It truncated {} unreplicated records and fetches what it missed: ", format_count(truncated)),
     };
-    let fetches_clause = if cut == 0 { "It fetches what it missed: " } else { &cut_clause };
+    let fetches_clause = if truncated == 0 { "It fetches what it missed: " } else { &cut_clause };
     Some(headline(
         "CATCHING UP",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
             vec![strong(format!("Broker {broker} is back, ")), plain(format!("with a lag of {behind} records."))],
             vec![
@@ -476,52 +478,56 @@ fn catching_up(view: &ClusterView) -> Option<Headline> {
 }
 
 fn stalled(view: &ClusterView) -> Option<Headline> {
-    let worst = view.situation.worst.iter().find(|worst| worst.severity == PartitionSeverity::Stalled)?;
-    let ago = span_ms(view.at_ms.saturating_sub(worst.since_ms));
+    let worst = view.health.worst.iter().find(|worst| worst.severity == PartitionSeverity::Stalled)?;
+    let ago = format_span(view.at_ms.saturating_sub(worst.since_ms));
     let name = &worst.name;
     let others = u64::from(view.totals.stalled.saturating_sub(1));
-    let more = if others > 0 { format!(" {} more stall.", count(others)) } else { String::new() };
-    let who = worst.waits_for.map(|broker| format!("broker {broker}"));
-    let who = who.as_deref().unwrap_or("a replica in the ISR");
+    let more = if others > 0 { format!(" {} more stall.", format_count(others)) } else { String::new() };
+    let blocker = worst.waits_for.map(|broker| format!("broker {broker}"));
+    let blocker = blocker.as_deref().unwrap_or("a replica in the ISR");
     Some(headline(
         "HW STALLED",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
-            vec![waits(format!("{name} waits for {who}."))],
+            vec![waiting(format!("{name} waits for {blocker}."))],
             vec![
-                waits(format!("{name}'s high watermark has stood for {ago}: ")),
-                plain(format!("it waits for {who}.{more}")),
+                waiting(format!("{name}'s high watermark has stood for {ago}: ")),
+                plain(format!("it waits for {blocker}.{more}")),
             ],
             vec![
-                waits(format!("{name}'s high watermark has stood for {ago}: ")),
-                plain(format!("{who} is in the ISR and does not fetch, so acks=all waits.{more}")),
+                waiting(format!("{name}'s high watermark has stood for {ago}: ")),
+                plain(format!("{blocker} is in the ISR and does not fetch, so acks=all waits.{more}")),
             ],
         ],
     ))
 }
 
 /// The reassignments, and their progress.
-fn moves(view: &ClusterView) -> Option<Headline> {
+fn reassigning(view: &ClusterView) -> Option<Headline> {
     let totals = view.totals;
     if totals.moving == 0 {
         return None;
     }
     let reassignments = plural(u64::from(totals.moving), "reassignment");
-    let (copied, whole) = (totals.moving_copied, totals.moving_bytes);
+    let (copied, total) = (totals.moving_copied, totals.moving_bytes);
     let subject = || strong(format!("{reassignments} in progress"));
-    if whole == 0 {
+    if total == 0 {
         let sentence = vec![subject(), plain(".")];
-        return Some(headline("REASSIGNING", Mood::Notice, [sentence.clone(), sentence.clone(), sentence]));
+        return Some(headline("REASSIGNING", HeadlineLevel::Notice, [sentence.clone(), sentence.clone(), sentence]));
     }
-    let percent = copied.saturating_mul(100) / whole;
-    let of = format!("{} of {}", bytes(copied), bytes(whole));
+    let percent = copied.saturating_mul(100) / total;
+    let progress = format!("{} of {}", format_bytes(copied), format_bytes(total));
     Some(headline(
         "REASSIGNING",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
             vec![subject(), plain(format!(": {percent} % copied."))],
-            vec![subject(), plain(format!(": {percent} % copied, {of}."))],
-            vec![subject(), plain(format!(": {percent} % copied, {of}. ")), keys(":reassign cancel cancels them.")],
+            vec![subject(), plain(format!(": {percent} % copied, {progress}."))],
+            vec![
+                subject(),
+                plain(format!(": {percent} % copied, {progress}. ")),
+                keys(":reassign cancel cancels them."),
+            ],
         ],
     ))
 }
@@ -532,13 +538,13 @@ fn under_replicated(view: &ClusterView) -> Option<Headline> {
     }
     let partitions = plural(u64::from(view.totals.missing_copy), "partition");
     let are = if view.totals.missing_copy == 1 { "is" } else { "are" };
-    let (short, long) = match unread(view) {
+    let (short, long) = match consumer_lag(view) {
         0 => (
             "They can be written and read.".to_owned(),
             "They can be written and read; one more loss may stop them.".to_owned(),
         ),
         behind => {
-            let behind = count(behind);
+            let behind = format_count(behind);
             (
                 format!("Consumers have a lag of {behind} records."),
                 format!("Producers can write; consumers have a lag of {behind} records."),
@@ -547,31 +553,31 @@ fn under_replicated(view: &ClusterView) -> Option<Headline> {
     };
     Some(headline(
         "UNDER-REPLICATED",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
-            vec![waits(format!("{partitions} {are} under-replicated."))],
-            vec![waits(format!("{partitions} {are} under-replicated. ")), plain(short)],
-            vec![waits(format!("{partitions} {are} under-replicated. ")), plain(long)],
+            vec![waiting(format!("{partitions} {are} under-replicated."))],
+            vec![waiting(format!("{partitions} {are} under-replicated. ")), plain(short)],
+            vec![waiting(format!("{partitions} {are} under-replicated. ")), plain(long)],
         ],
     ))
 }
 
 /// Acknowledged records that the program's own consumers have not read, if there are more than usual.
-fn unread(view: &ClusterView) -> u64 {
+fn consumer_lag(view: &ClusterView) -> u64 {
     /// Records of this time may still be in flight.
     const SECONDS: u64 = 5;
     let behind = view.ledger.map_or(0, |ledger| ledger.acked.saturating_sub(ledger.readable));
     if behind > (view.totals.records_in_per_s * SECONDS).max(100) { behind } else { 0 }
 }
 
-fn empty(view: &ClusterView) -> Option<Headline> {
-    if !view.situation.no_topics {
+fn empty_cluster(view: &ClusterView) -> Option<Headline> {
+    if !view.health.no_topics {
         return None;
     }
-    let brokers = view.brokers.iter().filter(|card| card.state.answers()).count() as u64;
+    let brokers = view.brokers.iter().filter(|card| card.state.is_responsive()).count() as u64;
     let are = if brokers == 1 { "is" } else { "are" };
-    let who = plural(brokers, "broker");
-    let sentence = vec![strong(format!("{who} {are} up and there is nothing in them yet."))];
-    let short = vec![strong(format!("{who} {are} up, with nothing in them yet."))];
-    Some(headline("READY", Mood::Good, [short, sentence.clone(), sentence]))
+    let subject = plural(brokers, "broker");
+    let sentence = vec![strong(format!("{subject} {are} up and there is nothing in them yet."))];
+    let short = vec![strong(format!("{subject} {are} up, with nothing in them yet."))];
+    Some(headline("READY", HeadlineLevel::Good, [short, sentence.clone(), sentence]))
 }

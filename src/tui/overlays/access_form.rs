@@ -4,16 +4,18 @@
 //!
 //! Not here: keys and drawing.
 
-use super::fault_form::{FaultForm, Subject};
-use super::fields::{Field, FieldVerdict};
-use crate::client::sasl::Mechanism;
+use super::fault_form::{FaultForm, FormSubject};
+use super::fields::{FieldValidation, FormField};
+use crate::client::sasl::SaslMechanism;
 use crate::client::secret::Secret;
-use crate::common::language::access::{AclChange, AclFilter, AclOperations, AclResource, Whose, kind_word, principal};
+use crate::common::language::access::{
+    AclChange, AclFilter, AclOperations, AclResource, QuotaTarget, parse_principal, resource_type_name,
+};
 use crate::common::language::values::Setting;
 use crate::common::language::{AclCommand, Command, QuotaCommand};
 use crate::common::picture::view::NewPassword;
 use crate::engine::access::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
-use crate::tui::numbers::bytes;
+use crate::tui::numbers::format_bytes;
 
 const KINDS: &[&str] = &["topic", "group", "cluster", "transactional-id", "delegation-token", "user"];
 const PATTERNS: &[&str] = &["exactly this name", "every name that begins so"];
@@ -32,29 +34,30 @@ const OPERATION_HELP: &str = "Read, Write, Create, Delete, Alter, Describe, Desc
 const NAME_HELP: &str = "The resource's name; * is every one. The cluster has none.";
 
 /// The fields of a form, filled with the values of an ACL.
-pub(super) fn fields(subject: Subject, acl: Option<&Acl>) -> Vec<Field> {
+pub(super) fn build_fields(subject: FormSubject, acl: Option<&Acl>) -> Vec<FormField> {
     let of_acl = |of: fn(&Acl) -> String| acl.map(of).unwrap_or_default();
-    let user = Field::text("user", of_acl(|acl| acl.principal.clone()), USER_HELP);
-    let operation = Field::text("operation", of_acl(|acl| acl.operation.to_string()), OPERATION_HELP);
-    let kind = acl.and_then(|acl| KINDS.iter().position(|kind| *kind == kind_word(acl.resource))).unwrap_or(0);
-    let resource = Field::choice("resource", KINDS, kind, "What it is about. ← → change a choice.");
-    let name = Field::text("name", of_acl(|acl| acl.name.clone()), NAME_HELP);
+    let user = FormField::text("user", of_acl(|acl| acl.principal.clone()), USER_HELP);
+    let operation = FormField::text("operation", of_acl(|acl| acl.operation.to_string()), OPERATION_HELP);
+    let kind = acl.and_then(|acl| KINDS.iter().position(|kind| *kind == resource_type_name(acl.resource))).unwrap_or(0);
+    let resource = FormField::choice("resource", KINDS, kind, "What it is about. ← → change a choice.");
+    let name = FormField::text("name", of_acl(|acl| acl.name.clone()), NAME_HELP);
     match subject {
-        Subject::Explain => {
-            let host = Field::text("from host", String::new(), "The client's address. Empty: any that no ACL names.");
+        FormSubject::Explain => {
+            let host =
+                FormField::text("from host", String::new(), "The client's address. Empty: any that no ACL names.");
             vec![user, operation, resource, name, host]
         }
-        Subject::Quota => vec![
-            Field::text("user", String::new(), "A user, or * for every user without a quota of its own."),
-            Field::text("client", String::new(), "A client by its client.id, or *; alone or together with a user."),
-            Field::text("address", String::new(), "Only for connection_creation_rate: an address, or *."),
-            Field::choice("quota", QUOTAS, 0, "What is limited. ← → change a choice."),
-            Field::text("limit", String::new(), "Bytes a second, percent of a thread, or how many a second."),
+        FormSubject::Quota => vec![
+            FormField::text("user", String::new(), "A user, or * for every user without a quota of its own."),
+            FormField::text("client", String::new(), "A client by its client.id, or *; alone or together with a user."),
+            FormField::text("address", String::new(), "Only for connection_creation_rate: an address, or *."),
+            FormField::choice("quota", QUOTAS, 0, "What is limited. ← → change a choice."),
+            FormField::text("limit", String::new(), "Bytes a second, percent of a thread, or how many a second."),
         ],
-        Subject::Password => vec![
-            Field::text("user", String::new(), "The name that the user logs in with, without User: before it."),
-            Field::secret("password", "Only a salted hash of it is sent."),
-            Field::choice("logs in by", MECHANISMS, 0, "The SCRAM mechanism that the client is set to."),
+        FormSubject::Password => vec![
+            FormField::text("user", String::new(), "The name that the user logs in with, without User: before it."),
+            FormField::secret("password", "Only a salted hash of it is sent."),
+            FormField::choice("logs in by", MECHANISMS, 0, "The SCRAM mechanism that the client is set to."),
         ],
         _ => {
             let pattern = usize::from(acl.is_some_and(|acl| acl.pattern == PatternType::Prefixed));
@@ -65,70 +68,74 @@ pub(super) fn fields(subject: Subject, acl: Option<&Acl>) -> Vec<Field> {
                 operation,
                 resource,
                 name,
-                Field::choice(
+                FormField::choice(
                     "applies to",
                     PATTERNS,
                     pattern,
                     "Only this resource, or every one whose name starts with this text.",
                 ),
-                Field::text("from host", host, "The address that clients come from; * is any."),
-                Field::choice("permission", PERMISSIONS, permission, "deny counts more than every allow."),
+                FormField::text("from host", host, "The address that clients come from; * is any."),
+                FormField::choice("permission", PERMISSIONS, permission, "deny counts more than every allow."),
             ]
         }
     }
 }
 
 /// Validates a field.
-pub(super) fn verdict(form: &FaultForm, subject: Subject, label: &str) -> FieldVerdict {
+pub(super) fn validate_field(form: &FaultForm, subject: FormSubject, label: &str) -> FieldValidation {
     let value = form.get(label);
-    let judged = |outcome: Result<String, String>| match outcome {
-        Ok(means) if means.is_empty() || means == value => FieldVerdict::Fine,
-        Ok(means) => FieldVerdict::Means(means),
-        Err(reason) => FieldVerdict::Blocks(reason.split(": ").last().unwrap_or_default().to_owned()),
+    let to_validation = |outcome: Result<String, String>| match outcome {
+        Ok(meaning) if meaning.is_empty() || meaning == value => FieldValidation::Valid,
+        Ok(meaning) => FieldValidation::Info(meaning),
+        Err(reason) => FieldValidation::Invalid(reason.split(": ").last().unwrap_or_default().to_owned()),
     };
     match (subject, label) {
-        (Subject::Quota, _) => verdict_on_quota(form, label),
-        (Subject::Password, "user" | "password") if form.raw(label).is_empty() => {
-            FieldVerdict::Blocks("is missing".to_owned())
+        (FormSubject::Quota, _) => validate_quota(form, label),
+        (FormSubject::Password, "user" | "password") if form.raw_value(label).is_empty() => {
+            FieldValidation::Invalid("is missing".to_owned())
         }
-        (Subject::Password, _) => FieldVerdict::Fine,
-        (_, "user") => judged(principal(value)),
-        (Subject::Explain, "operation") => judged(value.parse::<Operation>().map(|_| String::new()).map_err(short)),
-        (_, "operation") => judged(value.parse::<AclOperations>().map(|_| String::new()).map_err(short)),
-        (_, "name") if form.get("resource") == "cluster" => FieldVerdict::Fine,
-        (_, "name") if value.is_empty() => FieldVerdict::Blocks("which one? * is every one".to_owned()),
-        _ => FieldVerdict::Fine,
+        (FormSubject::Password, _) => FieldValidation::Valid,
+        (_, "user") => to_validation(parse_principal(value)),
+        (FormSubject::Explain, "operation") => {
+            to_validation(value.parse::<Operation>().map(|_| String::new()).map_err(short_error))
+        }
+        (_, "operation") => to_validation(value.parse::<AclOperations>().map(|_| String::new()).map_err(short_error)),
+        (_, "name") if form.get("resource") == "cluster" => FieldValidation::Valid,
+        (_, "name") if value.is_empty() => FieldValidation::Invalid("which one? * is every one".to_owned()),
+        _ => FieldValidation::Valid,
     }
 }
 
 /// A short error: the help of the field lists all operations.
-fn short(_: String) -> String {
+fn short_error(_: String) -> String {
     "no such operation".to_owned()
 }
 
-fn verdict_on_quota(form: &FaultForm, label: &str) -> FieldVerdict {
+fn validate_quota(form: &FaultForm, label: &str) -> FieldValidation {
     let is_of_address = form.get("quota") == "connection_creation_rate";
     let has = |label: &str| !form.get(label).is_empty();
     match label {
-        "address" if is_of_address && !has("address") => FieldVerdict::Blocks("which? * is every other one".to_owned()),
-        "address" if !is_of_address && has("address") => FieldVerdict::Blocks("not with this quota".to_owned()),
-        "user" | "client" if is_of_address && has(label) => FieldVerdict::Blocks("not with this quota".to_owned()),
+        "address" if is_of_address && !has("address") => {
+            FieldValidation::Invalid("which? * is every other one".to_owned())
+        }
+        "address" if !is_of_address && has("address") => FieldValidation::Invalid("not with this quota".to_owned()),
+        "user" | "client" if is_of_address && has(label) => FieldValidation::Invalid("not with this quota".to_owned()),
         "user" if !is_of_address && !has("user") && !has("client") => {
-            FieldVerdict::Blocks("a user or a client".to_owned())
+            FieldValidation::Invalid("a user or a client".to_owned())
         }
         "limit" => match form.get("limit").parse::<f64>() {
             Ok(limit) if limit.is_finite() && limit > 0.0 && form.get("quota").ends_with("byte_rate") => {
-                FieldVerdict::Means(format!("{}/s", bytes(limit as u64)))
+                FieldValidation::Info(format!("{}/s", format_bytes(limit as u64)))
             }
-            Ok(limit) if limit.is_finite() && limit > 0.0 => FieldVerdict::Fine,
-            _ => FieldVerdict::Blocks("a number above 0".to_owned()),
+            Ok(limit) if limit.is_finite() && limit > 0.0 => FieldValidation::Valid,
+            _ => FieldValidation::Invalid("a number above 0".to_owned()),
         },
-        _ => FieldVerdict::Fine,
+        _ => FieldValidation::Valid,
     }
 }
 
 /// The resource that a form names.
-fn resource(form: &FaultForm) -> Option<AclResource> {
+fn parse_resource(form: &FaultForm) -> Option<AclResource> {
     let AclFilter { kind, .. } = form.get("resource").parse().ok()?;
     match kind? {
         ResourceType::Cluster => Some(AclResource::cluster()),
@@ -137,40 +144,41 @@ fn resource(form: &FaultForm) -> Option<AclResource> {
 }
 
 /// The command of a form; `None`: it is incomplete, or it sets a password.
-pub(super) fn command(form: &FaultForm, subject: Subject) -> Option<Command> {
+pub(super) fn build_command(form: &FaultForm, subject: FormSubject) -> Option<Command> {
     let given = |label: &str| Some(form.get(label).to_owned()).filter(|text| !text.is_empty());
-    let user = || principal(form.get("user")).ok();
+    let user = || parse_principal(form.get("user")).ok();
     match subject {
-        Subject::Explain => Some(Command::Acl(AclCommand::Explain {
+        FormSubject::Explain => Some(Command::Acl(AclCommand::Explain {
             principal: user()?,
             operation: form.get("operation").parse().ok()?,
-            resource: resource(form)?,
+            resource: parse_resource(form)?,
             host: given("from host"),
         })),
-        Subject::Acl => Some(Command::Acl(AclCommand::Add(AclChange {
+        FormSubject::Acl => Some(Command::Acl(AclCommand::Add(AclChange {
             principal: user()?,
             operations: form.get("operation").parse().ok()?,
-            resource: resource(form)?,
+            resource: parse_resource(form)?,
             prefixed: form.get("applies to") == PATTERNS[1],
             host: given("from host").unwrap_or_else(|| WILDCARD.to_owned()),
             deny: form.get("permission") == "deny",
         }))),
-        Subject::Quota => {
+        FormSubject::Quota => {
             let every_other = |label| given(label).map(|name| if name == WILDCARD { String::new() } else { name });
-            let whose = Whose { user: every_other("user"), client: every_other("client"), ip: every_other("address") };
+            let entity =
+                QuotaTarget { user: every_other("user"), client: every_other("client"), ip: every_other("address") };
             let quota = Setting { key: form.get("quota").to_owned(), value: given("limit")? };
-            Some(Command::Quota(QuotaCommand::Set { whose, quotas: vec![quota] }))
+            Some(Command::Quota(QuotaCommand::Set { whose: entity, quotas: vec![quota] }))
         }
         _ => None,
     }
 }
 
 /// The password that a form sets.
-pub(super) fn password(form: &FaultForm) -> NewPassword {
+pub(super) fn new_password(form: &FaultForm) -> NewPassword {
     let is_shorter = form.get("logs in by") == MECHANISMS[1];
     NewPassword {
         user: form.get("user").to_owned(),
-        mechanism: if is_shorter { Mechanism::ScramSha256 } else { Mechanism::ScramSha512 },
-        password: Secret::from(form.raw("password")),
+        mechanism: if is_shorter { SaslMechanism::ScramSha256 } else { SaslMechanism::ScramSha512 },
+        password: Secret::from(form.raw_value("password")),
     }
 }

@@ -13,24 +13,24 @@
 //!
 //! Not here: the effect of a fault (the host predicts it), and the forms for topics and records (`form`).
 
-use super::fields::{Content, Field, FieldVerdict};
-use super::{access_form, dialog, edit, insert, palette};
-use crate::common::language::values::{ByteRate, Share, Skew, duration, duration_text, link_end};
+use super::fields::{FieldValidation, FieldValue, FormField};
+use super::{access_form, draw_dialog, edit_input, insert_text, palette};
+use crate::common::language::values::{ByteRate, Percentage, Skew, duration_argument, format_link_end, parse_duration};
 use crate::common::language::{AclCommand, Command, parse_line};
-use crate::common::link::LinkFaults;
+use crate::common::link_faults::LinkFaults;
 use crate::common::picture::view::{BrokerId, ClusterView};
 use crate::engine::access::acl::Acl;
-use crate::tui::msg::{Cmd, Forecast, Outcome};
+use crate::tui::msg::{Cmd, CommandForecast, DialogOutcome};
 use crate::tui::pen::{Pen, wrap};
 use crate::tui::saving;
-use crate::tui::theme::Role;
+use crate::tui::theme::ColorRole;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use ratatui::layout::Rect;
 use std::time::Duration;
 
 /// The subject of a form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Subject {
+pub enum FormSubject {
     /// One direction of a link, or both.
     Link(BrokerId, BrokerId),
     /// How slow a broker's disk is.
@@ -49,98 +49,111 @@ pub enum Subject {
     Password,
 }
 
-impl Subject {
+impl FormSubject {
     /// Whether it is about access.
     fn is_access(self) -> bool {
-        matches!(self, Subject::Acl | Subject::Explain | Subject::Quota | Subject::Password)
+        matches!(self, FormSubject::Acl | FormSubject::Explain | FormSubject::Quota | FormSubject::Password)
     }
 }
 
 /// The state of a form.
 #[derive(Debug, Clone)]
 pub struct FaultForm {
-    subject: Subject,
-    fields: Vec<Field>,
+    subject: FormSubject,
+    fields: Vec<FormField>,
     focus: usize,
     /// The faults of the link when the form was opened.
     before: LinkFaults,
     lag_time_max_ms: Option<u64>,
-    forecast: Option<Forecast>,
+    forecast: Option<CommandForecast>,
     /// The options with which Kafka's own tools connect; empty: they cannot.
     server: String,
 }
 
 const TRAFFIC: &[&str] = &["deliver", "cut", "hold"];
 const FILE: &[&str] = &["keep a file that exists", "write over it"];
-const WAYS: &[&str] = &["this direction", "both directions"];
+const DIRECTIONS: &[&str] = &["this direction", "both directions"];
 /// Cells for a field's label and for its value.
 const LABEL_CELLS: u16 = 14;
 const VALUE_CELLS: u16 = 26;
 
 /// A time that may be left empty; zero is written as nothing.
-fn written(time: Duration) -> String {
-    if time.is_zero() { String::new() } else { duration_text(time) }
+fn optional_duration(time: Duration) -> String {
+    if time.is_zero() { String::new() } else { duration_argument(time) }
 }
 
-fn fields(subject: Subject, set: LinkFaults) -> Vec<Field> {
+fn fields(subject: FormSubject, faults: LinkFaults) -> Vec<FormField> {
     match subject {
-        Subject::Link(..) => {
-            let traffic = if set.is_cut { 1 } else { usize::from(set.is_held) * 2 };
-            let loss = Share { per_million: set.loss_per_million };
-            let loss = if set.loss_per_million == 0 { String::new() } else { loss.to_string() };
-            let reordered = Share { per_million: set.reordered_per_million };
-            let reordered = if set.reordered_per_million == 0 { String::new() } else { reordered.to_string() };
-            let rate = set.bytes_per_s.map(|rate| ByteRate(crate::common::language::values::Size(rate)).to_string());
+        FormSubject::Link(..) => {
+            let traffic = if faults.is_cut { 1 } else { usize::from(faults.is_held) * 2 };
+            let loss = Percentage { per_million: faults.loss_per_million };
+            let loss = if faults.loss_per_million == 0 { String::new() } else { loss.to_string() };
+            let reordered = Percentage { per_million: faults.reordered_per_million };
+            let reordered = if faults.reordered_per_million == 0 { String::new() } else { reordered.to_string() };
+            let rate =
+                faults.bytes_per_s.map(|rate| ByteRate(crate::common::language::values::ByteSize(rate)).to_string());
             vec![
-                Field::choice("applies to", WAYS, 0, "One direction, or both. ← → change a choice."),
-                Field::choice(
+                FormField::choice("applies to", DIRECTIONS, 0, "One direction, or both. ← → change a choice."),
+                FormField::choice(
                     "traffic",
                     TRAFFIC,
                     traffic,
                     "cut: messages are lost. hold: messages wait until released.",
                 ),
-                Field::text("delay", written(set.delay), "The delay of each message: 120ms, 2s. Empty: none."),
-                Field::text("jitter", written(set.jitter), "A random delay on top, for each message: up to 40ms."),
-                Field::text("loss", loss, "The share of messages that are lost: 5%, 0.5%. Empty: none."),
-                Field::text(
+                FormField::text(
+                    "delay",
+                    optional_duration(faults.delay),
+                    "The delay of each message: 120ms, 2s. Empty: none.",
+                ),
+                FormField::text(
+                    "jitter",
+                    optional_duration(faults.jitter),
+                    "A random delay on top, for each message: up to 40ms.",
+                ),
+                FormField::text("loss", loss, "The share of messages that are lost: 5%, 0.5%. Empty: none."),
+                FormField::text(
                     "reorder",
                     reordered,
                     "The share that arrives seconds late, out of order: 5%. Empty: none.",
                 ),
-                Field::text("rate", rate.unwrap_or_default(), "The bandwidth: 64KiB/s. Empty: no limit."),
+                FormField::text("rate", rate.unwrap_or_default(), "The bandwidth: 64KiB/s. Empty: no limit."),
             ]
         }
-        Subject::SlowDisk(_) => {
-            vec![Field::text("each write", "200ms".to_owned(), "The extra time of each write: 200ms, 2s. 0s: none.")]
+        FormSubject::SlowDisk(_) => {
+            vec![FormField::text(
+                "each write",
+                "200ms".to_owned(),
+                "The extra time of each write: 200ms, 2s. 0s: none.",
+            )]
         }
-        Subject::Corrupt(_) => vec![
-            Field::text("partition", String::new(), "The partition: orders-0. Empty: the largest one."),
-            Field::text("offset", String::new(), "The batch that holds this offset. Empty: the last one."),
+        FormSubject::Corrupt(_) => vec![
+            FormField::text("partition", String::new(), "The partition: orders-0. Empty: the largest one."),
+            FormField::text("offset", String::new(), "The batch that holds this offset. Empty: the last one."),
         ],
-        Subject::Save => vec![
-            Field::text(
+        FormSubject::Save => vec![
+            FormField::text(
                 "name",
                 "faults".to_owned(),
                 "Writes NAME.md in this folder; kafkarium play NAME.md --check checks it.",
             ),
-            Field::choice("file", FILE, 0, "Whether a file that exists is kept or written over."),
+            FormField::choice("file", FILE, 0, "Whether a file that exists is kept or written over."),
         ],
-        Subject::Skew(_) => {
-            vec![Field::text(
+        FormSubject::Skew(_) => {
+            vec![FormField::text(
                 "ahead by",
                 "+5s".to_owned(),
                 "How far its clock is ahead (+5s) or behind (-500ms). +0s: correct.",
             )]
         }
-        subject => access_form::fields(subject, None),
+        subject => access_form::build_fields(subject, None),
     }
 }
 
 impl FaultForm {
     /// A form. That of a link has the present faults.
-    pub fn new(subject: Subject, view: &ClusterView) -> FaultForm {
+    pub fn new(subject: FormSubject, view: &ClusterView) -> FaultForm {
         let shown = view.link_faults.as_ref().and_then(|faults| faults.link.as_ref());
-        let shown = shown.filter(|link| matches!(subject, Subject::Link(from, to) if link.ends == (from, to)));
+        let shown = shown.filter(|link| matches!(subject, FormSubject::Link(from, to) if link.ends == (from, to)));
         let before = shown.map_or(LinkFaults::default(), |link| link.faults);
         FaultForm {
             subject,
@@ -149,136 +162,141 @@ impl FaultForm {
             before,
             lag_time_max_ms: shown.map(|link| link.lag_time_max_ms),
             forecast: None,
-            server: view.host.options_of_tools(),
+            server: view.host.kafka_tool_options(),
         }
     }
 
     /// A form for access, filled with the values of an ACL.
-    pub fn about_access(subject: Subject, acl: Option<&Acl>, view: &ClusterView) -> FaultForm {
-        FaultForm { fields: access_form::fields(subject, acl), ..FaultForm::new(subject, view) }
+    pub fn for_access(subject: FormSubject, acl: Option<&Acl>, view: &ClusterView) -> FaultForm {
+        FaultForm { fields: access_form::build_fields(subject, acl), ..FaultForm::new(subject, view) }
     }
 
     /// The same with the focus on a field.
     #[must_use]
-    pub fn on(mut self, label: &str) -> FaultForm {
+    pub fn with_focus(mut self, label: &str) -> FaultForm {
         self.focus = self.fields.iter().position(|field| field.label == label).unwrap_or(0);
         self
     }
 
     /// The text of a field as it was typed.
-    pub(super) fn raw(&self, label: &str) -> &str {
+    pub(super) fn raw_value(&self, label: &str) -> &str {
         match self.fields.iter().find(|field| field.label == label).map(|field| &field.content) {
-            Some(Content::Text(input) | Content::Secret(input)) => input.value(),
+            Some(FieldValue::Text(input) | FieldValue::Secret(input)) => input.value(),
             _ => "",
         }
     }
 
     /// The value of a field, without blanks around it.
     pub(super) fn get(&self, label: &str) -> &str {
-        self.fields.iter().find(|field| field.label == label).map_or("", Field::value)
+        self.fields.iter().find(|field| field.label == label).map_or("", FormField::value)
     }
 
     /// Validates a field.
-    pub fn verdict(&self, label: &str) -> FieldVerdict {
+    pub fn validate(&self, label: &str) -> FieldValidation {
         if self.subject.is_access() {
-            return access_form::verdict(self, self.subject, label);
+            return access_form::validate_field(self, self.subject, label);
         }
         let value = self.get(label);
-        let blocked = |said: String| FieldVerdict::Blocks(said.split(": ").last().unwrap_or_default().to_owned());
+        let invalid =
+            |message: String| FieldValidation::Invalid(message.split(": ").last().unwrap_or_default().to_owned());
         match label {
-            "delay" | "jitter" | "each write" if !value.is_empty() => match duration(value) {
-                Err(said) => blocked(said),
-                Ok(time) if label == "delay" && self.is_too_late(time) => {
-                    FieldVerdict::Warns("followers leave the ISR".to_owned())
+            "delay" | "jitter" | "each write" if !value.is_empty() => match parse_duration(value) {
+                Err(message) => invalid(message),
+                Ok(time) if label == "delay" && self.exceeds_lag_time(time) => {
+                    FieldValidation::Warning("followers leave the ISR".to_owned())
                 }
-                Ok(_) => FieldVerdict::Fine,
+                Ok(_) => FieldValidation::Valid,
             },
-            "each write" => FieldVerdict::Blocks("how long?".to_owned()),
-            "loss" | "reorder" if !value.is_empty() => match share(value) {
-                Err(said) => blocked(said),
-                Ok(Share { per_million: 1_000_000 }) if label == "loss" => {
-                    FieldVerdict::Warns("all of them: like a cut".to_owned())
+            "each write" => FieldValidation::Invalid("how long?".to_owned()),
+            "loss" | "reorder" if !value.is_empty() => match parse_share(value) {
+                Err(message) => invalid(message),
+                Ok(Percentage { per_million: 1_000_000 }) if label == "loss" => {
+                    FieldValidation::Warning("all of them: like a cut".to_owned())
                 }
-                Ok(Share { per_million: 0 }) => FieldVerdict::Fine,
+                Ok(Percentage { per_million: 0 }) => FieldValidation::Valid,
                 Ok(share) => {
-                    FieldVerdict::Means(format!("one of {}", (1_000_000 + share.per_million / 2) / share.per_million))
+                    FieldValidation::Info(format!("one of {}", (1_000_000 + share.per_million / 2) / share.per_million))
                 }
             },
             "rate" if !value.is_empty() => match value.parse::<ByteRate>() {
-                Err(said) => blocked(said),
-                Ok(_) => FieldVerdict::Fine,
+                Err(message) => invalid(message),
+                Ok(_) => FieldValidation::Valid,
             },
             "ahead by" => match value.parse::<Skew>() {
-                Err(said) => blocked(said),
-                Ok(skew) if skew.millis == 0 => FieldVerdict::Means("right again".to_owned()),
-                Ok(skew) if skew.millis < 0 => FieldVerdict::Means("behind".to_owned()),
-                Ok(_) => FieldVerdict::Means("ahead".to_owned()),
+                Err(message) => invalid(message),
+                Ok(skew) if skew.millis == 0 => FieldValidation::Info("right again".to_owned()),
+                Ok(skew) if skew.millis < 0 => FieldValidation::Info("behind".to_owned()),
+                Ok(_) => FieldValidation::Info("ahead".to_owned()),
             },
-            "name" if !saving::is_name(value) => {
-                FieldVerdict::Blocks("letters, digits, dot, dash and underscore".to_owned())
+            "name" if !saving::is_valid_name(value) => {
+                FieldValidation::Invalid("letters, digits, dot, dash and underscore".to_owned())
             }
-            "name" => FieldVerdict::Means(format!("{value}.md")),
+            "name" => FieldValidation::Info(format!("{value}.md")),
             "offset" if !value.is_empty() && self.get("partition").is_empty() => {
-                FieldVerdict::Blocks("of which partition?".to_owned())
+                FieldValidation::Invalid("of which partition?".to_owned())
             }
-            "partition" | "offset" if !value.is_empty() => match self.lines().first().map(|line| parse_line(line)) {
-                Some(Err(error)) => blocked(error.to_string().lines().next().unwrap_or_default().to_owned()),
-                _ => FieldVerdict::Fine,
-            },
-            _ => FieldVerdict::Fine,
+            "partition" | "offset" if !value.is_empty() => {
+                match self.command_lines().first().map(|line| parse_line(line)) {
+                    Some(Err(error)) => invalid(error.to_string().lines().next().unwrap_or_default().to_owned()),
+                    _ => FieldValidation::Valid,
+                }
+            }
+            _ => FieldValidation::Valid,
         }
     }
 
-    fn is_too_late(&self, delay: Duration) -> bool {
+    fn exceeds_lag_time(&self, delay: Duration) -> bool {
         self.lag_time_max_ms.is_some_and(|most| delay.as_millis() >= u128::from(most))
     }
 
-    fn blocked(&self) -> Option<usize> {
-        self.fields.iter().position(|field| matches!(self.verdict(field.label), FieldVerdict::Blocks(_)))
+    fn first_invalid(&self) -> Option<usize> {
+        self.fields.iter().position(|field| matches!(self.validate(field.label), FieldValidation::Invalid(_)))
     }
 
     /// The commands of the form, in their order.
-    pub fn lines(&self) -> Vec<String> {
+    pub fn command_lines(&self) -> Vec<String> {
         match self.subject {
-            Subject::Link(from, to) => self.link_lines(from, to),
-            Subject::SlowDisk(id) if duration(self.get("each write")).is_ok_and(|time| time.is_zero()) => {
+            FormSubject::Link(from, to) => self.link_lines(from, to),
+            FormSubject::SlowDisk(id) if parse_duration(self.get("each write")).is_ok_and(|time| time.is_zero()) => {
                 vec![format!("disk heal {id}")]
             }
-            Subject::SlowDisk(id) => vec![format!("disk slow {id} {}", self.get("each write"))],
-            Subject::Corrupt(id) => {
+            FormSubject::SlowDisk(id) => vec![format!("disk slow {id} {}", self.get("each write"))],
+            FormSubject::Corrupt(id) => {
                 let named = |flag: &str, label| match self.get(label) {
                     "" => String::new(),
                     value => format!(" --{flag} {value}"),
                 };
                 vec![format!("disk corrupt {id}{}{}", named("partition", "partition"), named("offset", "offset"))]
             }
-            Subject::Save => {
+            FormSubject::Save => {
                 let force = if self.get("file") == FILE[1] { " --force" } else { "" };
                 vec![format!("save {}{force}", self.get("name"))]
             }
-            Subject::Skew(id) => vec![format!("clock skew {id} {}", self.get("ahead by"))],
-            subject => access_form::command(self, subject).iter().map(ToString::to_string).collect(),
+            FormSubject::Skew(id) => vec![format!("clock skew {id} {}", self.get("ahead by"))],
+            subject => access_form::build_command(self, subject).iter().map(ToString::to_string).collect(),
         }
     }
 
     /// The same command of Kafka's own tool, if there is an equivalent.
-    fn same_as(&self) -> Option<String> {
-        let Some(Command::Acl(AclCommand::Add(change))) = access_form::command(self, self.subject) else { return None };
+    fn kafka_command(&self) -> Option<String> {
+        let Some(Command::Acl(AclCommand::Add(change))) = access_form::build_command(self, self.subject) else {
+            return None;
+        };
         let server = Some(&self.server).filter(|server| !server.is_empty())?;
-        Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.options_of_tools("add")))
+        Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.kafka_acls_options("add")))
     }
 
     fn link_lines(&self, from: BrokerId, to: BrokerId) -> Vec<String> {
-        let both = self.get("applies to") == WAYS[1];
+        let both = self.get("applies to") == DIRECTIONS[1];
         let between = if both { " " } else { " to " };
-        let spec = format!("{}{between}{}", link_end(from), link_end(to));
-        let time = |label| duration(self.get(label)).unwrap_or_default();
+        let spec = format!("{}{between}{}", format_link_end(from), format_link_end(to));
+        let time = |label| parse_duration(self.get(label)).unwrap_or_default();
         let rate = self.get("rate").parse::<ByteRate>().ok().map(|rate| rate.0.0);
         let mut after = self.before;
         (after.is_cut, after.is_held) = (self.get("traffic") == "cut", self.get("traffic") == "hold");
         (after.delay, after.jitter) = (time("delay"), time("jitter"));
-        after.loss_per_million = share(self.get("loss")).map_or(0, |share| share.per_million);
-        after.reordered_per_million = share(self.get("reorder")).map_or(0, |share| share.per_million);
+        after.loss_per_million = parse_share(self.get("loss")).map_or(0, |share| share.per_million);
+        after.reordered_per_million = parse_share(self.get("reorder")).map_or(0, |share| share.per_million);
         after.bytes_per_s = rate;
         let mut before = self.before;
         let mut lines = Vec::new();
@@ -291,20 +309,20 @@ impl FaultForm {
         }
         // For both directions: the other one may have other faults.
         let is_new = |changed: bool, set: bool| changed || (both && set);
-        let (delay, jitter) = (duration_text(after.delay), duration_text(after.jitter));
+        let (delay, jitter) = (duration_argument(after.delay), duration_argument(after.jitter));
         let late = !after.delay.is_zero() || !after.jitter.is_zero();
         if is_new((before.delay, before.jitter) != (after.delay, after.jitter), late) {
             let more = if after.jitter.is_zero() { String::new() } else { format!(" --jitter {jitter}") };
             lines.push(format!("link delay {spec} {delay}{more}"));
         }
         if is_new(before.loss_per_million != after.loss_per_million, after.loss_per_million > 0) {
-            lines.push(format!("link lose {spec} {}", Share { per_million: after.loss_per_million }));
+            lines.push(format!("link lose {spec} {}", Percentage { per_million: after.loss_per_million }));
         }
         if is_new(before.reordered_per_million != after.reordered_per_million, after.reordered_per_million > 0) {
-            lines.push(format!("link reorder {spec} {}", Share { per_million: after.reordered_per_million }));
+            lines.push(format!("link reorder {spec} {}", Percentage { per_million: after.reordered_per_million }));
         }
         if let Some(rate) = rate.filter(|rate| is_new(before.bytes_per_s != Some(*rate), true)) {
-            lines.push(format!("link throttle {spec} {}", ByteRate(crate::common::language::values::Size(rate))));
+            lines.push(format!("link throttle {spec} {}", ByteRate(crate::common::language::values::ByteSize(rate))));
         }
         if after.is_cut && is_new(!before.is_cut, true) {
             lines.push(format!("link cut {spec}"));
@@ -316,32 +334,34 @@ impl FaultForm {
     }
 
     /// Whether it changes the cluster.
-    pub fn changes(&self) -> bool {
-        !matches!(self.subject, Subject::Save | Subject::Explain)
+    pub fn changes_cluster(&self) -> bool {
+        !matches!(self.subject, FormSubject::Save | FormSubject::Explain)
     }
 
     /// Requests the effect of the last command, which is the most severe.
-    pub fn asks(&self) -> Vec<Cmd> {
-        match self.lines().pop() {
-            Some(line) if self.blocked().is_none() && self.subject != Subject::Save => vec![Cmd::AskConsequence(line)],
+    pub fn forecast_requests(&self) -> Vec<Cmd> {
+        match self.command_lines().pop() {
+            Some(line) if self.first_invalid().is_none() && self.subject != FormSubject::Save => {
+                vec![Cmd::RequestForecast(line)]
+            }
             _ => Vec::new(),
         }
     }
 
     /// Takes the effect of a line.
-    pub fn forecast(&mut self, forecast: Forecast) {
+    pub fn forecast(&mut self, forecast: CommandForecast) {
         self.forecast = Some(forecast);
     }
 
-    pub fn key(&mut self, key: &KeyEvent) -> Outcome {
+    pub fn on_key(&mut self, key: &KeyEvent) -> DialogOutcome {
         let count = self.fields.len();
         let back = key.code == KeyCode::BackTab || key.modifiers.contains(KeyModifiers::SHIFT);
         match key.code {
-            KeyCode::Esc => return Outcome::close(),
+            KeyCode::Esc => return DialogOutcome::close(),
             KeyCode::Enter => return self.send(),
             KeyCode::Tab | KeyCode::BackTab => {
                 self.focus = (self.focus + if back { count - 1 } else { 1 }) % count;
-                return Outcome::stay();
+                return DialogOutcome::stay();
             }
             KeyCode::Up => self.focus = self.focus.saturating_sub(1),
             KeyCode::Down => self.focus = (self.focus + 1).min(count - 1),
@@ -349,120 +369,120 @@ impl FaultForm {
         }
         let changed = match (&mut self.fields[self.focus].content, key.code) {
             (_, KeyCode::Up | KeyCode::Down) => false,
-            (Content::Choice(options, at), KeyCode::Left) => {
+            (FieldValue::Choice(options, at), KeyCode::Left) => {
                 *at = (*at + options.len() - 1) % options.len();
                 true
             }
-            (Content::Choice(options, at), KeyCode::Right | KeyCode::Char(' ')) => {
+            (FieldValue::Choice(options, at), KeyCode::Right | KeyCode::Char(' ')) => {
                 *at = (*at + 1) % options.len();
                 true
             }
-            (Content::Choice(options, at), KeyCode::Char(typed)) => {
+            (FieldValue::Choice(options, at), KeyCode::Char(typed)) => {
                 // A choice is also made by its first letter.
-                let wanted = options.iter().position(|option| option.starts_with(typed));
-                let changed = wanted.is_some_and(|wanted| wanted != *at);
-                *at = wanted.unwrap_or(*at);
+                let matched = options.iter().position(|option| option.starts_with(typed));
+                let changed = matched.is_some_and(|matched| matched != *at);
+                *at = matched.unwrap_or(*at);
                 changed
             }
-            (Content::Choice(..), _) => false,
-            (Content::Text(input) | Content::Secret(input), _) => edit(input, key),
+            (FieldValue::Choice(..), _) => false,
+            (FieldValue::Text(input) | FieldValue::Secret(input), _) => edit_input(input, key),
         };
-        Outcome { close: false, cmds: if changed { self.asks() } else { Vec::new() } }
+        DialogOutcome { close: false, cmds: if changed { self.forecast_requests() } else { Vec::new() } }
     }
 
     /// Pasted text goes into the field with the focus.
-    pub fn paste(&mut self, pasted: &str) -> Outcome {
-        if let Content::Text(input) | Content::Secret(input) = &mut self.fields[self.focus].content {
-            insert(input, pasted);
+    pub fn on_paste(&mut self, pasted: &str) -> DialogOutcome {
+        if let FieldValue::Text(input) | FieldValue::Secret(input) = &mut self.fields[self.focus].content {
+            insert_text(input, pasted);
         }
-        Outcome { close: false, cmds: self.asks() }
+        DialogOutcome { close: false, cmds: self.forecast_requests() }
     }
 
-    fn send(&mut self) -> Outcome {
-        if let Some(place) = self.blocked() {
-            self.focus = place;
-            return Outcome::stay();
+    fn send(&mut self) -> DialogOutcome {
+        if let Some(index) = self.first_invalid() {
+            self.focus = index;
+            return DialogOutcome::stay();
         }
-        if self.subject == Subject::Password {
-            return Outcome::done(Cmd::SetPassword(access_form::password(self)));
+        if self.subject == FormSubject::Password {
+            return DialogOutcome::close_with(Cmd::SetPassword(access_form::new_password(self)));
         }
         // The form has shown the effect, so there is no second question about damage that cannot be undone.
-        let does = if matches!(self.subject, Subject::Corrupt(_)) { Cmd::Submit } else { Cmd::Run };
-        Outcome { close: true, cmds: self.lines().into_iter().map(does).collect() }
+        let to_cmd = if matches!(self.subject, FormSubject::Corrupt(_)) { Cmd::Submit } else { Cmd::Run };
+        DialogOutcome { close: true, cmds: self.command_lines().into_iter().map(to_cmd).collect() }
     }
 
     fn title(&self) -> String {
         match self.subject {
-            Subject::Link(from, to) => format!("Link {} → {}", link_end(from), link_end(to)),
-            Subject::SlowDisk(id) => format!("Slow disk of broker {id}"),
-            Subject::Corrupt(id) => format!("Flip a byte on the disk of broker {id}"),
-            Subject::Save => "Save what was done as a demo".to_owned(),
-            Subject::Skew(id) => format!("Clock of broker {id}"),
-            Subject::Acl => "New ACL".to_owned(),
-            Subject::Explain => "May a user do this?".to_owned(),
-            Subject::Quota => "Quota".to_owned(),
-            Subject::Password => "Password of a user".to_owned(),
+            FormSubject::Link(from, to) => format!("Link {} → {}", format_link_end(from), format_link_end(to)),
+            FormSubject::SlowDisk(id) => format!("Slow disk of broker {id}"),
+            FormSubject::Corrupt(id) => format!("Flip a byte on the disk of broker {id}"),
+            FormSubject::Save => "Save what was done as a demo".to_owned(),
+            FormSubject::Skew(id) => format!("Clock of broker {id}"),
+            FormSubject::Acl => "New ACL".to_owned(),
+            FormSubject::Explain => "May a user do this?".to_owned(),
+            FormSubject::Quota => "Quota".to_owned(),
+            FormSubject::Password => "Password of a user".to_owned(),
         }
     }
 
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = *pen.theme;
-        let lines = self.lines();
-        let button = match self.blocked() {
-            Some(place) => format!("do it (fix {})", self.fields[place].label),
-            None if lines.is_empty() && self.subject != Subject::Password => "close (nothing changed)".to_owned(),
+        let lines = self.command_lines();
+        let button = match self.first_invalid() {
+            Some(index) => format!("do it (fix {})", self.fields[index].label),
+            None if lines.is_empty() && self.subject != FormSubject::Password => "close (nothing changed)".to_owned(),
             None => "do it".to_owned(),
         };
         let keys = [("↵", button.as_str()), ("Tab", "next field"), ("Esc", "close")];
         let wide = 86.min(area.width.saturating_sub(2));
         let gap = u16::from(area.height >= 22);
         let height = u16::try_from(self.fields.len()).unwrap_or(u16::MAX) + 3 + 5 + 3 * gap + 3;
-        let inside = dialog(pen, area, wide, height, Role::Focus, &self.title(), &keys);
+        let inside = draw_dialog(pen, area, wide, height, ColorRole::Focus, &self.title(), &keys);
         let mut y = inside.y + gap;
-        for (place, entry) in self.fields.iter().enumerate() {
+        for (index, entry) in self.fields.iter().enumerate() {
             if y < inside.bottom() {
                 let cells = VALUE_CELLS.min(inside.width.saturating_sub(LABEL_CELLS));
                 let row = Rect { y, height: 1, ..inside };
-                entry.draw(pen, row, [LABEL_CELLS, cells], &self.verdict(entry.label), place == self.focus);
+                entry.draw(pen, row, [LABEL_CELLS, cells], &self.validate(entry.label), index == self.focus);
             }
             y += 1;
         }
         y += gap;
-        let mut say = |text: &str, style| {
+        let mut write_line = |text: &str, style| {
             if y < inside.bottom() {
                 pen.text(inside.x, y, inside.width, text, style);
                 y += 1;
             }
         };
-        say(self.fields[self.focus].help, theme.fg(Role::Dim));
+        write_line(self.fields[self.focus].help, theme.fg(ColorRole::Dim));
         if gap > 0 {
-            say("", theme.fg(Role::Dim));
+            write_line("", theme.fg(ColorRole::Dim));
         }
         for (at, line) in lines.iter().enumerate() {
             let label = if at == 0 { "Does          " } else { "              " };
-            say(&format!("{label}{line}"), theme.fg(Role::Text));
+            write_line(&format!("{label}{line}"), theme.fg(ColorRole::Text));
         }
         for (row, text) in
-            self.same_as().iter().flat_map(|line| wrap(line, inside.width.saturating_sub(14))).enumerate()
+            self.kafka_command().iter().flat_map(|line| wrap(line, inside.width.saturating_sub(14))).enumerate()
         {
             let label = if row == 0 { "Same as       " } else { "              " };
-            say(&format!("{label}{text}"), theme.fg(Role::Dim));
+            write_line(&format!("{label}{text}"), theme.fg(ColorRole::Dim));
         }
-        let told = self.forecast.as_ref().filter(|told| lines.last() == Some(&told.line));
-        if let Some(consequence) = told.and_then(|told| told.consequence.as_ref()) {
-            let (role, glyph) = palette::weight(consequence.weight);
+        let forecast = self.forecast.as_ref().filter(|forecast| lines.last() == Some(&forecast.line));
+        if let Some(consequence) = forecast.and_then(|forecast| forecast.consequence.as_ref()) {
+            let (role, glyph) = palette::severity_style(consequence.severity);
             for (row, text) in wrap(&consequence.text, inside.width.saturating_sub(2)).into_iter().take(2).enumerate() {
                 let mark = if row == 0 { glyph } else { " " };
-                say(&format!("{mark} {text}"), theme.fg(role));
+                write_line(&format!("{mark} {text}"), theme.fg(role));
             }
         }
     }
 }
 
 /// A share, with or without its `%`.
-fn share(text: &str) -> Result<Share, String> {
+fn parse_share(text: &str) -> Result<Percentage, String> {
     if text.is_empty() {
-        return Ok(Share { per_million: 0 });
+        return Ok(Percentage { per_million: 0 });
     }
     if text.ends_with('%') { text.parse() } else { format!("{text}%").parse() }
 }

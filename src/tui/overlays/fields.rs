@@ -2,16 +2,16 @@
 //!
 //! Not here: which fields a form has, and the validation (`form`, `fault_form`).
 
-use super::field;
+use super::draw_input;
 use crate::tui::glyphs;
-use crate::tui::pen::{Pen, beginning};
-use crate::tui::theme::{Ground, Role};
+use crate::tui::pen::{Pen, truncate_words};
+use crate::tui::theme::{Background, ColorRole};
 use ratatui::layout::Rect;
 use tui_input::Input;
 
-/// What a field takes.
+/// The value of a form field.
 #[derive(Debug, Clone)]
-pub(super) enum Content {
+pub(super) enum FieldValue {
     Text(Input),
     /// Text that is not shown.
     Secret(Input),
@@ -21,61 +21,61 @@ pub(super) enum Content {
 
 /// A row of a form.
 #[derive(Debug, Clone)]
-pub(super) struct Field {
+pub(super) struct FormField {
     pub(super) label: &'static str,
-    pub(super) content: Content,
+    pub(super) content: FieldValue,
     /// What it means, shown while it has the focus.
     pub(super) help: &'static str,
 }
 
 /// The validation of a field's value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FieldVerdict {
+pub enum FieldValidation {
     /// It is valid.
-    Fine,
+    Valid,
     /// It is valid, and means this.
-    Means(String),
+    Info(String),
     /// The form can be sent, but with this warning.
-    Warns(String),
+    Warning(String),
     /// The form cannot be sent, for this reason.
-    Blocks(String),
+    Invalid(String),
 }
 
-impl FieldVerdict {
-    /// Its sign, its words and their colour.
-    pub(super) fn told(&self) -> (&'static str, &str, Role) {
+impl FieldValidation {
+    /// The glyph, the message and the colour role of the result.
+    pub(super) fn display_parts(&self) -> (&'static str, &str, ColorRole) {
         match self {
-            FieldVerdict::Fine => (glyphs::DONE, "", Role::Sync),
-            FieldVerdict::Means(words) => (glyphs::DONE, words, Role::Sync),
-            FieldVerdict::Warns(words) => (glyphs::ATTENTION, words, Role::Lag),
-            FieldVerdict::Blocks(words) => (glyphs::DEAD, words, Role::Dead),
+            FieldValidation::Valid => (glyphs::DONE, "", ColorRole::Sync),
+            FieldValidation::Info(message) => (glyphs::DONE, message, ColorRole::Sync),
+            FieldValidation::Warning(message) => (glyphs::ATTENTION, message, ColorRole::Lag),
+            FieldValidation::Invalid(message) => (glyphs::DEAD, message, ColorRole::Dead),
         }
     }
 }
 
-impl Field {
-    pub(super) fn text(label: &'static str, value: impl Into<String>, help: &'static str) -> Field {
-        Field { label, content: Content::Text(Input::new(value.into())), help }
+impl FormField {
+    pub(super) fn text(label: &'static str, value: impl Into<String>, help: &'static str) -> FormField {
+        FormField { label, content: FieldValue::Text(Input::new(value.into())), help }
     }
 
-    pub(super) fn secret(label: &'static str, help: &'static str) -> Field {
-        Field { label, content: Content::Secret(Input::default()), help }
+    pub(super) fn secret(label: &'static str, help: &'static str) -> FormField {
+        FormField { label, content: FieldValue::Secret(Input::default()), help }
     }
 
     pub(super) fn choice(
         label: &'static str,
         options: &'static [&'static str],
-        place: usize,
+        index: usize,
         help: &'static str,
-    ) -> Field {
-        Field { label, content: Content::Choice(options, place), help }
+    ) -> FormField {
+        FormField { label, content: FieldValue::Choice(options, index), help }
     }
 
     /// What is typed, without blanks around it, or chosen.
     pub(super) fn value(&self) -> &str {
         match &self.content {
-            Content::Text(input) | Content::Secret(input) => input.value().trim(),
-            Content::Choice(options, place) => options[*place],
+            FieldValue::Text(input) | FieldValue::Secret(input) => input.value().trim(),
+            FieldValue::Choice(options, index) => options[*index],
         }
     }
 
@@ -85,33 +85,33 @@ impl Field {
         pen: &mut Pen<'_>,
         row: Rect,
         [label_cells, cells]: [u16; 2],
-        verdict: &FieldVerdict,
+        validation: &FieldValidation,
         has_focus: bool,
     ) {
         let theme = *pen.theme;
-        let label = if has_focus { theme.bold(Role::Focus) } else { theme.fg(Role::Dim) };
+        let label = if has_focus { theme.bold(ColorRole::Focus) } else { theme.fg(ColorRole::Dim) };
         pen.text(row.x, row.y, label_cells - 1, self.label, label);
         let x = row.x + label_cells;
         match &self.content {
-            Content::Text(input) => {
-                field(pen, x, row.y, cells, input, has_focus);
+            FieldValue::Text(input) => {
+                draw_input(pen, x, row.y, cells, input, has_focus);
             }
-            Content::Secret(input) => {
+            FieldValue::Secret(input) => {
                 let hidden = "*".repeat(input.value().chars().count());
-                field(pen, x, row.y, cells, &Input::new(hidden).with_cursor(input.cursor()), has_focus);
+                draw_input(pen, x, row.y, cells, &Input::new(hidden).with_cursor(input.cursor()), has_focus);
             }
-            Content::Choice(options, chosen) => {
+            FieldValue::Choice(options, chosen) => {
                 if has_focus {
-                    pen.ground(Rect { x, y: row.y, width: cells, height: 1 }, Ground::Sel);
+                    pen.set_background(Rect { x, y: row.y, width: cells, height: 1 }, Background::Selection);
                 }
                 let shown = options[*chosen];
                 let shown = if has_focus { format!("‹ {shown} ›") } else { shown.to_owned() };
-                pen.text(x, row.y, cells, &shown, theme.bold(Role::Text));
+                pen.text(x, row.y, cells, &shown, theme.bold(ColorRole::Text));
             }
         }
-        let (glyph, words, role) = verdict.told();
+        let (glyph, message, role) = validation.display_parts();
         let at = x + cells + 1;
-        let room = row.right().saturating_sub(at);
-        pen.text(at, row.y, room, &beginning(&format!("{glyph} {words}"), room), theme.fg(role));
+        let available = row.right().saturating_sub(at);
+        pen.text(at, row.y, available, &truncate_words(&format!("{glyph} {message}"), available), theme.fg(role));
     }
 }

@@ -3,22 +3,22 @@
 //! Invariants: `↵` alone changes nothing: actions that only read come first, and for the others the first `↵` shows the
 //! effect. The key of an action runs it at once.
 
-use super::{dialog, moved};
+use super::{draw_dialog, move_selection};
 use crate::common::language::parse_line;
 use crate::common::picture::view::ClusterView;
 use crate::sorted::Sorting;
 use crate::tui::glyphs;
-use crate::tui::list::{ListState, window};
-use crate::tui::msg::{Cmd, Forecast, Outcome};
-use crate::tui::overlays::palette::weight;
-use crate::tui::pen::{Pen, piece, wrap};
-use crate::tui::theme::{Ground, Role};
+use crate::tui::list::{ListState, visible_range};
+use crate::tui::msg::{Cmd, CommandForecast, DialogOutcome};
+use crate::tui::overlays::palette::severity_style;
+use crate::tui::pen::{Pen, styled, wrap};
+use crate::tui::theme::{Background, ColorRole};
 use crossterm::event::{KeyCode, KeyEvent};
 use ratatui::layout::Rect;
 
 /// An action.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Item {
+pub struct MenuItem {
     /// Its key in this list (and on the screen).
     pub key: char,
     /// A few words.
@@ -28,11 +28,11 @@ pub struct Item {
     pub cmd: Cmd,
 }
 
-impl Item {
+impl MenuItem {
     /// Whether it changes neither the cluster nor a file.
-    fn only_reads(&self) -> bool {
+    fn is_read_only(&self) -> bool {
         match &self.cmd {
-            Cmd::Run(line) => parse_line(line).is_ok_and(|command| command.only_reads()),
+            Cmd::Run(line) => parse_line(line).is_ok_and(|command| command.is_read_only()),
             _ => true,
         }
     }
@@ -40,115 +40,117 @@ impl Item {
 
 /// The state of the list.
 #[derive(Debug, Clone)]
-pub struct Menu {
+pub struct ActionMenu {
     title: String,
-    items: Vec<Item>,
+    items: Vec<MenuItem>,
     list: ListState<()>,
     /// `↵` has shown the effect of the selected entry: the next one runs it.
-    is_told: bool,
-    forecast: Option<Forecast>,
+    is_effect_shown: bool,
+    forecast: Option<CommandForecast>,
 }
 
-impl Menu {
+impl ActionMenu {
     /// A list with at least one item.
-    pub fn new(title: String, mut items: Vec<Item>) -> Menu {
-        items.order_by_key(|item| !item.only_reads());
-        Menu { title, items, list: ListState::default(), is_told: false, forecast: None }
+    pub fn new(title: String, mut items: Vec<MenuItem>) -> ActionMenu {
+        items.order_by_key(|item| !item.is_read_only());
+        ActionMenu { title, items, list: ListState::default(), is_effect_shown: false, forecast: None }
     }
 
     /// Requests the effect of the selected item.
-    pub fn asks(&self) -> Vec<Cmd> {
+    pub fn forecast_requests(&self) -> Vec<Cmd> {
         match self.items.get(self.list.index).map(|item| &item.cmd) {
-            Some(Cmd::Run(line)) => vec![Cmd::AskConsequence(line.clone())],
+            Some(Cmd::Run(line)) => vec![Cmd::RequestForecast(line.clone())],
             _ => Vec::new(),
         }
     }
 
     /// Takes the effect of a line.
-    pub fn forecast(&mut self, forecast: Forecast) {
+    pub fn forecast(&mut self, forecast: CommandForecast) {
         self.forecast = Some(forecast);
     }
 
-    pub fn key(&mut self, key: &KeyEvent) -> Outcome {
+    pub fn on_key(&mut self, key: &KeyEvent) -> DialogOutcome {
         let key = match key.code {
             KeyCode::Char('j') => KeyEvent::new(KeyCode::Down, key.modifiers),
             KeyCode::Char('k') => KeyEvent::new(KeyCode::Up, key.modifiers),
             _ => *key,
         };
         match key.code {
-            KeyCode::Esc => Outcome::close(),
+            KeyCode::Esc => DialogOutcome::close(),
             KeyCode::Enter => match self.items.get(self.list.index) {
-                Some(item) if self.is_told || item.only_reads() => Outcome::done(item.cmd.clone()),
-                Some(_) => {
-                    self.is_told = true;
-                    Outcome { close: false, cmds: self.asks() }
+                Some(item) if self.is_effect_shown || item.is_read_only() => {
+                    DialogOutcome::close_with(item.cmd.clone())
                 }
-                None => Outcome::close(),
+                Some(_) => {
+                    self.is_effect_shown = true;
+                    DialogOutcome { close: false, cmds: self.forecast_requests() }
+                }
+                None => DialogOutcome::close(),
             },
             KeyCode::Char(typed) => match self.items.iter().find(|item| item.key == typed) {
-                Some(item) => Outcome::done(item.cmd.clone()),
-                None => Outcome::stay(),
+                Some(item) => DialogOutcome::close_with(item.cmd.clone()),
+                None => DialogOutcome::stay(),
             },
             KeyCode::Home | KeyCode::End => {
                 self.list.index = if key.code == KeyCode::Home { 0 } else { self.items.len().saturating_sub(1) };
-                self.is_told = false;
-                Outcome { close: false, cmds: self.asks() }
+                self.is_effect_shown = false;
+                DialogOutcome { close: false, cmds: self.forecast_requests() }
             }
-            _ if moved(&mut self.list, self.items.len(), &key) => {
-                self.is_told = false;
-                Outcome { close: false, cmds: self.asks() }
+            _ if move_selection(&mut self.list, self.items.len(), &key) => {
+                self.is_effect_shown = false;
+                DialogOutcome { close: false, cmds: self.forecast_requests() }
             }
-            _ => Outcome::stay(),
+            _ => DialogOutcome::stay(),
         }
     }
 
     /// Draws the list.
     pub fn draw(&self, pen: &mut Pen<'_>, _view: &ClusterView, area: Rect) {
         let enter = match self.items.get(self.list.index) {
-            Some(item) if item.only_reads() => "show it",
-            _ if self.is_told => "do it",
+            Some(item) if item.is_read_only() => "show it",
+            _ if self.is_effect_shown => "do it",
             _ => "what it would do",
         };
         let keys = [("↵", enter), ("↑ ↓", "choose"), ("Esc", "close")];
         let height = self.items.len() as u16 + 8;
-        let inside = dialog(pen, area, 76.min(area.width), height, Role::Focus, &self.title, &keys);
+        let inside = draw_dialog(pen, area, 76.min(area.width), height, ColorRole::Focus, &self.title, &keys);
         let theme = pen.theme;
         let rows = usize::from(inside.height.saturating_sub(4)).max(1);
-        let shown = window(0, self.list.index, rows, self.items.len());
+        let shown = visible_range(0, self.list.index, rows, self.items.len());
         let mut y = inside.y;
-        for (place, item) in self.items.iter().enumerate().skip(shown.first).take(shown.count) {
-            if place == self.list.index {
-                pen.ground(Rect { y, height: 1, ..inside }, Ground::Sel);
-                pen.text(inside.x, y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+        for (index, item) in self.items.iter().enumerate().skip(shown.first).take(shown.count) {
+            if index == self.list.index {
+                pen.set_background(Rect { y, height: 1, ..inside }, Background::Selection);
+                pen.text(inside.x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
             }
-            pen.text(inside.x + 2, y, 1, item.key.encode_utf8(&mut [0; 4]), theme.bold(Role::Focus));
-            pen.text(inside.x + 5, y, 26, &item.text, theme.fg(Role::Text));
-            pen.text(inside.x + 32, y, inside.width.saturating_sub(32), &item.note, theme.fg(Role::Dim));
+            pen.text(inside.x + 2, y, 1, item.key.encode_utf8(&mut [0; 4]), theme.bold(ColorRole::Focus));
+            pen.text(inside.x + 5, y, 26, &item.text, theme.fg(ColorRole::Text));
+            pen.text(inside.x + 32, y, inside.width.saturating_sub(32), &item.note, theme.fg(ColorRole::Dim));
             y += 1;
         }
-        pen.more(inside.x + 5, y, inside.width, shown.below);
+        pen.more_line(inside.x + 5, y, inside.width, shown.below);
         y += u16::from(shown.below > 0);
         let line = match self.items.get(self.list.index).map(|item| &item.cmd) {
             Some(Cmd::Run(line)) => line.as_str(),
             _ => return,
         };
-        if self.is_told {
+        if self.is_effect_shown {
             let again = [
-                piece("press ", theme.fg(Role::Dim)),
-                piece(glyphs::ENTER, theme.chip(Role::Focus)),
-                piece(format!(" again to {line}"), theme.bold(Role::Text)),
+                styled("press ", theme.fg(ColorRole::Dim)),
+                styled(glyphs::ENTER, theme.chip(ColorRole::Focus)),
+                styled(format!(" again to {line}"), theme.bold(ColorRole::Text)),
             ];
-            pen.pieces(inside.x, y + 1, inside.width, &again);
+            pen.styled_text(inside.x, y + 1, inside.width, &again);
             y += 1;
         }
         let forecast = self.forecast.as_ref().filter(|forecast| forecast.line == line);
         let Some(consequence) = forecast.and_then(|forecast| forecast.consequence.as_ref()) else { return };
-        let (role, glyph) = weight(consequence.weight);
+        let (role, glyph) = severity_style(consequence.severity);
         for (row, text) in wrap(&consequence.text, inside.width.saturating_sub(2)).into_iter().take(3).enumerate() {
             let at = y + 1 + row as u16;
             if at < inside.bottom() {
                 let mark = if row == 0 { glyph } else { " " };
-                pen.pieces(inside.x, at, inside.width, &[piece(format!("{mark} {text}"), theme.fg(role))]);
+                pen.styled_text(inside.x, at, inside.width, &[styled(format!("{mark} {text}"), theme.fg(role))]);
             }
         }
     }

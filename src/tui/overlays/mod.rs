@@ -4,31 +4,31 @@
 //! the header and the hints. Its last row has its own keys.
 
 mod access_form;
-pub mod ask;
+pub mod confirm;
+pub mod explain;
 pub mod fault_form;
 mod fields;
 pub mod form;
 pub mod help;
+mod masking;
 pub mod menu;
 pub mod palette;
 pub mod tail;
 pub mod toast;
-mod unseen;
-pub mod why;
 
-use super::list::{ListState, Move};
+use super::list::{ListMove, ListState};
 use super::model::Model;
-use super::msg::Outcome;
-use super::pen::{Pen, Piece, piece};
-use super::theme::{Ground, Role, Theme};
-use crate::common::picture::view::{ClusterView, WhyAbout};
+use super::msg::DialogOutcome;
+use super::pen::{Pen, StyledText, styled};
+use super::theme::{Background, ColorRole, Theme};
+use crate::common::picture::view::{ClusterView, ExplainSubject};
 use crossterm::event::KeyEvent;
 use ratatui::layout::Rect;
 use tui_input::Input;
 
 /// The screen around a dialog when it gets a key: the scroll range of a text depends on it.
 #[derive(Debug, Clone, Copy)]
-pub struct Around<'a> {
+pub struct DialogContext<'a> {
     pub terminal: Rect,
     /// The view on the screen.
     pub view: &'a ClusterView,
@@ -36,7 +36,7 @@ pub struct Around<'a> {
     pub theme: &'a Theme,
 }
 
-impl Around<'_> {
+impl DialogContext<'_> {
     /// The area for dialogs: the body between header and hints.
     fn body(&self) -> Rect {
         let Rect { x, y, width, height } = self.terminal;
@@ -50,50 +50,50 @@ pub enum Overlay {
     /// `:`
     Palette(Box<palette::Palette>),
     /// `?`
-    Help(help::Help),
+    Help(help::HelpDialog),
     /// `w`: its subject, and the scroll position.
-    Why(WhyAbout, usize),
+    Explain(ExplainSubject, usize),
     /// Produce, consume, new topic.
-    Form(Box<form::Form>),
+    Form(Box<form::TopicForm>),
     /// Faults of a link, a disk or a clock; an ACL, a quota, a password.
     Fault(Box<fault_form::FaultForm>),
     /// `x`, and the choice of a link to cut.
-    Menu(menu::Menu),
+    Menu(menu::ActionMenu),
     /// A question before something that cannot be undone.
-    Ask(ask::Ask),
+    Confirm(confirm::ConfirmDialog),
     /// Records of a topic as they come.
-    Tail(Box<tail::Tail>),
+    Tail(Box<tail::TailDialog>),
     /// The output of a command.
-    Output(ask::Output),
+    Output(confirm::OutputDialog),
 }
 
 impl Overlay {
     /// A key for this dialog.
-    pub fn key(&mut self, key: &KeyEvent, around: Around<'_>) -> Outcome {
+    pub fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogOutcome {
         match self {
-            Overlay::Palette(palette) => palette.key(key),
-            Overlay::Help(help) => help.key(key, around),
-            Overlay::Why(about, scroll) => why::key(about, scroll, key, around),
-            Overlay::Form(form) => form.key(key),
-            Overlay::Fault(form) => form.key(key),
-            Overlay::Menu(menu) => menu.key(key),
-            Overlay::Ask(ask) => ask.key(key),
-            Overlay::Tail(tail) => tail.key(key),
-            Overlay::Output(output) => output.key(key, around.terminal.width),
+            Overlay::Palette(palette) => palette.on_key(key),
+            Overlay::Help(help) => help.on_key(key, context),
+            Overlay::Explain(about, scroll) => explain::on_key(about, scroll, key, context),
+            Overlay::Form(form) => form.on_key(key),
+            Overlay::Fault(form) => form.on_key(key),
+            Overlay::Menu(menu) => menu.on_key(key),
+            Overlay::Confirm(confirm) => confirm.key(key),
+            Overlay::Tail(tail) => tail.on_key(key),
+            Overlay::Output(output) => output.on_key(key, context.terminal.width),
         }
     }
 
-    pub fn paste(&mut self, text: &str) -> Outcome {
+    pub fn on_paste(&mut self, text: &str) -> DialogOutcome {
         let line = one_line(text);
         match self {
-            Overlay::Palette(palette) => palette.paste(&line),
-            Overlay::Form(form) => form.paste(text),
-            Overlay::Fault(form) => form.paste(&line),
-            Overlay::Ask(ask) => {
-                ask.paste(&line);
-                Outcome::stay()
+            Overlay::Palette(palette) => palette.on_paste(&line),
+            Overlay::Form(form) => form.on_paste(text),
+            Overlay::Fault(form) => form.on_paste(&line),
+            Overlay::Confirm(confirm) => {
+                confirm.on_paste(&line);
+                DialogOutcome::stay()
             }
-            _ => Outcome::stay(),
+            _ => DialogOutcome::stay(),
         }
     }
 
@@ -102,11 +102,11 @@ impl Overlay {
         match self {
             Overlay::Palette(palette) => palette.draw(pen, model, view, area),
             Overlay::Help(help) => help.draw(pen, view, area),
-            Overlay::Why(about, scroll) => why::draw(pen, about, *scroll, view, area),
+            Overlay::Explain(about, scroll) => explain::draw(pen, about, *scroll, view, area),
             Overlay::Form(form) => form.draw(pen, view, area),
             Overlay::Fault(form) => form.draw(pen, area),
             Overlay::Menu(menu) => menu.draw(pen, view, area),
-            Overlay::Ask(ask) => ask.draw(pen, area),
+            Overlay::Confirm(confirm) => confirm.draw(pen, area),
             Overlay::Tail(tail) => tail.draw(pen, view, area),
             Overlay::Output(output) => output.draw(pen, area),
         }
@@ -115,60 +115,60 @@ impl Overlay {
 
 /// A dialog of about `width` × `height` in the middle of `area`, emptied, framed, with its keys in the last row.
 /// Returns the inside above the keys, one column away from the border.
-pub fn dialog(
+pub fn draw_dialog(
     pen: &mut Pen<'_>,
     area: Rect,
     width: u16,
     height: u16,
-    role: Role,
+    role: ColorRole,
     title: &str,
     keys: &[(&str, &str)],
 ) -> Rect {
     let theme = pen.theme;
     let (width, height) = (width.min(area.width), height.min(area.height));
-    let place = Rect { x: area.x + (area.width - width) / 2, y: area.y + (area.height - height) / 2, width, height };
-    pen.clear(place, Ground::Raise);
-    let inside = pen.frame(place, theme.fg(role), false, &[piece(title, theme.bold(role))], &[]);
+    let rect = Rect { x: area.x + (area.width - width) / 2, y: area.y + (area.height - height) / 2, width, height };
+    pen.clear(rect, Background::Raised);
+    let inside = pen.draw_border(rect, theme.fg(role), false, &[styled(title, theme.bold(role))], &[]);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
     if inside.height < 2 {
         return inside;
     }
-    let mut pieces: Vec<Piece<'_>> = Vec::new();
-    for (key, word) in keys {
-        pieces.push(piece(*key, theme.bold(Role::Focus)));
-        pieces.push(piece(format!(" {word}   "), theme.fg(Role::Dim)));
+    let mut pieces: Vec<StyledText<'_>> = Vec::new();
+    for (key, label) in keys {
+        pieces.push(styled(*key, theme.bold(ColorRole::Focus)));
+        pieces.push(styled(format!(" {label}   "), theme.fg(ColorRole::Dim)));
     }
-    pen.pieces(inside.x, inside.bottom() - 1, inside.width, &pieces);
+    pen.styled_text(inside.x, inside.bottom() - 1, inside.width, &pieces);
     Rect { height: inside.height - 1, ..inside }
 }
 
 /// Pasted text with uniform line ends: terminals have three kinds. Other control characters are removed.
-fn lines_of(text: &str) -> String {
+fn normalize_newlines(text: &str) -> String {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     text.chars().filter(|character| !character.is_control() || ['\n', '\t'].contains(character)).collect()
 }
 
 /// Pasted text for a field of one line: a line end becomes a blank.
 fn one_line(text: &str) -> String {
-    lines_of(text).trim_end_matches('\n').replace(['\n', '\t'], " ")
+    normalize_newlines(text).trim_end_matches('\n').replace(['\n', '\t'], " ")
 }
 
 /// The symbol for a line end in a field.
 const LINE_END: char = '¶';
 
 /// Draws a one-line text field with its cursor. Returns the column after the field.
-pub fn field(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &Input, focused: bool) -> u16 {
+pub fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &Input, focused: bool) -> u16 {
     let theme = pen.theme;
     // The shown text is as long as the real one, so that the cursor is at its place.
-    let seen = |character: char| match character {
+    let printable = |character: char| match character {
         '\n' => LINE_END,
         other if other.is_control() => ' ',
         other => other,
     };
-    let seen: String = input.value().chars().map(seen).collect();
-    let input = &Input::new(seen).with_cursor(input.cursor());
+    let printable: String = input.value().chars().map(printable).collect();
+    let input = &Input::new(printable).with_cursor(input.cursor());
     if focused {
-        pen.ground(Rect { x, y, width: cells, height: 1 }, Ground::Sel);
+        pen.set_background(Rect { x, y, width: cells, height: 1 }, Background::Selection);
     }
     let inner = cells.saturating_sub(1);
     let scroll = input.visual_scroll(usize::from(inner));
@@ -182,25 +182,25 @@ pub fn field(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &Input, focus
             skip
         })
         .collect();
-    pen.text(x, y, inner, &shown, theme.bold(Role::Text));
+    pen.text(x, y, inner, &shown, theme.bold(ColorRole::Text));
     if focused {
         let at = x + u16::try_from(input.visual_cursor().max(scroll) - scroll).unwrap_or(inner).min(inner);
-        let style = theme.fg(Role::Text).add_modifier(ratatui::style::Modifier::REVERSED);
+        let style = theme.fg(ColorRole::Text).add_modifier(ratatui::style::Modifier::REVERSED);
         pen.buffer.set_style(Rect { x: at, y, width: 1, height: 1 }.intersection(pen.buffer.area), style);
     }
     x + cells
 }
 
 /// The most characters in a text field: each key costs time in proportion.
-pub const TYPED_MAX: usize = 8_192;
+pub const INPUT_CHARS_MAX: usize = 8_192;
 
 /// Passes a key to a text field. Returns whether the text changed.
-pub fn edit(input: &mut Input, key: &KeyEvent) -> bool {
+pub fn edit_input(input: &mut Input, key: &KeyEvent) -> bool {
     use tui_input::backend::crossterm::EventHandler;
     let before = input.clone();
     let is_changed = input.handle_event(&crossterm::event::Event::Key(*key)).is_some_and(|change| change.value);
     let length = |input: &Input| input.value().chars().count();
-    if is_changed && length(input) > TYPED_MAX.max(length(&before)) {
+    if is_changed && length(input) > INPUT_CHARS_MAX.max(length(&before)) {
         *input = before;
         return false;
     }
@@ -208,24 +208,24 @@ pub fn edit(input: &mut Input, key: &KeyEvent) -> bool {
 }
 
 /// Inserts pasted text at the cursor, as much as fits.
-pub fn insert(input: &mut Input, text: &str) {
+pub fn insert_text(input: &mut Input, text: &str) {
     let (value, cursor) = (input.value(), input.cursor());
-    let room = TYPED_MAX.saturating_sub(value.chars().count());
+    let capacity = INPUT_CHARS_MAX.saturating_sub(value.chars().count());
     let at = value.char_indices().nth(cursor).map_or(value.len(), |(at, _)| at);
-    let added: String = text.chars().take(room).collect();
+    let added: String = text.chars().take(capacity).collect();
     let count = added.chars().count();
     *input = Input::new(format!("{}{added}{}", &value[..at], &value[at..])).with_cursor(cursor + count);
 }
 
-/// The scroll position of a text after a key, if the key scrolls; `room` lines are visible.
-pub fn scrolled(now: usize, key: &KeyEvent, lines: usize, room: usize) -> Option<usize> {
-    let places = lines.saturating_sub(room) + 1;
-    Some(Move::in_text(key.code)?.lead(now.min(places - 1), places, room.saturating_sub(1).max(1)))
+/// The scroll position of a text after a key, if the key scrolls; `visible_rows` lines are visible.
+pub fn scroll_for_key(now: usize, key: &KeyEvent, lines: usize, visible_rows: usize) -> Option<usize> {
+    let positions = lines.saturating_sub(visible_rows) + 1;
+    Some(ListMove::in_text(key.code)?.apply(now.min(positions - 1), positions, visible_rows.saturating_sub(1).max(1)))
 }
 
 /// Moves the selection of a dialog's list. Returns whether the key does that.
-pub fn moved(list: &mut ListState<()>, total: usize, key: &KeyEvent) -> bool {
-    let to = Move::in_dialog(key.code);
-    to.into_iter().for_each(|to| list.go(to, total, 10, |_| Some(())));
+pub fn move_selection(list: &mut ListState<()>, total: usize, key: &KeyEvent) -> bool {
+    let to = ListMove::in_dialog(key.code);
+    to.into_iter().for_each(|to| list.move_selection(to, total, 10, |_| Some(())));
     to.is_some()
 }

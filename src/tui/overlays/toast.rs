@@ -2,19 +2,19 @@
 
 use crate::common::picture::view::{BrokerId, PartitionName};
 use crate::tui::glyphs;
-use crate::tui::headline::Mood;
-use crate::tui::pen::{Pen, piece, wrap};
-use crate::tui::theme::{Ground, Role};
+use crate::tui::headline::HeadlineLevel;
+use crate::tui::pen::{Pen, styled, wrap};
+use crate::tui::theme::{Background, ColorRole};
 use ratatui::layout::Rect;
 
 /// How long a message stays, in real time.
-pub const STAYS_MS: u64 = 6_000;
+pub const DURATION_MS: u64 = 6_000;
 
 /// A message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Toast {
     /// Good, notice or bad.
-    pub mood: Mood,
+    pub level: HeadlineLevel,
     /// One line.
     pub title: String,
     /// One more.
@@ -26,24 +26,24 @@ pub struct Toast {
     /// Its event: the message disappears when that is over.
     pub event: Option<u64>,
     /// When it appeared.
-    pub born_ms: u64,
+    pub shown_at_ms: u64,
 }
 
 impl Toast {
     /// Whether its time is over at `now_ms`. Errors stay.
-    pub fn is_over(&self, now_ms: u64) -> bool {
-        self.mood != Mood::Bad && now_ms.saturating_sub(self.born_ms) >= STAYS_MS
+    pub fn is_expired(&self, now_ms: u64) -> bool {
+        self.level != HeadlineLevel::Bad && now_ms.saturating_sub(self.shown_at_ms) >= DURATION_MS
     }
 
     /// Whether `'` has a target.
-    pub fn leads_somewhere(&self) -> bool {
+    pub fn has_target(&self) -> bool {
         self.partition.is_some() || self.broker.is_some()
     }
 }
 
 /// The position of messages at the right of an area.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum At {
+pub enum ToastPosition {
     /// From the top down: one that fits.
     Top,
     /// From the bottom up, the newest lowest.
@@ -51,34 +51,34 @@ pub enum At {
 }
 
 /// Draws the newest two, or the newest one at the top.
-pub fn draw(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, at: At) {
+pub fn draw(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, position: ToastPosition) {
     let cells = 46.min(area.width);
     let mut bottom = area.bottom();
-    for toast in toasts.iter().rev().take(if at == At::Top { 1 } else { 2 }) {
+    for toast in toasts.iter().rev().take(if position == ToastPosition::Top { 1 } else { 2 }) {
         let lines = lines(toast, cells.saturating_sub(4));
         let height = lines.len() as u16 + 2 + u16::from(has_keys(toast));
         let Some(y) = bottom.checked_sub(height).filter(|y| *y >= area.y) else { return };
-        let y = if at == At::Top { area.y } else { y };
-        one(pen, toast, &lines, Rect { x: area.right() - cells, y, width: cells, height });
+        let y = if position == ToastPosition::Top { area.y } else { y };
+        draw_toast(pen, toast, &lines, Rect { x: area.right() - cells, y, width: cells, height });
         bottom = y;
     }
 }
 
 fn has_keys(toast: &Toast) -> bool {
-    toast.leads_somewhere() || toast.mood == Mood::Bad
+    toast.has_target() || toast.level == HeadlineLevel::Bad
 }
 
-fn look(mood: Mood) -> (Role, &'static str) {
-    match mood {
-        Mood::Good => (Role::Sync, glyphs::DONE),
-        Mood::Notice | Mood::Election => (Role::Lag, glyphs::ATTENTION),
-        Mood::Bad => (Role::Dead, glyphs::DEAD),
+fn level_style(level: HeadlineLevel) -> (ColorRole, &'static str) {
+    match level {
+        HeadlineLevel::Good => (ColorRole::Sync, glyphs::DONE),
+        HeadlineLevel::Notice | HeadlineLevel::Election => (ColorRole::Lag, glyphs::ATTENTION),
+        HeadlineLevel::Bad => (ColorRole::Dead, glyphs::DEAD),
     }
 }
 
 /// The lines of a message, each with whether it belongs to the title.
 fn lines(toast: &Toast, cells: u16) -> Vec<(String, bool)> {
-    let title = wrap(&format!("{} {}", look(toast.mood).1, toast.title), cells);
+    let title = wrap(&format!("{} {}", level_style(toast.level).1, toast.title), cells);
     let mut lines: Vec<(String, bool)> = title.into_iter().map(|line| (line, true)).collect();
     if !toast.body.is_empty() {
         lines.extend(wrap(&toast.body, cells).into_iter().map(|line| (line, false)));
@@ -87,22 +87,23 @@ fn lines(toast: &Toast, cells: u16) -> Vec<(String, bool)> {
     lines
 }
 
-fn one(pen: &mut Pen<'_>, toast: &Toast, lines: &[(String, bool)], place: Rect) {
+fn draw_toast(pen: &mut Pen<'_>, toast: &Toast, lines: &[(String, bool)], area: Rect) {
     let theme = pen.theme;
-    let role = look(toast.mood).0;
-    pen.clear(place, Ground::Canvas);
-    let inside = pen.frame(place, theme.fg(role), false, &[], &[]);
-    let cells = place.width.saturating_sub(4);
+    let role = level_style(toast.level).0;
+    pen.clear(area, Background::Canvas);
+    let inside = pen.draw_border(area, theme.fg(role), false, &[], &[]);
+    let cells = area.width.saturating_sub(4);
     for (y, (line, strong)) in (inside.y..).zip(lines) {
-        let style = if *strong { theme.bold(role) } else { theme.fg(Role::Text) };
+        let style = if *strong { theme.bold(role) } else { theme.fg(ColorRole::Text) };
         pen.text(inside.x + 1, y, cells, line, style);
     }
     if has_keys(toast) {
         let mut pieces = Vec::new();
-        if toast.leads_somewhere() {
-            pieces.extend([piece("'", theme.bold(Role::Focus)), piece(" go there   ", theme.fg(Role::Dim))]);
+        if toast.has_target() {
+            pieces
+                .extend([styled("'", theme.bold(ColorRole::Focus)), styled(" go there   ", theme.fg(ColorRole::Dim))]);
         }
-        pieces.extend([piece("Esc", theme.bold(Role::Focus)), piece(" dismiss", theme.fg(Role::Dim))]);
-        pen.pieces(inside.x + 1, inside.bottom() - 1, cells, &pieces);
+        pieces.extend([styled("Esc", theme.bold(ColorRole::Focus)), styled(" dismiss", theme.fg(ColorRole::Dim))]);
+        pen.styled_text(inside.x + 1, inside.bottom() - 1, cells, &pieces);
     }
 }

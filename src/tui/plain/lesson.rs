@@ -5,9 +5,9 @@
 //!
 //! Not here: playing the lesson, and reading answers (the command line).
 
-use super::spoken;
-use crate::common::picture::story::{Paragraph, Passage, Question};
-use crate::tui::screens::learn::text::letter;
+use super::replace_symbols;
+use crate::common::picture::lesson_model::{Paragraph, QuizQuestion, ShownPart};
+use crate::tui::screens::learn::text::choice_letter;
 use std::fmt::Write;
 use textwrap::{Options, WordSeparator, WordSplitter};
 
@@ -15,7 +15,7 @@ use textwrap::{Options, WordSeparator, WordSplitter};
 const WIDTH: usize = 80;
 
 /// How lessons describe the picture of a log, and what it means without the picture. Longer texts come first.
-const SEEN: [(&str, &str); 13] = [
+const VISUAL_PHRASES: [(&str, &str); 13] = [
     ("The white line is the high watermark", "One offset of the log is the high watermark"),
     ("Look right of the white line", "Above the high watermark"),
     ("Look left of the white line", "Below the high watermark"),
@@ -32,78 +32,80 @@ const SEEN: [(&str, &str); 13] = [
 ];
 
 /// Words that need the picture.
-const ONLY_SEEN: [&str; 4] = ["left of", "right of", "white line", "in the picture"];
+const VISUAL_WORDS: [&str; 4] = ["left of", "right of", "white line", "in the picture"];
 
 /// The text for readers without the picture: descriptions of it are replaced by their meaning, and other sentences about it are left out.
-fn without_picture(text: &str) -> String {
-    let told = SEEN.iter().fold(text.to_owned(), |text, (seen, meant)| text.replace(seen, meant));
-    let is_only_seen = |sentence: &&str| ONLY_SEEN.iter().any(|words| sentence.to_lowercase().contains(words));
-    told.split_inclusive(". ").filter(|sentence| !is_only_seen(sentence)).collect::<String>().trim_end().to_owned()
+fn remove_visual_references(text: &str) -> String {
+    let plain =
+        VISUAL_PHRASES.iter().fold(text.to_owned(), |text, (phrase, replacement)| text.replace(phrase, replacement));
+    let is_visual = |sentence: &&str| VISUAL_WORDS.iter().any(|words| sentence.to_lowercase().contains(words));
+    plain.split_inclusive(". ").filter(|sentence| !is_visual(sentence)).collect::<String>().trim_end().to_owned()
 }
 
 /// Words are not split at hyphens: `under-replicated` is one.
-pub fn wrapped<'a>(width: usize) -> Options<'a> {
+pub fn wrap_options<'a>(width: usize) -> Options<'a> {
     Options::new(width).word_splitter(WordSplitter::NoHyphenation).word_separator(WordSeparator::AsciiSpace)
 }
 
-fn filled(text: &str) -> String {
-    textwrap::fill(&spoken(&without_picture(text)), wrapped(WIDTH))
+fn fill_text(text: &str) -> String {
+    textwrap::fill(&replace_symbols(&remove_visual_references(text)), wrap_options(WIDTH))
 }
 
 /// A passage as text, with an empty line after each paragraph.
-pub fn page_of(told: &Passage) -> String {
-    match told {
-        Passage::Scene(title) => format!("\n## {title}\n"),
-        Passage::Text(paragraph) => paragraph_of(paragraph),
-        Passage::Did { line, answer } if answer.is_empty() => format!("  $ {}", line.text),
-        Passage::Did { line, answer } => format!("  $ {}\n{}", line.text, textwrap::indent(answer, "  ")),
-        Passage::Asked(question) => question_of(question),
+pub fn format_passage(passage: &ShownPart) -> String {
+    match passage {
+        ShownPart::Scene(title) => format!("\n## {title}\n"),
+        ShownPart::Text(paragraph) => format_paragraph(paragraph),
+        ShownPart::Command { line, output } if output.is_empty() => format!("  $ {}", line.text),
+        ShownPart::Command { line, output } => format!("  $ {}\n{}", line.text, textwrap::indent(output, "  ")),
+        ShownPart::Question(question) => format_question(question),
     }
 }
 
-fn paragraph_of(paragraph: &Paragraph) -> String {
-    let text = spoken(&without_picture(&paragraph.text()));
+fn format_paragraph(paragraph: &Paragraph) -> String {
+    let text = replace_symbols(&remove_visual_references(&paragraph.text()));
     if text.is_empty() {
         return text;
     }
     let (first, rest) = if paragraph.is_item { ("- ", "  ") } else { ("", "") };
-    let options = wrapped(WIDTH).initial_indent(first).subsequent_indent(rest);
+    let options = wrap_options(WIDTH).initial_indent(first).subsequent_indent(rest);
     format!("{}\n", textwrap::fill(&text, options))
 }
 
-fn question_of(question: &Question) -> String {
-    let mut text = format!("{}\n", filled(&question.text));
-    for (place, choice) in question.choices.iter().enumerate() {
-        writeln!(text, "  {}: {}", letter(place), spoken(&choice.text)).expect("a string takes everything");
+fn format_question(question: &QuizQuestion) -> String {
+    let mut text = format!("{}\n", fill_text(&question.text));
+    for (index, choice) in question.choices.iter().enumerate() {
+        writeln!(text, "  {}: {}", choice_letter(index), replace_symbols(&choice.text))
+            .expect("a string takes everything");
     }
     text
 }
 
 /// The prompt for an answer.
-pub fn which(question: &Question) -> String {
-    let last = letter(question.choices.len().saturating_sub(1));
+pub fn answer_prompt(question: &QuizQuestion) -> String {
+    let last = choice_letter(question.choices.len().saturating_sub(1));
     format!("Which one? Type a letter from a to {last}, or press Enter for the answer.")
 }
 
 /// The choice in a line: `b`, `B)`, or `2`. `None`: none.
-pub fn choice_of(line: &str, question: &Question) -> Option<usize> {
+pub fn parse_choice(line: &str, question: &QuizQuestion) -> Option<usize> {
     let word = line.trim().trim_end_matches([')', '.', ':']).to_lowercase();
-    let is_meant = |place: &usize| word == letter(*place).to_string() || word == (place + 1).to_string();
-    (0..question.choices.len()).find(is_meant)
+    let is_chosen = |index: &usize| word == choice_letter(*index).to_string() || word == (index + 1).to_string();
+    (0..question.choices.len()).find(is_chosen)
 }
 
 /// The right answer, and after it the reason.
-pub fn answer_of(question: &Question, chosen: Option<usize>) -> String {
+pub fn format_answer(question: &QuizQuestion, chosen: Option<usize>) -> String {
     let right = question.choices.iter().position(|choice| choice.is_right).unwrap_or(0);
     let mut paragraphs = Vec::new();
     let wrong = chosen.filter(|chosen| *chosen != right).and_then(|chosen| question.choices.get(chosen));
     if let Some(choice) = wrong {
         paragraphs.push("Not quite.".to_owned());
-        paragraphs.push(filled(&choice.sentence));
+        paragraphs.push(fill_text(&choice.explanation));
     }
     let begins = if chosen == Some(right) { "Right" } else { "The answer is" };
-    paragraphs.push(filled(&format!("{begins} {}: {}", letter(right), question.choices[right].text)));
-    paragraphs.push(filled(&question.choices[right].sentence));
+    paragraphs.push(fill_text(&format!("{begins} {}: {}", choice_letter(right), question.choices[right].text)));
+    paragraphs.push(fill_text(&question.choices[right].explanation));
     paragraphs.retain(|paragraph| !paragraph.is_empty());
     format!("{}\n", paragraphs.join("\n\n"))
 }
@@ -112,15 +114,15 @@ pub fn answer_of(question: &Question, chosen: Option<usize>) -> String {
 mod tests {
     use super::*;
     use crate::common::lessons::lessons;
-    use crate::common::picture::story::{Choice, Part};
+    use crate::common::picture::lesson_model::{QuizChoice, ScenePart};
 
-    fn question() -> Question {
-        let choice = |text: &str, is_right, sentence: &str| Choice {
+    fn question() -> QuizQuestion {
+        let choice = |text: &str, is_right, sentence: &str| QuizChoice {
             text: text.to_owned(),
             is_right,
-            sentence: sentence.to_owned(),
+            explanation: sentence.to_owned(),
         };
-        Question {
+        QuizQuestion {
             line: 1,
             text: "Who leads?".to_owned(),
             choices: vec![choice("Broker 1.", false, "It is dead."), choice("Broker 3.", true, "It was in sync.")],
@@ -128,37 +130,38 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_is_a_letter_or_a_number_and_stands_apart_from_why() {
+    fn an_answer_is_a_letter_or_a_number_and_is_printed_apart_from_its_reason() {
         let question = question();
-        let meant = ["a", " B) ", "2", "", "c", "3", "ab"].map(|line| choice_of(line, &question));
-        assert_eq!(meant, [Some(0), Some(1), Some(1), None, None, None, None]);
-        assert!(question_of(&question).contains("\n  a: Broker 1.\n  b: Broker 3.\n"));
-        assert_eq!(answer_of(&question, Some(1)), "Right b: Broker 3.\n\nIt was in sync.\n");
-        assert_eq!(answer_of(&question, None), "The answer is b: Broker 3.\n\nIt was in sync.\n");
-        let wrong = answer_of(&question, Some(0));
+        let parsed = ["a", " B) ", "2", "", "c", "3", "ab"].map(|line| parse_choice(line, &question));
+        assert_eq!(parsed, [Some(0), Some(1), Some(1), None, None, None, None]);
+        assert!(format_question(&question).contains("\n  a: Broker 1.\n  b: Broker 3.\n"));
+        assert_eq!(format_answer(&question, Some(1)), "Right b: Broker 3.\n\nIt was in sync.\n");
+        assert_eq!(format_answer(&question, None), "The answer is b: Broker 3.\n\nIt was in sync.\n");
+        let wrong = format_answer(&question, Some(0));
         assert_eq!(wrong, "Not quite.\n\nIt is dead.\n\nThe answer is b: Broker 3.\n\nIt was in sync.\n");
     }
 
     #[test]
-    fn nothing_is_explained_by_where_it_stands_in_a_picture() {
-        let told =
-            without_picture("Look right of the white line: these orders are on broker 2 only. No shop knows them.");
-        assert_eq!(told, "Above the high watermark: these orders are on broker 2 only. No shop knows them.");
-        assert_eq!(without_picture("It is there. The bar left of broker 2 is short."), "It is there.");
+    fn no_text_refers_to_a_position_on_the_screen() {
+        let plain = remove_visual_references(
+            "Look right of the white line: these orders are on broker 2 only. No shop knows them.",
+        );
+        assert_eq!(plain, "Above the high watermark: these orders are on broker 2 only. No shop knows them.");
+        assert_eq!(remove_visual_references("It is there. The bar left of broker 2 is short."), "It is there.");
     }
 
-    /// Plain text has as many sentences as the console: a description that [`SEEN`] lacks would lose one.
+    /// Plain text has as many sentences as the console: a description that [`VISUAL_PHRASES`] lacks would lose one.
     #[test]
     fn no_sentence_of_a_lesson_is_lost() {
         let texts = lessons().iter().flat_map(|lesson| &lesson.scenes).flat_map(|scene| &scene.parts);
         let paragraphs = texts.filter_map(|part| match part {
-            Part::Told(paragraph) => Some(paragraph.text()),
+            ScenePart::Text(paragraph) => Some(paragraph.text()),
             _ => None,
         });
         for text in paragraphs {
-            let (before, told) = (text.trim().matches(". ").count(), without_picture(&text));
-            assert_eq!(told.matches(". ").count(), before, "{text}\n{told}");
-            assert!(!told.is_empty(), "{text}");
+            let (before, plain) = (text.trim().matches(". ").count(), remove_visual_references(&text));
+            assert_eq!(plain.matches(". ").count(), before, "{text}\n{plain}");
+            assert!(!plain.is_empty(), "{text}");
         }
     }
 }

@@ -3,24 +3,24 @@
 //!
 //! Invariants: pure functions with one sentence per line. Lists are bounded, and name the number of omitted items.
 //!
-//! Not here: changes ([`super::Narrator`]).
+//! Not here: changes ([`super::ChangeReporter`]).
 
 use super::super::headline;
-use super::super::numbers::{UNKNOWN, count, moment, offset, plural, span_ms};
+use super::super::numbers::{UNKNOWN, format_count, format_offset, format_span, format_time, plural};
 use super::super::widgets::mark;
-use crate::common::language::{CommandDoc, Outcome};
+use crate::common::language::{CommandDoc, CommandOutcome};
 use crate::common::picture::rules::NAMES;
 use crate::common::picture::view::{
-    BrokerCard, BrokerState, ClusterView, CommandReply, GroupState, GroupsView, Ledger, PartitionRow, QuorumRole,
-    SqlAnswer, SqlCell, Unseen, Why,
+    BrokerCard, BrokerState, ClusterView, CommandReply, Explanation, GroupState, GroupsView, LedgerView, MissingData,
+    PartitionRow, QuorumRole, SqlCell, SqlResult,
 };
 use std::fmt::Write;
 
 /// The most rows of an SQL result.
-const ROWS_TOLD: usize = 100;
+const ROWS_MAX: usize = 100;
 
 /// The name of the cluster, and how clients connect to it.
-pub fn cluster(view: &ClusterView) -> Vec<String> {
+pub fn describe_cluster(view: &ClusterView) -> Vec<String> {
     let brokers = plural(view.brokers.len() as u64, "broker");
     let mut lines = vec![match view.host.world {
         Some(world) => format!("Kafkarium: a simulated cluster of {brokers}, seed {}.", world.seed),
@@ -36,43 +36,43 @@ pub fn cluster(view: &ClusterView) -> Vec<String> {
         lines.push(format!("Clients connect to {}.", view.host.bootstrap_servers));
     }
     lines.extend(view.host.http.iter().map(|url| format!("HTTP: {url}.")));
-    lines.extend(view.brokers.iter().map(|card| broker(view, card)));
+    lines.extend(view.brokers.iter().map(|card| describe_broker(view, card)));
     lines
 }
 
 /// The state of the cluster: the headline, partitions, faults, the verdict on the records.
-pub fn status(view: &ClusterView) -> Vec<String> {
-    let headline = headline::of(view);
-    let mut lines = vec![format!("{}: {}", headline.chip, headline.said())];
-    lines.extend(partitions_in_short(view));
+pub fn describe_status(view: &ClusterView) -> Vec<String> {
+    let headline = headline::cluster_headline(view);
+    let mut lines = vec![format!("{}: {}", headline.chip, headline.to_text())];
+    lines.extend(summarize_partitions(view));
     lines.extend(view.faults.iter().map(|fault| format!("Fault: {}. {} ends it.", fault.text, fault.undo)));
-    lines.extend(view.ledger.as_ref().map(verdict));
+    lines.extend(view.ledger.as_ref().map(describe_ledger));
     match &view.host.attached {
-        None => lines.push(rules(view)),
-        Some(attached) => lines.extend(attached.unseen.iter().map(unseen)),
+        None => lines.push(describe_rules(view)),
+        Some(attached) => lines.extend(attached.missing.iter().map(describe_missing)),
     }
     lines
 }
 
 /// The missing data, and how to get it.
-pub fn unseen(missing: &Unseen) -> String {
+pub fn describe_missing(missing: &MissingData) -> String {
     let remedy = if missing.remedy.is_empty() { String::new() } else { format!(". {}", missing.remedy) };
-    format!("Not seen: {}, {}{remedy}.", missing.part.words(), missing.why)
+    format!("Not seen: {}, {}{remedy}.", missing.kind.label(), missing.reason)
 }
 
 /// The verdict on the cluster itself.
-fn rules(view: &ClusterView) -> String {
+fn describe_rules(view: &ClusterView) -> String {
     match (&view.verdict.broken, view.verdict.unknown_since_ms) {
         (Some(broken), _) => format!("Rules: {} is broken: {}.", broken.rule, broken.what),
         (None, Some(since)) => {
-            let ago = span_ms(view.at_ms.saturating_sub(since));
+            let ago = format_span(view.at_ms.saturating_sub(since));
             format!("Rules: unknown since {ago} ago, when something was missed.")
         }
         (None, None) => format!("Rules: {} hold.", NAMES.join(", ")),
     }
 }
 
-fn partitions_in_short(view: &ClusterView) -> Option<String> {
+fn summarize_partitions(view: &ClusterView) -> Option<String> {
     let totals = view.totals;
     let counts = [
         (totals.no_leader, "without a leader"),
@@ -80,18 +80,18 @@ fn partitions_in_short(view: &ClusterView) -> Option<String> {
         (totals.missing_copy, "under-replicated"),
         (totals.all_in_sync, "all in sync"),
     ];
-    let said: Vec<String> = counts
+    let parts: Vec<String> = counts
         .iter()
         .filter(|(number, _)| *number > 0)
-        .map(|(number, what)| format!("{} {what}", count(u64::from(*number))))
+        .map(|(number, what)| format!("{} {what}", format_count(u64::from(*number))))
         .collect();
     (totals.partitions > 0)
-        .then(|| format!("{}: {}.", plural(u64::from(totals.partitions), "partition"), said.join(", ")))
+        .then(|| format!("{}: {}.", plural(u64::from(totals.partitions), "partition"), parts.join(", ")))
 }
 
 /// One broker: its state, since when, and its partitions.
-pub fn broker(view: &ClusterView, card: &BrokerCard) -> String {
-    let span = span_ms(view.at_ms.saturating_sub(card.since_ms));
+pub fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
+    let span = format_span(view.at_ms.saturating_sub(card.since_ms));
     let state = match &card.state {
         BrokerState::Running => "running".to_owned(),
         BrokerState::Starting => format!("starting for {span}"),
@@ -105,26 +105,26 @@ pub fn broker(view: &ClusterView, card: &BrokerCard) -> String {
         BrokerState::Silent { reason } => format!("no answer for {span} ({reason})"),
     };
     let mut line = format!("Broker {}: {state}", card.id);
-    if card.quorum == QuorumRole::Controller && card.state.answers() {
+    if card.quorum == QuorumRole::Controller && card.state.is_responsive() {
         line.push_str(", the controller");
     }
     if let Some(rack) = &card.rack {
         let _ = write!(line, ", in rack {rack}");
     }
-    let (leads, of) = (count(u64::from(card.leaders)), plural(u64::from(card.replicas), "replica"));
+    let (leads, of) = (format_count(u64::from(card.leaders)), plural(u64::from(card.replicas), "replica"));
     let _ = write!(line, ", leads {leads} of its {of}.");
     line
 }
 
 /// The verdict on the records of the program's own clients.
-pub fn verdict(ledger: &Ledger) -> String {
+pub fn describe_ledger(ledger: &LedgerView) -> String {
     let numbers = format!(
         "Records: {} acknowledged, {} readable, {} lost, {} duplicated, {} reordered.",
-        count(ledger.acked),
-        count(ledger.readable),
-        count(ledger.lost),
-        count(ledger.duplicated),
-        count(ledger.reordered)
+        format_count(ledger.acked),
+        format_count(ledger.readable),
+        format_count(ledger.lost),
+        format_count(ledger.duplicated),
+        format_count(ledger.reordered)
     );
     match ledger.unknown_since_ms {
         Some(_) => format!("{numbers} Some events were missed, so these figures may be too low."),
@@ -133,27 +133,29 @@ pub fn verdict(ledger: &Ledger) -> String {
 }
 
 /// The partitions in the view, and the number of others.
-pub fn partitions(view: &ClusterView) -> Vec<String> {
-    let mut lines: Vec<String> = view.rows.rows.iter().map(partition).collect();
+pub fn describe_partitions(view: &ClusterView) -> Vec<String> {
+    let mut lines: Vec<String> = view.rows.rows.iter().map(describe_partition).collect();
     let more = view.rows.total.saturating_sub(lines.len());
     match (lines.is_empty(), more) {
         (true, _) => lines.push("There is no such partition.".to_owned()),
         (false, 0) => {}
-        (false, more) => lines.push(format!("And {} more; partitions TEXT shows those with TEXT.", count(more as u64))),
+        (false, more) => {
+            lines.push(format!("And {} more; partitions TEXT shows those with TEXT.", format_count(more as u64)))
+        }
     }
     lines
 }
 
-fn partition(row: &PartitionRow) -> String {
+fn describe_partition(row: &PartitionRow) -> String {
     if row.folded.partitions > 0 {
-        return format!("{}: {}.", row.name, mark::folded(row.folded));
+        return format!("{}: {}.", row.name, mark::format_folded(row.folded));
     }
     let leader = row.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
     let ids = |brokers: &[crate::common::picture::view::BrokerId]| {
         brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
     };
     let replicas: Vec<_> = row.replicas.iter().map(|replica| replica.broker).collect();
-    let number = |value: Option<i64>| value.map_or_else(|| UNKNOWN.to_owned(), offset);
+    let number = |value: Option<i64>| value.map_or_else(|| UNKNOWN.to_owned(), format_offset);
     let mut line = format!(
         "{}: {leader}, epoch {}, in sync {}, replicas {}, high watermark {}, log end {}",
         row.name,
@@ -174,7 +176,7 @@ fn partition(row: &PartitionRow) -> String {
 }
 
 /// The groups in the view, and the number of others.
-pub fn groups(groups: &GroupsView) -> Vec<String> {
+pub fn describe_groups(groups: &GroupsView) -> Vec<String> {
     let state = |state| match state {
         GroupState::Empty => "empty",
         GroupState::Preparing => "waits for its members to join",
@@ -196,40 +198,40 @@ pub fn groups(groups: &GroupsView) -> Vec<String> {
     match (lines.is_empty(), more) {
         (true, _) => lines.push("There is no group.".to_owned()),
         (false, 0) => {}
-        (false, more) => lines.push(format!("And {} more.", count(more as u64))),
+        (false, more) => lines.push(format!("And {} more.", format_count(more as u64))),
     }
     lines.extend(groups.transactions.iter().filter_map(|row| {
         let open = row.open.filter(|open| !open.is_ending)?;
         let partitions = plural(open.partitions as u64, "partition");
-        Some(format!("{} has had a transaction open for {}, in {partitions}.", row.id, span_ms(open.for_ms)))
+        Some(format!("{} has had a transaction open for {}, in {partitions}.", row.id, format_span(open.for_ms)))
     }));
     lines
 }
 
 /// A chain of causes, the first cause first.
-pub fn why(view: &ClusterView, why: Option<&Why>) -> Vec<String> {
-    let Some(why) = why else { return vec!["Nothing is known of why.".to_owned()] };
-    let mut lines = vec![why.question.clone()];
-    if why.truncated {
+pub fn format_explanation(view: &ClusterView, explanation: Option<&Explanation>) -> Vec<String> {
+    let Some(explanation) = explanation else { return vec!["Nothing is known of why.".to_owned()] };
+    let mut lines = vec![explanation.question.clone()];
+    if explanation.truncated {
         lines.push("Earlier causes are no longer kept.".to_owned());
     }
-    lines.extend(why.steps.iter().map(|step| match step.expected {
-        true => format!("In {}: {}", span_ms(step.at_ms.saturating_sub(view.at_ms)), step.text),
-        false => format!("{}: {}", moment(view, step.at_ms, 1), step.text),
+    lines.extend(explanation.steps.iter().map(|step| match step.expected {
+        true => format!("In {}: {}", format_span(step.at_ms.saturating_sub(view.at_ms)), step.text),
+        false => format!("{}: {}", format_time(view, step.at_ms, 1), step.text),
     }));
     lines
 }
 
 /// The result of a command.
-pub fn reply(reply: &CommandReply) -> Vec<String> {
+pub fn format_reply(reply: &CommandReply) -> Vec<String> {
     match &reply.outcome {
-        Outcome::Progress(text) => vec![format!("{}: {text}", reply.line)],
-        Outcome::Done { summary, output } => {
+        CommandOutcome::Progress(text) => vec![format!("{}: {text}", reply.line)],
+        CommandOutcome::Done { summary, output } => {
             let is_silent = summary.is_empty() && output.is_empty();
             let summary = if is_silent { format!("Done: {}", reply.line) } else { summary.clone() };
             Some(summary).filter(|summary| !summary.is_empty()).into_iter().chain(output.iter().cloned()).collect()
         }
-        Outcome::Failed { reason, next } => {
+        CommandOutcome::Failed { reason, next } => {
             let next = Some(next.clone()).filter(|next| !next.is_empty());
             std::iter::once(format!("Failed: {reason}")).chain(next).collect()
         }
@@ -237,7 +239,7 @@ pub fn reply(reply: &CommandReply) -> Vec<String> {
 }
 
 /// The commands that only plain mode has.
-pub const OWN: [(&str, &str); 10] = [
+pub const PLAIN_COMMANDS: [(&str, &str); 10] = [
     ("help [COMMAND]", "list the commands, or explain one"),
     ("status", "summarise the cluster"),
     ("brokers", "describe every broker"),
@@ -251,15 +253,17 @@ pub const OWN: [(&str, &str); 10] = [
 ];
 
 /// All commands in a line each, or one in full.
-pub fn help(commands: &[CommandDoc], about: &str) -> Vec<String> {
+pub fn format_help(commands: &[CommandDoc], about: &str) -> Vec<String> {
     if about.is_empty() {
-        let own = OWN.iter().map(|(usage, summary)| format!("{usage}: {summary}."));
-        let theirs =
-            commands.iter().filter(|doc| !has_no_use(&doc.name)).map(|doc| format!("{}: {}.", doc.usage, doc.summary));
+        let own = PLAIN_COMMANDS.iter().map(|(usage, summary)| format!("{usage}: {summary}."));
+        let cluster_commands = commands
+            .iter()
+            .filter(|doc| !is_screen_command(&doc.name))
+            .map(|doc| format!("{}: {}.", doc.usage, doc.summary));
         let end = "help COMMAND explains one.".to_owned();
-        return own.chain(theirs).chain([end]).collect();
+        return own.chain(cluster_commands).chain([end]).collect();
     }
-    if let Some((usage, summary)) = OWN.iter().find(|(usage, _)| usage.split(' ').next() == Some(about)) {
+    if let Some((usage, summary)) = PLAIN_COMMANDS.iter().find(|(usage, _)| usage.split(' ').next() == Some(about)) {
         return vec![format!("{usage}: {summary}.")];
     }
     let of =
@@ -279,19 +283,19 @@ pub fn help(commands: &[CommandDoc], about: &str) -> Vec<String> {
 }
 
 /// The result of an SQL query: each value with the name of its column.
-pub fn sql(answer: &SqlAnswer) -> Vec<String> {
-    if !answer.problem.is_empty() {
-        return vec![format!("Failed: {}", answer.problem)];
+pub fn format_sql_result(result: &SqlResult) -> Vec<String> {
+    if !result.problem.is_empty() {
+        return vec![format!("Failed: {}", result.problem)];
     }
     let row = |row: &Vec<SqlCell>| {
-        let cells = answer.columns.iter().zip(row).map(|(name, cell)| format!("{name}: {}", cell.text));
+        let cells = result.columns.iter().zip(row).map(|(name, cell)| format!("{name}: {}", cell.text));
         cells.collect::<Vec<_>>().join("; ")
     };
-    let mut lines: Vec<String> = answer.rows.iter().take(ROWS_TOLD).map(row).collect();
-    match answer.rows.len() {
+    let mut lines: Vec<String> = result.rows.iter().take(ROWS_MAX).map(row).collect();
+    match result.rows.len() {
         0 => lines.push("No row.".to_owned()),
-        rows if rows > ROWS_TOLD || answer.has_more => {
-            lines.push(format!("There are more than {ROWS_TOLD} rows: `kafkarium sql` writes all of them."));
+        rows if rows > ROWS_MAX || result.has_more => {
+            lines.push(format!("There are more than {ROWS_MAX} rows: `kafkarium sql` writes all of them."));
         }
         _ => {}
     }
@@ -299,7 +303,7 @@ pub fn sql(answer: &SqlAnswer) -> Vec<String> {
 }
 
 /// Commands that change a screen, which plain mode does not have.
-pub fn has_no_use(verb: &str) -> bool {
+pub fn is_screen_command(verb: &str) -> bool {
     matches!(
         verb,
         "theme" | "mouse" | "legend" | "motion" | "filter" | "sort" | "copy" | "screenshot" | "quit" | "help"

@@ -1,6 +1,6 @@
 //! The screens, a folder for each: state, keys, effects of keys (`update`), drawing (`view`), help (`help`), and in some a headline.
 //!
-//! The rest of the console uses only the [`Parts`] of a screen. To add one, write its folder and add it to the list below; if a part is missing, it
+//! The rest of the console uses only the [`ScreenSpec`] of a screen. To add one, write its folder and add it to the list below; if a part is missing, it
 //! does not compile.
 //!
 //! Invariant: all files of a screen are in its folder.
@@ -9,22 +9,22 @@
 
 pub mod access;
 pub mod cluster;
+pub mod error_pages;
 pub mod faults;
 pub mod groups;
 pub mod learn;
-pub mod messages;
 pub mod partition;
 pub mod pipelines;
 pub mod query;
 pub mod quorum;
-pub mod start;
+pub mod records;
 pub mod topics;
 pub mod wire;
 
 use super::headline::Headline;
-use super::keymap::{Binding, Keys};
-use super::layout::{Frame, Share};
-use super::list::Move;
+use super::keymap::{KeyBinding, KeyTable};
+use super::layout::{FrameLayout, TimelineShare};
+use super::list::ListMove;
 use super::model::Model;
 use super::msg::Cmd;
 use super::pen::Pen;
@@ -54,58 +54,58 @@ pub struct Wheel {
 
 impl Wheel {
     /// How it moves a selection.
-    pub fn leads(self) -> Move {
-        if self.is_up { Move::Up } else { Move::Down }
+    pub fn to_move(self) -> ListMove {
+        if self.is_up { ListMove::Up } else { ListMove::Down }
     }
 }
 
 /// A filter while it is typed.
 #[derive(Debug, Clone, Copy)]
-pub struct Filtering<'a> {
+pub struct FilterPrompt<'a> {
     pub input: &'a Input,
     /// How many rows match.
-    pub found: usize,
+    pub match_count: usize,
     /// The effect of `Esc`, and other possible input.
-    pub escape: &'static str,
+    pub escape_hint: &'static str,
 }
 
-/// The parts of a screen.
+/// Everything that defines a screen: its name, keys, help, event handlers and drawing functions.
 #[derive(Debug)]
-pub struct Parts {
+pub struct ScreenSpec {
     /// Its name on the tab, in the help and in files.
     pub name: &'static str,
     /// The key that opens it from every screen.
-    pub tab: Binding,
+    pub tab: KeyBinding,
     /// Its own keys.
-    pub keys: Keys,
+    pub keys: KeyTable,
     /// How to read the screen, in paragraphs.
-    pub reading: &'static [&'static str],
+    pub help: &'static [&'static str],
     /// How many rows it leaves for the timeline.
-    pub share: Share,
+    pub share: TimelineShare,
     /// Adds its data to the request for a view.
     pub request: fn(&Model, &mut ViewRequest),
     /// Handles a new view, on every screen.
     pub on_view: fn(&mut Model) -> Vec<Cmd>,
     /// The console shows another cluster: its selections are no longer valid.
-    pub on_other_cluster: fn(&mut Model),
+    pub on_cluster_change: fn(&mut Model),
     /// Handles a key while the user types or answers; `None`: the tables define it.
-    pub typed: fn(&mut Model, &KeyEvent) -> Option<Vec<Cmd>>,
+    pub on_key: fn(&mut Model, &KeyEvent) -> Option<Vec<Cmd>>,
     /// Handles pasted text.
-    pub pasted: fn(&mut Model, &str),
+    pub on_paste: fn(&mut Model, &str),
     /// The filter, while it is typed.
-    pub filtering: fn(&Model) -> Option<Filtering<'_>>,
+    pub filter_prompt: fn(&Model) -> Option<FilterPrompt<'_>>,
     /// Handles a key of movement.
-    pub moved: fn(&mut Model, Move) -> Vec<Cmd>,
+    pub on_move: fn(&mut Model, ListMove) -> Vec<Cmd>,
     /// Handles a click in the body; `None`: there is nothing at this place.
-    pub clicked: fn(&mut Model, Frame, Click) -> Option<Vec<Cmd>>,
+    pub on_click: fn(&mut Model, FrameLayout, Click) -> Option<Vec<Cmd>>,
     /// Handles a turn of the wheel.
-    pub wheeled: fn(&mut Model, Frame, Wheel) -> Vec<Cmd>,
+    pub on_wheel: fn(&mut Model, FrameLayout, Wheel) -> Vec<Cmd>,
     /// Its headline if nothing is wrong; `None`: that of the cluster.
     pub headline: fn(&ClusterView) -> Option<Headline>,
     /// Draws it into the frame's body.
-    pub draw: fn(&mut Pen<'_>, &Model, &ClusterView, Frame),
+    pub draw: fn(&mut Pen<'_>, &Model, &ClusterView, FrameLayout),
     /// Draws its row of keys.
-    pub hints: fn(&mut Pen<'_>, &Model, &ClusterView, Frame),
+    pub draw_hints: fn(&mut Pen<'_>, &Model, &ClusterView, FrameLayout),
 }
 
 macro_rules! screens {
@@ -119,7 +119,7 @@ macro_rules! screens {
             pub const ALL: [Screen; [$( Screen::$name ),+].len()] = [$( Screen::$name ),+];
 
             /// The parts of this screen.
-            pub const fn parts(self) -> &'static Parts {
+            pub const fn parts(self) -> &'static ScreenSpec {
                 match self { $( Screen::$name => &$folder::PARTS, )+ }
             }
         }
@@ -157,30 +157,30 @@ impl Screen {
 
     /// The key of its tab.
     pub fn digit(self) -> &'static str {
-        self.parts().tab.shown
+        self.parts().tab.keys
     }
 }
 
-/// The parts of a screen that does not need them.
-pub(super) mod none {
-    use super::{ClusterView, Cmd, Filtering, Frame, Headline, KeyEvent, Model, Wheel};
+/// The default handlers, for a screen that does not need its own.
+pub(super) mod defaults {
+    use super::{ClusterView, Cmd, FilterPrompt, FrameLayout, Headline, KeyEvent, Model, Wheel};
 
     pub(in crate::tui) fn on_view(_: &mut Model) -> Vec<Cmd> {
         Vec::new()
     }
-    pub(in crate::tui) fn on_other_cluster(_: &mut Model) {}
-    pub(in crate::tui) fn typed(_: &mut Model, _: &KeyEvent) -> Option<Vec<Cmd>> {
+    pub(in crate::tui) fn on_cluster_change(_: &mut Model) {}
+    pub(in crate::tui) fn on_key(_: &mut Model, _: &KeyEvent) -> Option<Vec<Cmd>> {
         None
     }
-    pub(in crate::tui) fn pasted(_: &mut Model, _: &str) {}
-    pub(in crate::tui) fn filtering(_: &Model) -> Option<Filtering<'_>> {
+    pub(in crate::tui) fn on_paste(_: &mut Model, _: &str) {}
+    pub(in crate::tui) fn filter_prompt(_: &Model) -> Option<FilterPrompt<'_>> {
         None
     }
     pub(in crate::tui) fn headline(_: &ClusterView) -> Option<Headline> {
         None
     }
     /// The wheel moves the selection, at any place.
-    pub(in crate::tui) fn wheeled(model: &mut Model, _: Frame, wheel: Wheel) -> Vec<Cmd> {
-        (model.parts().moved)(model, wheel.leads())
+    pub(in crate::tui) fn on_wheel(model: &mut Model, _: FrameLayout, wheel: Wheel) -> Vec<Cmd> {
+        (model.parts().on_move)(model, wheel.to_move())
     }
 }

@@ -1,69 +1,71 @@
 //! Keys that change the cluster: each shows its effect, and then becomes a line of the command language.
 
-use super::{new_topic, toast};
-use crate::common::language::values::From;
+use super::{open_topic_form, show_toast};
+use crate::common::language::values::StartPosition;
 use crate::common::language::{Command, ConsumeCommand, ReassignCommand, TopicCommand, parse_line};
-use crate::common::picture::view::{BrokerCard, BrokerState, TailFrom, Weight};
+use crate::common::picture::view::{BrokerCard, BrokerState, Severity, TailStart};
 use crate::common::placement::reassign_options;
-use crate::tui::headline::Mood;
-use crate::tui::model::{Armed, Model};
-use crate::tui::msg::{Cmd, Forecast};
-use crate::tui::overlays::{Overlay, ask, menu};
+use crate::tui::headline::HeadlineLevel;
+use crate::tui::model::{Model, PendingConfirm};
+use crate::tui::msg::{Cmd, CommandForecast};
+use crate::tui::overlays::{Overlay, confirm, menu};
 
 /// How long the hint row shows an effect.
-const ARMED_MS: u64 = 10_000;
+const PREVIEW_TTL_MS: u64 = 10_000;
 /// How often the users of something are requested before it is destroyed.
-const ASK_AGAIN_MS: u64 = 1_000;
+const PREVIEW_REFRESH_MS: u64 = 1_000;
 
 /// Removes an old effect from the hint row, because it may no longer be true.
-pub(in crate::tui) fn expire(model: &mut Model) {
-    if model.armed.as_ref().is_some_and(|armed| model.now_ms.saturating_sub(armed.since_ms) >= ARMED_MS) {
-        model.armed = None;
+pub(in crate::tui) fn expire_preview(model: &mut Model) {
+    if model.pending_confirm.as_ref().is_some_and(|armed| model.now_ms.saturating_sub(armed.since_ms) >= PREVIEW_TTL_MS)
+    {
+        model.pending_confirm = None;
     }
 }
 
 /// Requests the users again while the confirmation is open, because the lookup takes time.
-pub(in crate::tui) fn ask_again(model: &mut Model) -> Vec<Cmd> {
+pub(in crate::tui) fn refresh_preview(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
-    let Some(Overlay::Ask(ask::Ask { cmd: Cmd::Submit(line), confirmation: Some(confirmation), .. })) =
-        model.overlays.last_mut()
+    let Some(Overlay::Confirm(confirm::ConfirmDialog {
+        cmd: Cmd::Submit(line), confirmation: Some(confirmation), ..
+    })) = model.overlays.last_mut()
     else {
         return Vec::new();
     };
-    if now_ms < confirmation.asked_ms + ASK_AGAIN_MS {
+    if now_ms < confirmation.previewed_ms + PREVIEW_REFRESH_MS {
         return Vec::new();
     }
-    confirmation.asked_ms = now_ms;
-    vec![Cmd::AskConsequence(line.clone())]
+    confirmation.previewed_ms = now_ms;
+    vec![Cmd::RequestForecast(line.clone())]
 }
 
 /// The broker of the selected column.
-fn selected(model: &Model) -> Option<BrokerCard> {
+fn selected_broker(model: &Model) -> Option<BrokerCard> {
     let id = model.cluster.broker?;
     model.view.brokers.iter().find(|card| card.id == id).cloned()
 }
 
 /// Selects the next broker, and requests the effect of killing it for the hint row.
-pub(in crate::tui) fn move_column(model: &mut Model, to_next: bool) -> Vec<Cmd> {
+pub(in crate::tui) fn select_adjacent_broker(model: &mut Model, to_next: bool) -> Vec<Cmd> {
     let brokers = &model.view.brokers;
     let now = model.cluster.broker.and_then(|id| brokers.iter().position(|card| card.id == id));
     let last = brokers.len().saturating_sub(1);
     let next = match (now, to_next) {
         (None, _) => 0,
-        (Some(place), true) => (place + 1).min(last),
-        (Some(place), false) => place.saturating_sub(1),
+        (Some(index), true) => (index + 1).min(last),
+        (Some(index), false) => index.saturating_sub(1),
     };
     let Some(card) = brokers.get(next) else { return Vec::new() };
     model.cluster.broker = Some(card.id);
-    select_consequence(model)
+    preview_selected(model)
 }
 
 /// Requests the effect for the selected column.
-pub(in crate::tui) fn select_consequence(model: &mut Model) -> Vec<Cmd> {
-    model.armed = None;
-    model.asked_change = None;
-    match selected(model) {
-        Some(card) if model.view.host.can.faults => vec![Cmd::AskConsequence(kill_or_start(&card))],
+pub(in crate::tui) fn preview_selected(model: &mut Model) -> Vec<Cmd> {
+    model.pending_confirm = None;
+    model.pending_change = None;
+    match selected_broker(model) {
+        Some(card) if model.view.host.can.faults => vec![Cmd::RequestForecast(kill_or_start(&card))],
         _ => Vec::new(),
     }
 }
@@ -74,17 +76,17 @@ fn kill_or_start(card: &BrokerCard) -> String {
 
 /// Kills the selected broker.
 pub(in crate::tui) fn kill(model: &mut Model) -> Vec<Cmd> {
-    on_broker(model, true, |card| format!("kill {}", card.id))
+    run_on_broker(model, true, |card| format!("kill {}", card.id))
 }
 
 /// Cuts the selected broker's power.
 pub(in crate::tui) fn power_loss(model: &mut Model) -> Vec<Cmd> {
-    on_broker(model, true, |card| format!("powerloss {}", card.id))
+    run_on_broker(model, true, |card| format!("powerloss {}", card.id))
 }
 
 /// Suspends or resumes the selected broker.
 pub(in crate::tui) fn suspend(model: &mut Model) -> Vec<Cmd> {
-    on_broker(model, false, |card| match card.state {
+    run_on_broker(model, false, |card| match card.state {
         BrokerState::Suspended => format!("resume {}", card.id),
         _ => format!("suspend {}", card.id),
     })
@@ -92,7 +94,7 @@ pub(in crate::tui) fn suspend(model: &mut Model) -> Vec<Cmd> {
 
 /// Restarts the selected broker, or starts it.
 pub(in crate::tui) fn restart(model: &mut Model) -> Vec<Cmd> {
-    on_broker(model, false, |card| match card.state.is_dead() {
+    run_on_broker(model, false, |card| match card.state.is_dead() {
         true => format!("start {}", card.id),
         false => format!("restart {}", card.id),
     })
@@ -109,7 +111,7 @@ pub(in crate::tui) fn undo(_: &mut Model) -> Vec<Cmd> {
 }
 
 /// Deletes the topic of the selected partition, after a question.
-pub(in crate::tui) fn delete(model: &mut Model) -> Vec<Cmd> {
+pub(in crate::tui) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
     match model.cluster.list.selected.as_ref().map(|name| name.topic.to_string()) {
         Some(topic) => submit(model, &format!("topic delete {topic}")),
         None => Vec::new(),
@@ -117,40 +119,41 @@ pub(in crate::tui) fn delete(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Runs a command on the selected broker. The effect of a kill is always shown first, that of a reversible command only if it is severe.
-fn on_broker(model: &mut Model, is_told_first: bool, line: impl Fn(&BrokerCard) -> String) -> Vec<Cmd> {
-    let Some(card) = selected(model) else {
-        toast(model, Mood::Notice, "No broker is selected; h and l choose one.".into(), String::new());
+fn run_on_broker(model: &mut Model, always_preview: bool, line: impl Fn(&BrokerCard) -> String) -> Vec<Cmd> {
+    let Some(card) = selected_broker(model) else {
+        show_toast(model, HeadlineLevel::Notice, "No broker is selected; h and l choose one.".into(), String::new());
         return Vec::new();
     };
     let line = line(&card);
-    if model.armed.as_ref().is_some_and(|armed| armed.forecast.line == line) {
-        return run_armed(model, line);
+    if model.pending_confirm.as_ref().is_some_and(|armed| armed.forecast.line == line) {
+        return run_previewed(model, line);
     }
-    model.asked_change = (!is_told_first).then(|| line.clone());
-    vec![Cmd::AskConsequence(line)]
+    model.pending_change = (!always_preview).then(|| line.clone());
+    vec![Cmd::RequestForecast(line)]
 }
 
-fn run_armed(model: &mut Model, line: String) -> Vec<Cmd> {
-    let refused = |armed: &Armed| armed.forecast.consequence.as_ref().is_some_and(|c| c.weight == Weight::Refused);
-    if model.armed.as_ref().is_some_and(refused) {
+fn run_previewed(model: &mut Model, line: String) -> Vec<Cmd> {
+    let refused =
+        |armed: &PendingConfirm| armed.forecast.consequence.as_ref().is_some_and(|c| c.severity == Severity::Refused);
+    if model.pending_confirm.as_ref().is_some_and(refused) {
         return Vec::new();
     }
     // The user has seen the effect and pressed the key again: there is no further question.
-    model.armed = None;
+    model.pending_confirm = None;
     vec![Cmd::Submit(line)]
 }
 
 /// The effect of a line: it goes to the open dialog, or into the hint row.
-pub(in crate::tui) fn on_forecast(model: &mut Model, forecast: Forecast) -> Vec<Cmd> {
+pub(in crate::tui) fn on_forecast(model: &mut Model, forecast: CommandForecast) -> Vec<Cmd> {
     match model.overlays.last_mut() {
         Some(Overlay::Palette(palette)) => palette.forecast(forecast),
         Some(Overlay::Menu(menu)) => menu.forecast(forecast),
         Some(Overlay::Fault(form)) => form.forecast(forecast),
-        Some(Overlay::Ask(ask)) => {
+        Some(Overlay::Confirm(ask)) => {
             if let (Cmd::Submit(line), Some(consequence)) = (&ask.cmd, &forecast.consequence)
                 && *line == forecast.line
             {
-                ask.consequence(&consequence.text);
+                ask.add_consequence(&consequence.text);
             }
             if let (Some(confirmation), Some(preview)) = (&mut ask.confirmation, forecast.preview) {
                 confirmation.preview = preview;
@@ -158,14 +161,14 @@ pub(in crate::tui) fn on_forecast(model: &mut Model, forecast: Forecast) -> Vec<
         }
         Some(_) => {}
         None => {
-            let asked = model.asked_change.take_if(|line| *line == forecast.line).is_some();
-            let severe = forecast.consequence.as_ref().is_some_and(|c| c.weight >= Weight::Severe);
-            if asked && !severe {
-                model.armed = None;
+            let is_requested = model.pending_change.take_if(|line| *line == forecast.line).is_some();
+            let severe = forecast.consequence.as_ref().is_some_and(|c| c.severity >= Severity::Severe);
+            if is_requested && !severe {
+                model.pending_confirm = None;
                 return vec![Cmd::Run(forecast.line)];
             }
             let branches = model.view.host.can.rewind && model.view.is_past();
-            model.armed = Some(Armed { forecast, since_ms: model.now_ms, branches });
+            model.pending_confirm = Some(PendingConfirm { forecast, since_ms: model.now_ms, branches });
         }
     }
     Vec::new()
@@ -179,7 +182,7 @@ pub(in crate::tui) fn submit(model: &mut Model, line: &str) -> Vec<Cmd> {
         return vec![tail];
     }
     match command {
-        Some(command) if command.is_for_good() => ask_first(model, &command),
+        Some(command) if command.is_irreversible() => confirm_first(model, &command),
         Some(command) if is_planned(&command) => show_plan(model, &command),
         _ => vec![Cmd::Submit(line.to_string())],
     }
@@ -189,49 +192,49 @@ pub(in crate::tui) fn submit(model: &mut Model, line: &str) -> Vec<Cmd> {
 fn is_planned(command: &Command) -> bool {
     let only_leads = matches!(command, Command::Drain { leaders: true, .. });
     let is_named = matches!(command, Command::Reassign(ReassignCommand::Start { .. }));
-    command.moving().is_some_and(|moving| !moving.plan) && !only_leads && !is_named
+    command.reassign_options().is_some_and(|moving| !moving.plan) && !only_leads && !is_named
 }
 
 /// Shows the planned moves, and asks.
 fn show_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
-    if super::refuses_to_change(model) {
+    if super::reject_if_read_only(model) {
         return Vec::new();
     }
     let line = command.to_string();
-    let server = model.view.host.options_of_tools();
-    let throttle = command.moving().and_then(|moving| moving.throttle).map(|rate| rate.0.0);
-    let same_as = match server.as_str() {
+    let server = model.view.host.kafka_tool_options();
+    let throttle = command.reassign_options().and_then(|moving| moving.throttle).map(|rate| rate.0.0);
+    let kafka_command = match server.as_str() {
         "" => String::new(),
         _ => format!("kafka-reassign-partitions.sh --bootstrap-server {server} {}", reassign_options(throttle)),
     };
-    model.overlays.push(Overlay::Ask(ask::Ask {
+    model.overlays.push(Overlay::Confirm(confirm::ConfirmDialog {
         title: format!("{line}?"),
         text: "The headline shows how far it is, and `reassign cancel` cancels it.".into(),
-        same_as,
+        kafka_command,
         key: 'M',
         verb: "move them",
         cmd: Cmd::Submit(line.clone()),
         confirmation: None,
-        is_way_out: false,
+        is_exit_prompt: false,
     }));
-    vec![Cmd::AskConsequence(line)]
+    vec![Cmd::RequestForecast(line)]
 }
 
 /// `consume TOPIC` without conditions is the live tail: it reads until it is closed.
 fn as_tail(command: &Command) -> Option<Cmd> {
     let Command::Consume(ConsumeCommand::Records(consume)) = command else { return None };
     let from = match consume.from {
-        From::Earliest => TailFrom::Start,
-        From::Latest => TailFrom::End,
-        From::Last(records) => TailFrom::Last(records),
-        From::Offset(_) | From::Ago(_) | From::Moment(_) => return None,
+        StartPosition::Earliest => TailStart::Start,
+        StartPosition::Latest => TailStart::End,
+        StartPosition::Last(records) => TailStart::Last(records),
+        StartPosition::Offset(_) | StartPosition::Ago(_) | StartPosition::Timestamp(_) => return None,
     };
-    let is_whole = consume.max.is_none() && consume.partition.is_empty() && consume.membership.group.is_none();
-    is_whole.then(|| Cmd::OpenTail(consume.topic.clone(), from))
+    let is_unconditional = consume.max.is_none() && consume.partition.is_empty() && consume.membership.group.is_none();
+    is_unconditional.then(|| Cmd::OpenTail(consume.topic.clone(), from))
 }
 
 /// The reason for the question.
-fn lasts(command: &Command) -> &'static str {
+fn irreversible_warning(command: &Command) -> &'static str {
     match command {
         Command::Branch => "It cannot be undone. What was done after this moment is forgotten.",
         Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }) => {
@@ -242,15 +245,15 @@ fn lasts(command: &Command) -> &'static str {
 }
 
 /// Asks before a command that cannot be undone, and shows its effect. On an attached cluster the user confirms a destructive command with the name.
-fn ask_first(model: &mut Model, command: &Command) -> Vec<Cmd> {
-    if super::refuses_to_change(model) {
+fn confirm_first(model: &mut Model, command: &Command) -> Vec<Cmd> {
+    if super::reject_if_read_only(model) {
         return Vec::new();
     }
     let line = &command.to_string();
     let has_name = model.view.host.attached.is_some() && (command.is_destructive() || command.may_expire_records());
-    let server = model.view.host.options_of_tools();
+    let server = model.view.host.kafka_tool_options();
     let topic = line.strip_prefix("topic delete ").map(str::trim);
-    let (title, same_as, verb) = match topic {
+    let (title, kafka_command, verb) = match topic {
         Some(topic) if server.is_empty() => (format!("Delete topic {topic}?"), String::new(), "delete"),
         Some(topic) => (
             format!("Delete topic {topic}?"),
@@ -259,36 +262,36 @@ fn ask_first(model: &mut Model, command: &Command) -> Vec<Cmd> {
         ),
         None => (format!("{line}?"), String::new(), "do it"),
     };
-    model.overlays.push(Overlay::Ask(ask::Ask {
+    model.overlays.push(Overlay::Confirm(confirm::ConfirmDialog {
         title,
-        text: lasts(command).into(),
-        same_as,
+        text: irreversible_warning(command).into(),
+        kafka_command,
         key: 'D',
         verb,
         cmd: Cmd::Submit(line.to_string()),
-        confirmation: has_name.then(ask::Confirmation::default),
-        is_way_out: false,
+        confirmation: has_name.then(confirm::NameConfirmation::default),
+        is_exit_prompt: false,
     }));
-    vec![Cmd::AskConsequence(line.to_string())]
+    vec![Cmd::RequestForecast(line.to_string())]
 }
 
-pub(in crate::tui) fn item(key: char, text: impl Into<String>, note: &str, line: String) -> menu::Item {
-    menu::Item { key, text: text.into(), note: note.to_string(), cmd: Cmd::Run(line) }
+pub(in crate::tui) fn menu_item(key: char, text: impl Into<String>, note: &str, line: String) -> menu::MenuItem {
+    menu::MenuItem { key, text: text.into(), note: note.to_string(), cmd: Cmd::Run(line) }
 }
 
-pub(in crate::tui) fn open_menu(model: &mut Model, title: String, items: Vec<menu::Item>) -> Vec<Cmd> {
+pub(in crate::tui) fn open_menu(model: &mut Model, title: String, items: Vec<menu::MenuItem>) -> Vec<Cmd> {
     if items.is_empty() {
         return Vec::new();
     }
-    let menu = menu::Menu::new(title, items);
-    let asks = menu.asks();
+    let menu = menu::ActionMenu::new(title, items);
+    let requests = menu.forecast_requests();
     model.overlays.push(Overlay::Menu(menu));
-    asks
+    requests
 }
 
 /// Opens the list of the selected broker's links, to cut one.
-pub(in crate::tui) fn open_cut(model: &mut Model) -> Vec<Cmd> {
-    let Some(card) = selected(model) else { return Vec::new() };
+pub(in crate::tui) fn open_cut_menu(model: &mut Model) -> Vec<Cmd> {
+    let Some(card) = selected_broker(model) else { return Vec::new() };
     let id = card.id;
     let items = model
         .view
@@ -296,56 +299,56 @@ pub(in crate::tui) fn open_cut(model: &mut Model) -> Vec<Cmd> {
         .iter()
         .filter(|other| other.id != id)
         .zip('1'..)
-        .map(|(other, place)| {
-            let key = char::from_digit(other.id.0.rem_euclid(10) as u32, 10).unwrap_or(place);
-            item(
+        .map(|(other, index)| {
+            let key = char::from_digit(other.id.0.rem_euclid(10) as u32, 10).unwrap_or(index);
+            menu_item(
                 key,
                 format!("broker {}", other.id),
                 "silence both ways, until healed",
                 format!("link cut {id} {}", other.id),
             )
         })
-        .chain([item('c', "its clients", "no answer, until healed", format!("link cut {id} clients"))])
+        .chain([menu_item('c', "its clients", "no answer, until healed", format!("link cut {id} clients"))])
         .collect();
     open_menu(model, format!("Cut the link of broker {id} to"), items)
 }
 
 /// The actions on a broker, on every screen. Their keys have no other meaning on the Faults screen.
-pub(in crate::tui) fn broker_items(card: &BrokerCard) -> Vec<menu::Item> {
+pub(in crate::tui) fn broker_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
     let id = card.id;
     let mut items = Vec::new();
     if card.state.is_dead() {
-        items.push(item('R', "start", "same id, port and log", format!("start {id}")));
+        items.push(menu_item('R', "start", "same id, port and log", format!("start {id}")));
     } else {
-        items.push(item('K', "kill −9", "process ends, the cache stays", format!("kill {id}")));
-        items.push(item('O', "power loss", "unsynced records go too", format!("powerloss {id}")));
+        items.push(menu_item('K', "kill −9", "process ends, the cache stays", format!("kill {id}")));
+        items.push(menu_item('O', "power loss", "unsynced records go too", format!("powerloss {id}")));
         if card.state == BrokerState::Suspended {
-            items.push(item('S', "resume", "continues where it stopped", format!("resume {id}")));
+            items.push(menu_item('S', "resume", "continues where it stopped", format!("resume {id}")));
         } else {
-            items.push(item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
+            items.push(menu_item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
         }
-        items.push(item('R', "restart", "clean stop, then start", format!("restart {id}")));
-        items.push(item('Q', "stop", "leaders move first, log flushed", format!("stop {id}")));
+        items.push(menu_item('R', "restart", "clean stop, then start", format!("restart {id}")));
+        items.push(menu_item('Q', "stop", "leaders move first, log flushed", format!("stop {id}")));
     }
-    items.push(item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
+    items.push(menu_item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
     items
 }
 
 /// Actions that move partitions to other brokers, or list the moves.
-fn moving_items(model: &Model, card: Option<&BrokerCard>) -> Vec<menu::Item> {
+fn reassignment_items(model: &Model, card: Option<&BrokerCard>) -> Vec<menu::MenuItem> {
     let mut items = Vec::new();
     if model.view.totals.moving > 0 {
-        items.push(item('m', "reassignments", "how far, and how long they take", "reassign list".into()));
-        items.push(item('C', "cancel reassignments", "back to the old replicas", "reassign cancel".into()));
+        items.push(menu_item('m', "reassignments", "how far, and how long they take", "reassign list".into()));
+        items.push(menu_item('C', "cancel reassignments", "back to the old replicas", "reassign cancel".into()));
     }
     if model.view.brokers.len() < 2 || model.view.totals.partitions == 0 {
         return items;
     }
-    if let Some(card) = card.filter(|card| card.state.answers()) {
+    if let Some(card) = card.filter(|card| card.state.is_responsive()) {
         let line = format!("drain {}", card.id);
-        items.push(item('d', format!("drain {}", card.id), "others lead and hold its partitions", line));
+        items.push(menu_item('d', format!("drain {}", card.id), "others lead and hold its partitions", line));
     }
-    items.push(item('b', "spread partitions", "equal shares for all brokers", "spread".into()));
+    items.push(menu_item('b', "spread partitions", "equal shares for all brokers", "spread".into()));
     items
 }
 
@@ -353,29 +356,29 @@ fn moving_items(model: &Model, card: Option<&BrokerCard>) -> Vec<menu::Item> {
 pub(in crate::tui) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let mut items = Vec::new();
     let can = model.view.host.can;
-    let card = selected(model);
+    let card = selected_broker(model);
     if let Some(card) = card.as_ref().filter(|_| can.faults) {
         items.extend(broker_items(card));
     }
-    items.extend(moving_items(model, card.as_ref()));
+    items.extend(reassignment_items(model, card.as_ref()));
     let card = card.filter(|_| can.faults || !items.is_empty());
     let partition = model.cluster.list.selected.clone();
     if let Some(name) = &partition {
-        items.push(item(
+        items.push(menu_item(
             'i',
             format!("describe {}", name.topic),
             "settings and partitions",
             format!("topic describe {}", name.topic),
         ));
-        if !name.is_whole() {
-            items.push(item(
+        if !name.is_all_of_topic() {
+            items.push(menu_item(
                 'e',
                 format!("elect {name}"),
                 "back to the preferred leader",
                 format!("elect preferred {name}"),
             ));
         }
-        items.push(item(
+        items.push(menu_item(
             'D',
             format!("delete {}", name.topic),
             "with all its records",
@@ -386,7 +389,7 @@ pub(in crate::tui) fn open_actions(model: &mut Model) -> Vec<Cmd> {
         (Some(card), Some(name)) => format!("Broker {} and {name}", card.id),
         (Some(card), None) => format!("Broker {}", card.id),
         (None, Some(name)) => name.to_string(),
-        (None, None) => return new_topic(model),
+        (None, None) => return open_topic_form(model),
     };
     open_menu(model, title, items)
 }

@@ -7,31 +7,31 @@
 //! Not here: the keys of single screens (`screens`, in their `update`).
 
 pub(super) mod changes;
+mod cluster_updates;
 mod mouse;
-mod news;
 pub(super) mod time;
 
-use super::commands::{self, Own};
-use super::headline::Mood;
-use super::keymap::{self, Binding, Need};
-use super::model::{Echo, Model};
-use super::msg::{Cmd, Msg, Outcome};
+use super::commands::{self, LocalCommand};
+use super::headline::HeadlineLevel;
+use super::keymap::{self, KeyBinding, Requirement};
+use super::model::{KeyEcho, Model};
+use super::msg::{Cmd, DialogOutcome, Msg};
 use super::overlays::{
-    self, Overlay, ask,
-    form::{Form, FormKind},
+    self, Overlay, confirm,
+    form::{FormKind, TopicForm},
     help, palette, tail,
     toast::Toast,
 };
-use super::screens::{Screen, access, cluster, faults, learn, messages, partition, pipelines, query};
+use super::screens::{Screen, access, cluster, faults, learn, partition, pipelines, query, records};
 use super::widgets::attached;
-use crate::common::language::{ClientKind, Reply, without_secrets};
-use crate::common::picture::view::WhyAbout;
+use crate::common::language::{ClientKind, Reply, redact_line};
+use crate::common::picture::view::ExplainSubject;
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 /// How long an audience sees a key, in real time.
-const ECHO_MS: u64 = 3_000;
+const KEY_ECHO_MS: u64 = 3_000;
 
 /// Applies a message.
 pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
@@ -47,22 +47,22 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             model.keep_selection_in_view();
             partition::on_view(model)
         }
-        Msg::View(view) => news::on_view(model, view),
+        Msg::View(view) => cluster_updates::on_view(model, view),
         Msg::Reply(reply) => {
             access::on_reply(model, &reply.line);
-            news::on_reply(model, reply);
+            cluster_updates::on_reply(model, reply);
             Vec::new()
         }
-        Msg::Consequence(forecast) => changes::on_forecast(model, forecast),
+        Msg::Forecast(forecast) => changes::on_forecast(model, forecast),
         Msg::Completion { line, completion } => {
             if let Some(Overlay::Palette(palette)) = model.overlays.last_mut() {
                 palette.completion(&line, completion);
             }
             Vec::new()
         }
-        Msg::Moved(commands) => {
+        Msg::ClusterSwitched(commands) => {
             model.commands = commands;
-            on_other_cluster(model);
+            on_cluster_change(model);
             Vec::new()
         }
         Msg::Topics(topics) => {
@@ -80,8 +80,8 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             });
             match (dialog, &mut model.query, &mut model.messages) {
                 (Some(tail), ..) => tail.add(batch),
-                (None, Some(query), _) => query.learn(&batch),
-                (None, None, Some(messages)) => messages.add(batch),
+                (None, Some(query), _) => query.sample_fields(&batch),
+                (None, None, Some(messages)) => messages.add_batch(batch),
                 (None, None, None) => {}
             }
             Vec::new()
@@ -92,48 +92,48 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             }
             Vec::new()
         }
-        Msg::Tapped(line, reply) => on_tapped(model, &line, reply),
-        Msg::Queries(names) => query::choose(model, &names),
-        Msg::Query(sql) => query::opened(model, &sql),
-        Msg::Notice { good, text } => {
-            toast(model, if good { Mood::Good } else { Mood::Bad }, text, String::new());
+        Msg::QueryReply(line, reply) => on_background_reply(model, &line, reply),
+        Msg::SavedQueries(names) => query::open_saved_menu(model, &names),
+        Msg::SavedQuery(sql) => query::run_saved(model, &sql),
+        Msg::Notice { is_ok, text } => {
+            show_toast(model, if is_ok { HeadlineLevel::Good } else { HeadlineLevel::Bad }, text, String::new());
             Vec::new()
         }
     };
-    let cmds = resolve(model, cmds);
-    messages::unfold(model);
+    let cmds = resolve_cmds(model, cmds);
+    records::refresh_value(model);
     cmds
 }
 
 /// The answer to a request of a screen.
-fn on_tapped(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
+fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
     match line.starts_with("pipelines ") {
         true => pipelines::on_records(model, reply),
-        false => access::on_answer(model, line, reply),
+        false => access::on_response(model, line, reply),
     }
 }
 
 /// Real time has passed.
 fn on_tick(model: &mut Model, now_ms: u64) -> Vec<Cmd> {
     model.now_ms = now_ms;
-    model.toasts.retain(|toast| !toast.is_over(now_ms));
-    changes::expire(model);
+    model.toasts.retain(|toast| !toast.is_expired(now_ms));
+    changes::expire_preview(model);
     time::on_tick(model);
-    model.echo = model.echo.filter(|echo| now_ms.saturating_sub(echo.since_ms) < ECHO_MS);
-    let mut cmds = changes::ask_again(model);
-    cmds.extend(pipelines::ask_for_records(model));
-    cmds.extend(access::ask_when_due(model));
+    model.echo = model.echo.filter(|echo| now_ms.saturating_sub(echo.since_ms) < KEY_ECHO_MS);
+    let mut cmds = changes::refresh_preview(model);
+    cmds.extend(pipelines::request_records(model));
+    cmds.extend(access::request_if_due(model));
     cmds
 }
 
 /// The console shows another cluster: selections, records and marks are no longer valid.
-fn on_other_cluster(model: &mut Model) {
+fn on_cluster_change(model: &mut Model) {
     for screen in Screen::ALL {
-        (screen.parts().on_other_cluster)(model);
+        (screen.parts().on_cluster_change)(model);
     }
     model.toasts.clear();
-    (model.armed, model.asked_change) = (None, None);
-    (model.seen_event, model.past) = (None, None);
+    (model.pending_confirm, model.pending_change) = (None, None);
+    (model.last_event, model.past) = (None, None);
     model.marks.clear();
     model.rewound_from.clear();
 }
@@ -142,25 +142,30 @@ fn on_other_cluster(model: &mut Model) {
 fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
     // Terminals paste a line end as the Enter key.
     let text = &text.replace("\r\n", "\n").replace('\r', "\n");
-    let text = match text.char_indices().nth(overlays::TYPED_MAX) {
+    let text = match text.char_indices().nth(overlays::INPUT_CHARS_MAX) {
         Some((end, _)) => {
-            let most = super::numbers::count(overlays::TYPED_MAX as u64);
-            let told = format!("Only the first {most} characters were pasted.");
-            toast(model, Mood::Notice, told, "kafkarium produce reads longer records from a file.".into());
+            let most = super::numbers::format_count(overlays::INPUT_CHARS_MAX as u64);
+            let message = format!("Only the first {most} characters were pasted.");
+            show_toast(
+                model,
+                HeadlineLevel::Notice,
+                message,
+                "kafkarium produce reads longer records from a file.".into(),
+            );
             &text[..end]
         }
         None => text,
     };
     if let Some(top) = model.overlays.last_mut() {
-        return top.paste(text).cmds;
+        return top.on_paste(text).cmds;
     }
-    (model.parts().pasted)(model, text);
+    (model.parts().on_paste)(model, text);
     Vec::new()
 }
 
 /// Adds a message; at most four are kept.
-pub(super) fn toast(model: &mut Model, mood: Mood, title: String, body: String) {
-    let toast = Toast { mood, title, body, partition: None, broker: None, event: None, born_ms: model.now_ms };
+pub(super) fn show_toast(model: &mut Model, level: HeadlineLevel, title: String, body: String) {
+    let toast = Toast { level, title, body, partition: None, broker: None, event: None, shown_at_ms: model.now_ms };
     push_toast(model, toast);
 }
 
@@ -175,36 +180,37 @@ fn push_toast(model: &mut Model, toast: Toast) {
 fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
     if key.modifiers.contains(KeyModifiers::CONTROL) {
         match key.code {
-            KeyCode::Char('z') => return vec![Cmd::ToShell],
+            KeyCode::Char('z') => return vec![Cmd::Suspend],
             KeyCode::Char('l') => return vec![Cmd::Redraw],
             _ => {}
         }
     }
-    let name = keymap::name(key);
+    let name = keymap::key_name(key);
     if model.frame().is_none() {
         // Nothing is visible, so other keys cannot be intended.
-        let row = name.and_then(|name| keymap::find(model.parts(), &name)).filter(|row| row.is_unseen);
+        let row = name.and_then(|name| keymap::find_binding(model.parts(), &name)).filter(|row| row.ignores_min_size);
         return row.map_or_else(Vec::new, |row| run_binding(model, row));
     }
     if let Some(top) = model.overlays.last_mut() {
         let control_c = key.code == KeyCode::Char('c') && key.modifiers.contains(KeyModifiers::CONTROL);
-        if control_c && !matches!(top, Overlay::Palette(_) | Overlay::Ask(_)) {
+        if control_c && !matches!(top, Overlay::Palette(_) | Overlay::Confirm(_)) {
             return quit(model);
         }
         let view = Arc::clone(&model.view);
-        let outcome = top.key(key, overlays::Around { terminal: model.area, view: &view, theme: &model.theme });
-        return after(model, outcome);
+        let outcome =
+            top.on_key(key, overlays::DialogContext { terminal: model.area, view: &view, theme: &model.theme });
+        return apply_outcome(model, outcome);
     }
-    if let Some(cmds) = (model.parts().typed)(model, key) {
+    if let Some(cmds) = (model.parts().on_key)(model, key) {
         return cmds;
     }
     let Some(name) = name else { return Vec::new() };
-    let meaning = keymap::meaning(model.parts(), &name).filter(|_| model.presents);
-    model.echo = meaning.map(|(shown, help)| Echo { shown, help, since_ms: model.now_ms });
-    press(model, &name)
+    let meaning = keymap::key_help(model.parts(), &name).filter(|_| model.is_presenting);
+    model.echo = meaning.map(|(keys, open_help)| KeyEcho { keys, help: open_help, since_ms: model.now_ms });
+    press_key(model, &name)
 }
 
-fn after(model: &mut Model, outcome: Outcome) -> Vec<Cmd> {
+fn apply_outcome(model: &mut Model, outcome: DialogOutcome) -> Vec<Cmd> {
     if outcome.close {
         model.overlays.pop();
     }
@@ -212,38 +218,38 @@ fn after(model: &mut Model, outcome: Outcome) -> Vec<Cmd> {
 }
 
 /// Runs the action of a key on the open screen. The name is that of the tables.
-pub(super) fn press(model: &mut Model, name: &str) -> Vec<Cmd> {
+pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
     let (screen, parts) = (model.screen, model.parts());
-    let cmds = match (keymap::movement(name), keymap::find(parts, name)) {
-        (Some(to), _) => (parts.moved)(model, to),
+    let cmds = match (keymap::movement(name), keymap::find_binding(parts, name)) {
+        (Some(to), _) => (parts.on_move)(model, to),
         (None, Some(row)) => run_binding(model, row),
         (None, None) => Vec::new(),
     };
     if model.screen != screen {
         // An effect belongs to the keys of the other screen.
-        (model.armed, model.asked_change) = (None, None);
+        (model.pending_confirm, model.pending_change) = (None, None);
     }
     cmds
 }
 
-fn run_binding(model: &mut Model, row: &Binding) -> Vec<Cmd> {
-    if row.does.is_some() && !row.need.met(&model.view.host) {
-        if let Some((title, why)) = attached::refusal(&model.view, row.need == Need::Change) {
-            toast(model, Mood::Notice, title, why.to_owned());
+fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
+    if row.action.is_some() && !row.need.is_met(&model.view.host) {
+        if let Some((title, reason)) = attached::unavailable_reason(&model.view, row.need == Requirement::Change) {
+            show_toast(model, HeadlineLevel::Notice, title, reason.to_owned());
         }
         return Vec::new();
     }
-    let Some(does) = row.does else { return Vec::new() };
-    if row.is_for_present && model.past.is_some() {
-        time::refuse(model);
+    let Some(action) = row.action else { return Vec::new() };
+    if row.is_present_only && model.past.is_some() {
+        time::reject_change(model);
         return Vec::new();
     }
-    does(model)
+    action(model)
 }
 
 /// Removes the effect in the hint row, or else the messages. Returns whether there was something.
 pub(super) fn dismiss(model: &mut Model) -> bool {
-    if model.armed.take().is_some() {
+    if model.pending_confirm.take().is_some() {
         return true;
     }
     let had_any = !model.toasts.is_empty();
@@ -252,52 +258,52 @@ pub(super) fn dismiss(model: &mut Model) -> bool {
 }
 
 /// Opens the help of this screen.
-pub(super) fn help(model: &mut Model) -> Vec<Cmd> {
-    model.overlays.push(Overlay::Help(help::Help::on(model)));
+pub(super) fn open_help(model: &mut Model) -> Vec<Cmd> {
+    model.overlays.push(Overlay::Help(help::HelpDialog::for_model(model)));
     Vec::new()
 }
 
 /// Explains the selected event, or else the headline.
-pub(super) fn why(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_explanation(model: &mut Model) -> Vec<Cmd> {
     let event = model.cluster.event.and_then(|id| model.view.timeline.events.iter().find(|event| event.id == id));
     let about = match event.map(|event| (event.partition.clone(), event.broker)) {
-        Some((Some(partition), _)) => WhyAbout::Partition(partition),
-        Some((None, Some(broker))) => WhyAbout::Broker(broker),
-        _ => model.why_about(),
+        Some((Some(partition), _)) => ExplainSubject::Partition(partition),
+        Some((None, Some(broker))) => ExplainSubject::Broker(broker),
+        _ => model.explain_subject(),
     };
-    model.overlays.push(Overlay::Why(about, 0));
+    model.overlays.push(Overlay::Explain(about, 0));
     Vec::new()
 }
 
 /// Starts or ends presenter mode. A lesson needs no message about it.
-pub(super) fn present(model: &mut Model) -> Vec<Cmd> {
-    model.presents = !model.presents;
+pub(super) fn toggle_presenter(model: &mut Model) -> Vec<Cmd> {
+    model.is_presenting = !model.is_presenting;
     if model.screen == Screen::Learn && model.view.lesson.is_some() {
         return Vec::new();
     }
-    let (title, body) = match model.presents {
+    let (title, body) = match model.is_presenting {
         true => ("Presenting: the last row shows each key.", "P ends it."),
         false => ("Presented.", ""),
     };
-    toast(model, Mood::Good, title.into(), body.into());
+    show_toast(model, HeadlineLevel::Good, title.into(), body.into());
     Vec::new()
 }
 
 /// Leaves, after a question if that loses something.
 pub(super) fn quit(model: &mut Model) -> Vec<Cmd> {
     let Some(loses) = model.view.host.quit_loses.clone() else { return vec![Cmd::Quit] };
-    if model.overlays.iter().any(|overlay| matches!(overlay, Overlay::Ask(ask) if ask.cmd == Cmd::Quit)) {
+    if model.overlays.iter().any(|overlay| matches!(overlay, Overlay::Confirm(ask) if ask.cmd == Cmd::Quit)) {
         return vec![Cmd::Quit];
     }
-    model.overlays.push(Overlay::Ask(ask::Ask {
+    model.overlays.push(Overlay::Confirm(confirm::ConfirmDialog {
         title: "Quit?".into(),
         text: loses,
-        same_as: String::new(),
+        kafka_command: String::new(),
         key: 'q',
         verb: "quit",
         cmd: Cmd::Quit,
         confirmation: None,
-        is_way_out: false,
+        is_exit_prompt: false,
     }));
     Vec::new()
 }
@@ -305,37 +311,37 @@ pub(super) fn quit(model: &mut Model) -> Vec<Cmd> {
 /// Opens the palette with the beginning of a line.
 pub(super) fn open_palette(model: &mut Model, line: &str) -> Vec<Cmd> {
     let palette = palette::Palette::new(Arc::clone(&model.commands), &model.history, line);
-    let asks = palette.asks();
+    let requests = palette.requests();
     model.overlays.push(Overlay::Palette(Box::new(palette)));
-    asks
+    requests
 }
 
 /// Opens the form that produces to the visible topic.
-pub(super) fn produce(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_produce_form(model: &mut Model) -> Vec<Cmd> {
     open_form(model, FormKind::Produce)
 }
 
 /// Opens the form that consumes the visible topic.
-pub(super) fn consume(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_consume_form(model: &mut Model) -> Vec<Cmd> {
     open_form(model, FormKind::Consume)
 }
 
 /// Opens the form of a new topic.
-pub(super) fn new_topic(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_topic_form(model: &mut Model) -> Vec<Cmd> {
     open_form(model, FormKind::NewTopic)
 }
 
 /// Whether the cluster cannot be changed from here. Then a message gives the reason.
-pub(super) fn refuses_to_change(model: &mut Model) -> bool {
-    let refusal = attached::refusal(&model.view, true);
-    if let Some((title, why)) = &refusal {
-        toast(model, Mood::Notice, title.clone(), (*why).to_owned());
+pub(super) fn reject_if_read_only(model: &mut Model) -> bool {
+    let rejection = attached::unavailable_reason(&model.view, true);
+    if let Some((title, reason)) = &rejection {
+        show_toast(model, HeadlineLevel::Notice, title.clone(), (*reason).to_owned());
     }
-    refusal.is_some()
+    rejection.is_some()
 }
 
 fn open_form(model: &mut Model, kind: FormKind) -> Vec<Cmd> {
-    if kind != FormKind::Consume && refuses_to_change(model) {
+    if kind != FormKind::Consume && reject_if_read_only(model) {
         return Vec::new();
     }
     let here = match model.screen {
@@ -344,14 +350,14 @@ fn open_form(model: &mut Model, kind: FormKind) -> Vec<Cmd> {
         _ => model.cluster.list.selected.as_ref().map(|name| &*name.topic),
     };
     let topic = here.filter(|_| kind != FormKind::NewTopic).unwrap_or_default().to_owned();
-    model.overlays.push(Overlay::Form(Box::new(Form::new(kind, &topic, &model.view))));
-    vec![Cmd::AskTopics(String::new())]
+    model.overlays.push(Overlay::Form(Box::new(TopicForm::new(kind, &topic, &model.view))));
+    vec![Cmd::RequestTopics(String::new())]
 }
 
 /// Opens the target of the newest message that has one; without such a message, a mark.
-pub(super) fn go_there(model: &mut Model) -> Vec<Cmd> {
-    let Some(place) = model.toasts.iter().rposition(Toast::leads_somewhere) else { return time::go_to_mark(model) };
-    let toast = model.toasts.remove(place);
+pub(super) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
+    let Some(index) = model.toasts.iter().rposition(Toast::has_target) else { return time::go_to_mark(model) };
+    let toast = model.toasts.remove(index);
     model.screen = Screen::Cluster;
     model.cluster.leave_timeline();
     if let Some(broker) = toast.broker {
@@ -359,7 +365,7 @@ pub(super) fn go_there(model: &mut Model) -> Vec<Cmd> {
     }
     if let Some(partition) = toast.partition {
         model.cluster.list.filter.clear();
-        model.cluster.list.jump(partition);
+        model.cluster.list.jump_to(partition);
         model.cluster.is_chosen = true;
     }
     Vec::new()
@@ -367,26 +373,26 @@ pub(super) fn go_there(model: &mut Model) -> Vec<Cmd> {
 
 /// Resolves lines: the console runs its own commands, and all others go to the cluster (after a question, if they are
 /// destructive).
-fn resolve(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
+fn resolve_cmds(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
     let mut out = Vec::new();
     for cmd in cmds {
         match cmd {
             Cmd::Run(line) => out.extend(run_line(model, line.trim().trim_start_matches(':').trim())),
             // The tab of the open screen goes one step back.
             Cmd::Open(screen) if screen == model.screen => {}
-            Cmd::Open(screen) => out.extend(press(model, screen.digit())),
+            Cmd::Open(screen) => out.extend(press_key(model, screen.digit())),
             other => out.push(other),
         }
     }
-    time::keep_what_past_allows(model, &mut out);
+    time::drop_cmds_in_past(model, &mut out);
     for cmd in &mut out {
         match (cmd, &mut model.messages) {
             (Cmd::OpenTail(topic, _), _) => {
-                model.overlays.push(Overlay::Tail(Box::new(tail::Tail::new(topic.clone()))));
+                model.overlays.push(Overlay::Tail(Box::new(tail::TailDialog::new(topic.clone()))));
             }
             // The dialog has used the reader of the records below it.
             (cmd @ Cmd::CloseTail, Some(messages)) => {
-                messages.begin();
+                messages.reset();
                 *cmd = Cmd::Read(messages.request.clone());
             }
             _ => {}
@@ -396,16 +402,16 @@ fn resolve(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
 }
 
 fn run_line(model: &mut Model, line: &str) -> Vec<Cmd> {
-    let line = &*without_secrets(line);
-    let own = match commands::parse(line) {
+    let line = &*redact_line(line);
+    let command = match commands::parse(line) {
         Some(Err(reason)) => {
             match model.overlays.last_mut() {
-                Some(Overlay::Palette(palette)) => palette.complain(reason),
-                _ => toast(model, Mood::Bad, reason, String::new()),
+                Some(Overlay::Palette(palette)) => palette.show_error(reason),
+                _ => show_toast(model, HeadlineLevel::Bad, reason, String::new()),
             }
             return Vec::new();
         }
-        Some(Ok(own)) => Some(own),
+        Some(Ok(command)) => Some(command),
         None => None,
     };
     if matches!(model.overlays.last(), Some(Overlay::Palette(_))) {
@@ -416,8 +422,8 @@ fn run_line(model: &mut Model, line: &str) -> Vec<Cmd> {
     if model.history.len() > 200 {
         model.history.remove(0);
     }
-    match own {
-        Some(own) => run_own(model, own),
+    match command {
+        Some(command) => run_console_command(model, command),
         None => changes::submit(model, line),
     }
 }
@@ -427,7 +433,7 @@ pub(super) fn copy_servers(model: &mut Model) -> Vec<Cmd> {
     let servers = model.view.host.bootstrap_servers.clone();
     if servers.is_empty() {
         let text = "A simulated cluster has no address: there is nothing to copy.".to_owned();
-        toast(model, Mood::Notice, text, String::new());
+        show_toast(model, HeadlineLevel::Notice, text, String::new());
         return Vec::new();
     }
     vec![Cmd::Copy(servers)]
@@ -437,15 +443,15 @@ pub(super) fn copy_servers(model: &mut Model) -> Vec<Cmd> {
 fn copy_settings(model: &mut Model, client: ClientKind, user: &str) -> Vec<Cmd> {
     let Some(folder) = &model.view.host.settings else {
         let text = "The cluster is not secured. Start it with --secure.".to_owned();
-        toast(model, Mood::Notice, text, String::new());
+        show_toast(model, HeadlineLevel::Notice, text, String::new());
         return Vec::new();
     };
-    vec![Cmd::CopyFile(folder.join(user).join(client.file()))]
+    vec![Cmd::CopyFile(folder.join(user).join(client.settings_file_name()))]
 }
 
 /// Saves a screenshot with an automatic name: the screen, the time and, while time is paused, a number, so that none is overwritten.
-pub(super) fn take_picture(model: &mut Model) -> Vec<Cmd> {
-    let moment = super::numbers::moment(&model.view, model.view.at_ms, 3);
+pub(super) fn take_screenshot(model: &mut Model) -> Vec<Cmd> {
+    let moment = super::numbers::format_time(&model.view, model.view.at_ms, 3);
     let digits: String = moment.chars().filter(|character| character.is_ascii_digit() || *character == '.').collect();
     let (at_ms, taken) = model.screenshots;
     let number = if at_ms == model.view.at_ms { taken + 1 } else { 1 };
@@ -458,42 +464,45 @@ pub(super) fn take_picture(model: &mut Model) -> Vec<Cmd> {
 /// Changes the colours, or reports that they are the same.
 fn change_theme(model: &mut Model, theme: super::theme::Theme) {
     if theme == model.theme {
-        let colours = if theme.depth == super::theme::Depth::Sixteen { ", in the 16 colours there are" } else { "" };
+        let colours =
+            if theme.depth == super::theme::ColorDepth::Ansi16 { ", in the 16 colours there are" } else { "" };
         let text = format!("The theme is {} already{colours}.", theme.name.name());
-        toast(model, Mood::Notice, text, String::new());
+        show_toast(model, HeadlineLevel::Notice, text, String::new());
     }
     model.theme = theme;
 }
 
-fn run_own(model: &mut Model, own: Own) -> Vec<Cmd> {
-    match own {
-        Own::Theme(name) => change_theme(model, super::theme::Theme { name, ..model.theme }.with_depth(model.depth)),
-        Own::Sixteen => change_theme(model, model.theme.with_depth(super::theme::Depth::Sixteen)),
-        Own::Mouse(on) => {
+fn run_console_command(model: &mut Model, command: LocalCommand) -> Vec<Cmd> {
+    match command {
+        LocalCommand::Theme(name) => {
+            change_theme(model, super::theme::Theme { name, ..model.theme }.with_depth(model.depth))
+        }
+        LocalCommand::AnsiColors => change_theme(model, model.theme.with_depth(super::theme::ColorDepth::Ansi16)),
+        LocalCommand::Mouse(on) => {
             model.mouse = on;
             return vec![Cmd::Mouse(on)];
         }
-        Own::Screenshot(path) => return vec![Cmd::Screenshot(path)],
-        Own::Record(path) => return vec![Cmd::Record(path)],
-        Own::Keep(path) => return vec![Cmd::Keep(path)],
-        Own::Save { name: Some(name), overwrite } => return vec![Cmd::SaveDemo { name, overwrite }],
-        Own::Save { name: None, .. } => faults::open_save(model),
-        Own::Filter(text) => model.cluster.list.filter_by(&text),
-        Own::Sort(sort) => cluster::sort_by(model, sort),
-        Own::Legend(on) => {
+        LocalCommand::Screenshot(path) => return vec![Cmd::Screenshot(path)],
+        LocalCommand::Record(path) => return vec![Cmd::Record(path)],
+        LocalCommand::SaveRecording(path) => return vec![Cmd::SaveRecording(path)],
+        LocalCommand::Save { name: Some(name), overwrite } => return vec![Cmd::SaveLesson { name, overwrite }],
+        LocalCommand::Save { name: None, .. } => faults::open_save_form(model),
+        LocalCommand::Filter(text) => model.cluster.list.filter_by(&text),
+        LocalCommand::Sort(sort) => cluster::sort_by(model, sort),
+        LocalCommand::Legend(on) => {
             model.legend = on;
             model.keep_selection_in_view();
         }
-        Own::Motion(on) => model.theme.reduced_motion = !on,
-        Own::Copy => return copy_servers(model),
-        Own::CopySettings(client, user) => return copy_settings(model, client, &user),
-        Own::Xray { partition: name, offset } => partition::show(model, name, offset),
-        Own::Sql(sql) if sql.is_empty() => return query::open(model, ""),
-        Own::Sql(sql) => return query::open_with(model, &sql),
-        Own::Learn(None) => model.screen = Screen::Learn,
-        Own::Learn(Some(demo)) => return learn::open(model, demo),
-        Own::Help => return help(model),
-        Own::Quit => return quit(model),
+        LocalCommand::Motion(on) => model.theme.reduced_motion = !on,
+        LocalCommand::Copy => return copy_servers(model),
+        LocalCommand::CopySettings(client, user) => return copy_settings(model, client, &user),
+        LocalCommand::PartitionDetail { partition: name, offset } => partition::open_at(model, name, offset),
+        LocalCommand::Sql(sql) if sql.is_empty() => return query::open(model, ""),
+        LocalCommand::Sql(sql) => return query::open_and_run(model, &sql),
+        LocalCommand::Learn(None) => model.screen = Screen::Learn,
+        LocalCommand::Learn(Some(lesson)) => return learn::open(model, lesson),
+        LocalCommand::Help => return open_help(model),
+        LocalCommand::Quit => return quit(model),
     }
     Vec::new()
 }

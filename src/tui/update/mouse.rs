@@ -2,13 +2,13 @@
 //!
 //! Not here: the items of a screen (its `update`).
 
-use super::press;
+use super::press_key;
 use crate::tui::header;
-use crate::tui::model::{Model, Pane};
+use crate::tui::model::{ClusterPane, Model};
 use crate::tui::msg::Cmd;
-use crate::tui::overlays::Around;
+use crate::tui::overlays::DialogContext;
 use crate::tui::screens::{Click, Wheel};
-use crate::tui::widgets::timeline::Axis;
+use crate::tui::widgets::timeline::TimeAxis;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use ratatui::layout::Position;
 use std::sync::Arc;
@@ -21,38 +21,38 @@ pub(super) fn on_mouse(model: &mut Model, mouse: MouseEvent) -> Vec<Cmd> {
     match mouse.kind {
         MouseEventKind::ScrollUp | MouseEventKind::ScrollDown => {
             let with_control = mouse.modifiers.contains(KeyModifiers::CONTROL);
-            wheel(model, Wheel { at, is_up: mouse.kind == MouseEventKind::ScrollUp, with_control })
+            on_wheel(model, Wheel { at, is_up: mouse.kind == MouseEventKind::ScrollUp, with_control })
         }
         _ if !model.overlays.is_empty() => Vec::new(),
-        MouseEventKind::Down(MouseButton::Left) => click(model, at),
+        MouseEventKind::Down(MouseButton::Left) => on_click(model, at),
         MouseEventKind::Drag(MouseButton::Left) => match model.dragged {
-            Some(axis) => seek(model, &axis, mouse.column),
+            Some(axis) => seek_timeline(model, &axis, mouse.column),
             None => Vec::new(),
         },
         MouseEventKind::Down(MouseButton::Right) => {
-            let mut cmds = click(model, at);
-            cmds.extend(press(model, "x"));
+            let mut cmds = on_click(model, at);
+            cmds.extend(press_key(model, "x"));
             cmds
         }
         _ => Vec::new(),
     }
 }
 
-fn wheel(model: &mut Model, wheel: Wheel) -> Vec<Cmd> {
+fn on_wheel(model: &mut Model, wheel: Wheel) -> Vec<Cmd> {
     if let Some(top) = model.overlays.last_mut() {
         let code = if wheel.is_up { KeyCode::Up } else { KeyCode::Down };
         let view = Arc::clone(&model.view);
-        let around = Around { terminal: model.area, view: &view, theme: &model.theme };
-        let outcome = top.key(&KeyEvent::new(code, KeyModifiers::NONE), around);
-        return super::after(model, outcome);
+        let context = DialogContext { terminal: model.area, view: &view, theme: &model.theme };
+        let outcome = top.on_key(&KeyEvent::new(code, KeyModifiers::NONE), context);
+        return super::apply_outcome(model, outcome);
     }
     match model.frame() {
-        Some(frame) => (model.parts().wheeled)(model, frame, wheel),
+        Some(frame) => (model.parts().on_wheel)(model, frame, wheel),
         None => Vec::new(),
     }
 }
 
-fn click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
+fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     let (now, (x, y)) = (model.now_ms, at);
     let again =
         |&(at, column, row): &(u64, u16, u16)| column == x && row == y && now.saturating_sub(at) < DOUBLE_CLICK_MS;
@@ -62,27 +62,27 @@ fn click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     let Some(frame) = model.frame() else { return Vec::new() };
     model.dragged = None;
     if let Some(digit) = header::tab_at(model, &view, frame, at) {
-        return press(model, digit);
+        return press_key(model, digit);
     }
-    if model.is_empty() {
+    if model.is_cluster_empty() {
         return Vec::new();
     }
     if frame.timeline.contains(Position { x, y }) {
-        model.cluster.pane = Pane::Timeline;
-        let axis = Axis::of(frame.timeline, &model.view);
+        model.cluster.pane = ClusterPane::Timeline;
+        let axis = TimeAxis::new(frame.timeline, &model.view);
         model.dragged = Some(axis);
         // The view has moved since the first click of a double click.
-        return if is_double { Vec::new() } else { seek(model, &axis, x) };
+        return if is_double { Vec::new() } else { seek_timeline(model, &axis, x) };
     }
-    match (model.parts().clicked)(model, frame, Click { at, is_double }) {
+    match (model.parts().on_click)(model, frame, Click { at, is_double }) {
         Some(cmds) => cmds,
-        None if y == frame.headline => press(model, "w"),
+        None if y == frame.headline => press_key(model, "w"),
         None => Vec::new(),
     }
 }
 
 /// Selects the event nearest to a column of the timeline, and shows its time if it is recorded.
-fn seek(model: &mut Model, axis: &Axis, x: u16) -> Vec<Cmd> {
+fn seek_timeline(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<Cmd> {
     let nearest = model
         .view
         .timeline

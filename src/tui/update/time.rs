@@ -5,16 +5,16 @@
 //!
 //! Simulated clusters rewind themselves: they get the time of an event, of a mark, or at the mouse.
 
-use super::toast;
+use super::show_toast;
 use crate::common::language::values::Speed;
 use crate::common::picture::view::ClockMode;
-use crate::tui::headline::Mood;
-use crate::tui::list::Move;
-use crate::tui::model::{Model, Pane, Past};
+use crate::tui::headline::HeadlineLevel;
+use crate::tui::list::ListMove;
+use crate::tui::model::{ClusterPane, Model, PastPosition};
 use crate::tui::msg::Cmd;
-use crate::tui::numbers::moment;
+use crate::tui::numbers::format_time;
 use crate::tui::screens::cluster;
-use crate::tui::widgets::timeline::Axis;
+use crate::tui::widgets::timeline::TimeAxis;
 
 /// The step of `[` and `]`.
 const SECOND_MS: u64 = 1_000;
@@ -23,20 +23,20 @@ const PLAY_STEP_MS: u64 = 100;
 /// An event is visible in a view of this time after it.
 const SETTLE_MS: u64 = 250;
 /// Returns a rewound cluster to its latest time.
-const TO_THE_END: &str = "rewind --end";
+const REWIND_TO_END: &str = "rewind --end";
 /// The hint in each message about the past.
-const HOW_BACK: &str = "End returns to the present.";
+const RETURN_HINT: &str = "End returns to the present.";
 /// Live speeds, in thousandths; only the simulator has slower ones.
 const SPEEDS: [u32; 4] = [100, 200, 500, 1_000];
-/// ... of a simulated cluster.
-const WORLD_SPEEDS: [u32; 12] = [10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 100_000, 1_000_000];
+/// The speeds of a simulated cluster, in thousandths.
+const SIM_SPEEDS: [u32; 12] = [10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 100_000, 1_000_000];
 /// The most marks.
 const MARKS_MAX: usize = 32;
 
 /// Pauses or resumes time, or plays a recording.
-pub(in crate::tui) fn pause_or_run(model: &mut Model) -> Vec<Cmd> {
+pub(in crate::tui) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
     if model.past.is_some() {
-        play(model);
+        toggle_playback(model);
         return Vec::new();
     }
     let line = if matches!(model.view.clock, ClockMode::Live { .. }) { "pause" } else { "run" };
@@ -46,7 +46,7 @@ pub(in crate::tui) fn pause_or_run(model: &mut Model) -> Vec<Cmd> {
 /// Shows the next view of the recording, or runs a step of a simulated cluster.
 pub(in crate::tui) fn step(model: &mut Model) -> Vec<Cmd> {
     let next_ms = model.view.recorded.and_then(|recorded| recorded.next_ms);
-    on(model, next_ms, "step")
+    advance(model, next_ms, "step")
 }
 
 /// Shows the previous view of the recording, or undoes a step of a simulated cluster.
@@ -56,7 +56,7 @@ pub(in crate::tui) fn step_back(model: &mut Model) -> Vec<Cmd> {
     }
     match model.view.recorded.unwrap_or_default().previous_ms {
         Some(previous_ms) => go_to(model, previous_ms),
-        None => no_further(model),
+        None => toast_nothing_older(model),
     }
     Vec::new()
 }
@@ -71,18 +71,18 @@ pub(in crate::tui) fn second_back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Goes a second on.
-pub(in crate::tui) fn second_on(model: &mut Model) -> Vec<Cmd> {
+pub(in crate::tui) fn second_forward(model: &mut Model) -> Vec<Cmd> {
     let then_ms = shown_ms(model) + SECOND_MS;
-    on(model, Some(then_ms), "run 1s")
+    advance(model, Some(then_ms), "run 1s")
 }
 
 /// Shows a later time of the recording, up to the present. A simulated cluster gets a command.
-fn on(model: &mut Model, at_ms: Option<u64>, line: &str) -> Vec<Cmd> {
+fn advance(model: &mut Model, at_ms: Option<u64>, line: &str) -> Vec<Cmd> {
     if !model.view.host.can.recall {
         return vec![Cmd::Submit(line.to_owned())];
     }
     if model.past.is_some() {
-        go_on_to(model, at_ms);
+        advance_to(model, at_ms);
     }
     Vec::new()
 }
@@ -93,12 +93,12 @@ pub(in crate::tui) fn branch(_: &mut Model) -> Vec<Cmd> {
 }
 
 /// Changes to the next speed.
-pub(in crate::tui) fn speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
+pub(in crate::tui) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
     let now = match model.view.clock {
         ClockMode::Live { speed_permille } => speed_permille,
         _ => 1_000,
     };
-    let speeds: &[u32] = if model.view.host.world.is_some() { &WORLD_SPEEDS } else { &SPEEDS };
+    let speeds: &[u32] = if model.view.host.world.is_some() { &SIM_SPEEDS } else { &SPEEDS };
     let next = match is_faster {
         true => speeds.iter().find(|speed| **speed > now),
         false => speeds.iter().rev().find(|speed| **speed < now),
@@ -107,7 +107,7 @@ pub(in crate::tui) fn speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
 }
 
 /// Selects the next or previous event, and shows its time if possible.
-pub(in crate::tui) fn event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
+pub(in crate::tui) fn jump_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     let can = model.view.host.can;
     if !can.recall {
         if can.rewind {
@@ -119,30 +119,30 @@ pub(in crate::tui) fn event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     let recorded = model.view.recorded.unwrap_or_default();
     match (is_forward, recorded.event_before, recorded.event_after) {
         (false, Some((event, at_ms)), _) => go_to_event(model, event, at_ms),
-        (false, None, _) => no_further(model),
+        (false, None, _) => toast_nothing_older(model),
         (true, ..) if model.past.is_none() => {}
         (true, _, Some((event, at_ms))) => go_to_event(model, event, at_ms),
-        (true, _, None) => present(model),
+        (true, _, None) => return_to_present(model),
     }
     Vec::new()
 }
 
 /// Returns to the present. If it is shown already, goes to the end of the list or text, as `End` does elsewhere.
-pub(in crate::tui) fn live(model: &mut Model) -> Vec<Cmd> {
+pub(in crate::tui) fn go_live(model: &mut Model) -> Vec<Cmd> {
     if model.past.is_some() {
-        present(model);
+        return_to_present(model);
         return Vec::new();
     }
-    let was_on_timeline = model.cluster.event.is_some() || model.cluster.pane == Pane::Timeline;
+    let was_on_timeline = model.cluster.event.is_some() || model.cluster.pane == ClusterPane::Timeline;
     model.cluster.leave_timeline();
     if model.view.is_past() {
-        return vec![Cmd::Submit(TO_THE_END.to_owned())];
+        return vec![Cmd::Submit(REWIND_TO_END.to_owned())];
     }
-    if was_on_timeline { Vec::new() } else { (model.parts().moved)(model, Move::Last) }
+    if was_on_timeline { Vec::new() } else { (model.parts().on_move)(model, ListMove::Last) }
 }
 
 /// Changes the length of the timeline.
-pub(in crate::tui) fn change_window(model: &mut Model) -> Vec<Cmd> {
+pub(in crate::tui) fn cycle_window(model: &mut Model) -> Vec<Cmd> {
     const WINDOWS_MS: [u64; 6] = [10_000, 30_000, 60_000, 300_000, 900_000, 3_600_000];
     let now = WINDOWS_MS.iter().position(|window| *window == model.cluster.window_ms).unwrap_or(1);
     model.cluster.window_ms = WINDOWS_MS[(now + 1) % WINDOWS_MS.len()];
@@ -160,7 +160,7 @@ fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
         model.rewound_from.retain(|at_ms| *at_ms > now_ms);
         return match model.rewound_from.pop() {
             Some(at_ms) => rewind(at_ms),
-            None if is_past => vec![Cmd::Submit(TO_THE_END.to_owned())],
+            None if is_past => vec![Cmd::Submit(REWIND_TO_END.to_owned())],
             None => Vec::new(),
         };
     }
@@ -168,7 +168,7 @@ fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     let before = model.view.timeline.events.iter().rev().find(|event| event.at_ms + 1 < now_ms);
     let Some((event, at_ms)) = before.map(|event| (event.id, event.at_ms + 1)) else {
         let how = "Z shows more of the past, [ goes a second back.".to_owned();
-        toast(model, Mood::Notice, "No event before this on the timeline.".into(), how);
+        show_toast(model, HeadlineLevel::Notice, "No event before this on the timeline.".into(), how);
         return Vec::new();
     };
     model.rewound_from.push(now_ms);
@@ -181,35 +181,35 @@ fn rewind(to_ms: u64) -> Vec<Cmd> {
 }
 
 /// Removes requests that are impossible in the past, with a message.
-pub(super) fn keep_what_past_allows(model: &mut Model, cmds: &mut Vec<Cmd>) {
+pub(super) fn drop_cmds_in_past(model: &mut Model, cmds: &mut Vec<Cmd>) {
     if model.past.is_none() {
         return;
     }
     let before = cmds.len();
     cmds.retain(|cmd| !matches!(cmd, Cmd::Submit(_) | Cmd::Produce(_) | Cmd::OpenTail(..) | Cmd::Read(_)));
     if cmds.len() < before {
-        refuse(model);
+        reject_change(model);
     }
-    cmds.retain(|cmd| !matches!(cmd, Cmd::AskConsequence(_)));
-    (model.armed, model.asked_change) = (None, None);
+    cmds.retain(|cmd| !matches!(cmd, Cmd::RequestForecast(_)));
+    (model.pending_confirm, model.pending_change) = (None, None);
 }
 
 /// Reports that the past cannot be changed.
-pub(super) fn refuse(model: &mut Model) {
-    toast(model, Mood::Notice, "Nothing can be changed in the past.".into(), HOW_BACK.into());
+pub(super) fn reject_change(model: &mut Model) {
+    show_toast(model, HeadlineLevel::Notice, "Nothing can be changed in the past.".into(), RETURN_HINT.into());
 }
 
 /// Whether the past is shown, in which no records can be read. Then a message gives the reason.
-pub(in crate::tui) fn refuses_to_read(model: &mut Model) -> bool {
+pub(in crate::tui) fn reject_read_in_past(model: &mut Model) -> bool {
     let is_past = model.past.is_some();
     if is_past {
-        toast(model, Mood::Notice, "Records are read in the present only.".into(), HOW_BACK.into());
+        show_toast(model, HeadlineLevel::Notice, "Records are read in the present only.".into(), RETURN_HINT.into());
     }
     is_past
 }
 
-fn no_further(model: &mut Model) {
-    toast(model, Mood::Notice, "Nothing older is recorded.".into(), String::new());
+fn toast_nothing_older(model: &mut Model) {
+    show_toast(model, HeadlineLevel::Notice, "Nothing older is recorded.".into(), String::new());
 }
 
 /// The requested time: the view was recorded then, or shortly before.
@@ -225,15 +225,15 @@ fn go_to(model: &mut Model, at_ms: u64) {
     // The axis does not move while the time is on it.
     let window_ms = model.cluster.window_ms;
     let end_ms = if at_ms + window_ms <= end_ms { at_ms + window_ms / 2 } else { end_ms };
-    model.past = Some(Past { at_ms, end_ms, played_at_ms: None });
-    (model.armed, model.asked_change) = (None, None);
+    model.past = Some(PastPosition { at_ms, end_ms, played_at_ms: None });
+    (model.pending_confirm, model.pending_change) = (None, None);
 }
 
-fn go_on_to(model: &mut Model, at_ms: Option<u64>) {
+fn advance_to(model: &mut Model, at_ms: Option<u64>) {
     let last_ms = model.view.recorded.map_or(0, |recorded| recorded.last_ms);
     match at_ms.filter(|at_ms| *at_ms < last_ms) {
         Some(at_ms) => go_to(model, at_ms),
-        None => present(model),
+        None => return_to_present(model),
     }
 }
 
@@ -242,12 +242,12 @@ fn go_to_event(model: &mut Model, event: u64, at_ms: u64) {
     model.cluster.event = Some(event);
 }
 
-fn present(model: &mut Model) {
+fn return_to_present(model: &mut Model) {
     model.past = None;
     model.cluster.leave_timeline();
 }
 
-fn play(model: &mut Model) {
+fn toggle_playback(model: &mut Model) {
     let now_ms = model.now_ms;
     if let Some(past) = &mut model.past {
         past.played_at_ms = if past.played_at_ms.is_some() { None } else { Some(now_ms) };
@@ -262,44 +262,44 @@ pub(super) fn on_tick(model: &mut Model) {
     if passed_ms == 0 {
         return;
     }
-    go_on_to(model, Some(past.at_ms + passed_ms));
+    advance_to(model, Some(past.at_ms + passed_ms));
     if let Some(past) = &mut model.past {
         past.played_at_ms = Some(since_ms + passed_ms);
     }
 }
 
 /// A click on the timeline shows that time, or the present at its right end.
-pub(super) fn seek(model: &mut Model, axis: &Axis, x: u16) -> Vec<Cmd> {
+pub(super) fn seek(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<Cmd> {
     let can = model.view.host.can;
     if !can.recall {
         let is_past = model.view.is_past();
-        return match axis.moment(x) {
+        return match axis.time_at(x) {
             Some(at_ms) if can.rewind => rewind(at_ms),
-            None if can.rewind && is_past => vec![Cmd::Submit(TO_THE_END.to_owned())],
+            None if can.rewind && is_past => vec![Cmd::Submit(REWIND_TO_END.to_owned())],
             _ => Vec::new(),
         };
     }
-    match axis.moment(x) {
+    match axis.time_at(x) {
         Some(at_ms) => {
             let in_cell = model.view.timeline.events.iter().filter(|event| axis.column(event.at_ms) == Some(x));
             let settled_ms = in_cell.map(|event| event.at_ms + SETTLE_MS).max().unwrap_or(0);
-            go_on_to(model, Some(at_ms.max(settled_ms)));
+            advance_to(model, Some(at_ms.max(settled_ms)));
         }
-        None => present(model),
+        None => return_to_present(model),
     }
     Vec::new()
 }
 
 /// Marks the time that is shown.
-pub(in crate::tui) fn mark(model: &mut Model) -> Vec<Cmd> {
+pub(in crate::tui) fn add_mark(model: &mut Model) -> Vec<Cmd> {
     let at_ms = model.view.at_ms;
     model.marks.retain(|known| *known != at_ms);
     model.marks.push(at_ms);
     if model.marks.len() > MARKS_MAX {
         model.marks.remove(0);
     }
-    let text = format!("Marked {}; ' goes there.", moment(&model.view, at_ms, 1));
-    toast(model, Mood::Good, text, String::new());
+    let text = format!("Marked {}; ' goes there.", format_time(&model.view, at_ms, 1));
+    show_toast(model, HeadlineLevel::Good, text, String::new());
     Vec::new()
 }
 

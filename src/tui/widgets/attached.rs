@@ -8,162 +8,170 @@
 //! Invariant: whether commands can change the cluster is visible at every width, and red while a dialog is open that
 //! can change it. So is the warning ` INSECURE ` if certificates are not checked.
 
-use crate::common::picture::view::{Attached, ClusterView, Part, Unseen};
+use crate::common::picture::view::{AttachedStatus, ClusterView, DataKind, MissingData};
 use crate::sorted::Sorting;
 use crate::tui::glyphs;
-use crate::tui::layout::{Frame, Width};
+use crate::tui::layout::{FrameLayout, WidthClass};
 use crate::tui::model::Model;
 use crate::tui::numbers::plural;
 use crate::tui::overlays::{Overlay, form::FormKind};
-use crate::tui::pen::{Pen, Piece, cut_middle, piece, pieces_width, width, wrap};
+use crate::tui::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
 use crate::tui::screens::Screen;
-use crate::tui::theme::{Role, Theme};
+use crate::tui::theme::{ColorRole, Theme};
 use ratatui::layout::Rect;
 
 /// The most cells of a cluster's name in its chip.
 const NAME_CELLS: u16 = 24;
-/// ... on a narrow terminal.
+/// The most cells of a cluster's name on a narrow terminal.
 const NAME_CELLS_NARROW: u16 = 10;
 /// The width of a page of sentences.
 const PAGE_CELLS: u16 = 76;
 
-fn word(view: &ClusterView) -> Option<(&'static str, Role)> {
+fn access_mode(view: &ClusterView) -> Option<(&'static str, ColorRole)> {
     let attached = view.host.attached.as_ref()?;
-    Some(if attached.may_change { ("OPERATOR", Role::Dead) } else { ("READ-ONLY", Role::Focus) })
+    Some(if attached.may_change { ("OPERATOR", ColorRole::Dead) } else { ("READ-ONLY", ColorRole::Focus) })
 }
 
 /// ` INSECURE `, if the cluster's certificates are not checked.
-fn insecure(view: &ClusterView, theme: &Theme) -> Option<Piece<'static>> {
+fn insecure_chip(view: &ClusterView, theme: &Theme) -> Option<StyledText<'static>> {
     let is_insecure = view.host.attached.as_ref().is_some_and(|attached| attached.is_insecure);
-    is_insecure.then(|| piece(" INSECURE ", theme.chip(Role::Lag)))
+    is_insecure.then(|| styled(" INSECURE ", theme.chip(ColorRole::Lag)))
 }
 
 /// The chip without the name, for little room.
-pub fn bare_chip(view: &ClusterView, theme: &Theme) -> Vec<Piece<'static>> {
-    let word = word(view).map(|(word, role)| piece(format!(" {word} "), theme.chip(role)));
-    insecure(view, theme).into_iter().chain(word).collect()
+pub fn short_mode_chip(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
+    let label = access_mode(view).map(|(label, role)| styled(format!(" {label} "), theme.chip(role)));
+    insecure_chip(view, theme).into_iter().chain(label).collect()
 }
 
 /// ` READ-ONLY prod-eu `; empty for the user's own cluster.
-pub fn chip(view: &ClusterView, theme: &Theme, frame: Frame) -> Vec<Piece<'static>> {
-    let Some((word, role)) = word(view) else { return Vec::new() };
-    let cells = if frame.width == Width::Narrow { NAME_CELLS_NARROW } else { NAME_CELLS };
+pub fn mode_chip(view: &ClusterView, theme: &Theme, frame: FrameLayout) -> Vec<StyledText<'static>> {
+    let Some((label, role)) = access_mode(view) else { return Vec::new() };
+    let cells = if frame.width == WidthClass::Narrow { NAME_CELLS_NARROW } else { NAME_CELLS };
     let named = [
-        piece(format!(" {word} {} ", cut_middle(&view.host.name, cells)), theme.chip(role)),
-        piece(" ", theme.fg(Role::Dim)),
+        styled(format!(" {label} {} ", truncate_middle(&view.host.name, cells)), theme.chip(role)),
+        styled(" ", theme.fg(ColorRole::Dim)),
     ];
-    insecure(view, theme).into_iter().chain(named).collect()
+    insecure_chip(view, theme).into_iter().chain(named).collect()
 }
 
 /// The age of the data, in words.
-pub fn age(attached: &Attached) -> String {
-    attached.heard_ms_ago.map_or_else(|| "asks".to_owned(), |ago_ms| format!("{} s ago", ago_ms / 1_000))
+pub fn format_age(attached: &AttachedStatus) -> String {
+    attached.last_response_age_ms.map_or_else(|| "asks".to_owned(), |ago_ms| format!("{} s ago", ago_ms / 1_000))
 }
 
 /// The number of brokers, and the key for a refresh, as much as fits.
-pub fn facts(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
+pub fn draw_summary(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
     let theme = pen.theme;
     let brokers = format!("{}   ", plural(view.brokers.len() as u64, "broker"));
     for brokers in [brokers.as_str(), ""] {
         let pieces = [
-            piece(brokers, theme.fg(Role::Dim)),
-            piece("r", theme.bold(Role::Focus)),
-            piece(" asks again  ", theme.fg(Role::Dim)),
+            styled(brokers, theme.fg(ColorRole::Dim)),
+            styled("r", theme.bold(ColorRole::Focus)),
+            styled(" asks again  ", theme.fg(ColorRole::Dim)),
         ];
-        if from + pieces_width(&pieces) <= until {
-            pen.pieces_right(from, until, y, &pieces);
+        if from + styled_width(&pieces) <= until {
+            pen.styled_text_right(from, until, y, &pieces);
             return;
         }
     }
 }
 
 /// The parts of the data that a screen shows, the most important first.
-fn parts_of(screen: Screen) -> &'static [Part] {
+fn data_of_screen(screen: Screen) -> &'static [DataKind] {
     match screen {
-        Screen::Cluster => &[Part::Topics, Part::Offsets, Part::Copies, Part::Quorum, Part::Sizes, Part::Moves],
-        Screen::Partition => &[Part::Offsets, Part::Copies, Part::Producers, Part::Topics],
-        Screen::Groups => &[Part::Groups, Part::Offsets, Part::Transactions],
-        Screen::Topics => &[Part::Topics, Part::Settings, Part::Sizes],
-        Screen::Pipelines => &[Part::Groups, Part::Offsets, Part::Topics],
-        Screen::Quorum => &[Part::Quorum],
+        Screen::Cluster => &[
+            DataKind::Topics,
+            DataKind::Offsets,
+            DataKind::FollowerOffsets,
+            DataKind::Quorum,
+            DataKind::Sizes,
+            DataKind::Reassignments,
+        ],
+        Screen::Partition => &[DataKind::Offsets, DataKind::FollowerOffsets, DataKind::Producers, DataKind::Topics],
+        Screen::Groups => &[DataKind::Groups, DataKind::Offsets, DataKind::Transactions],
+        Screen::Topics => &[DataKind::Topics, DataKind::Settings, DataKind::Sizes],
+        Screen::Pipelines => &[DataKind::Groups, DataKind::Offsets, DataKind::Topics],
+        Screen::Quorum => &[DataKind::Quorum],
         Screen::Wire | Screen::Faults | Screen::Learn | Screen::Access => &[],
     }
 }
 
 /// Whether a screen has data of an attached cluster.
-pub fn shows(screen: Screen) -> bool {
+pub fn supports_screen(screen: Screen) -> bool {
     // The lists of the Access screen show missing data themselves.
-    screen == Screen::Access || !parts_of(screen).is_empty()
+    screen == Screen::Access || !data_of_screen(screen).is_empty()
 }
 
 /// The missing data, that of this screen first.
-fn missing(attached: &Attached, screen: Screen) -> Vec<&Unseen> {
-    let place = |part: Part| parts_of(screen).iter().position(|known| *known == part).unwrap_or(usize::MAX);
-    let mut all: Vec<&Unseen> = attached.unseen.iter().collect();
-    all.order_by_key(|unseen| place(unseen.part));
+fn missing_data(attached: &AttachedStatus, screen: Screen) -> Vec<&MissingData> {
+    let index = |part: DataKind| data_of_screen(screen).iter().position(|known| *known == part).unwrap_or(usize::MAX);
+    let mut all: Vec<&MissingData> = attached.missing.iter().collect();
+    all.order_by_key(|missing| index(missing.kind));
     all
 }
 
 /// The row with the missing data.
-pub fn unseen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame, y: u16) {
+pub fn draw_missing_data(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout, y: u16) {
     let Some(attached) = &view.host.attached else { return };
-    let missing = missing(attached, model.screen);
+    let missing = missing_data(attached, model.screen);
     let Some(first) = missing.first() else { return };
     let theme = pen.theme;
     let more = if missing.len() > 1 { format!("   and {} more", missing.len() - 1) } else { String::new() };
-    let room = frame.area.width.saturating_sub(2);
+    let available = frame.area.width.saturating_sub(2);
     let remedy = if first.remedy.is_empty() { String::new() } else { format!(". {}", first.remedy) };
     for (remedy, more) in [(remedy.as_str(), more.as_str()), ("", more.as_str()), ("", "")] {
         let pieces = [
-            piece(format!("{} not seen: ", glyphs::ATTENTION), theme.fg(Role::Lag)),
-            piece(first.part.words(), theme.bold(Role::Text)),
-            piece(format!(", {}{remedy}", first.why), theme.fg(Role::Dim)),
-            piece(more, theme.fg(Role::Dim)),
+            styled(format!("{} not seen: ", glyphs::ATTENTION), theme.fg(ColorRole::Lag)),
+            styled(first.kind.label(), theme.bold(ColorRole::Text)),
+            styled(format!(", {}{remedy}", first.reason), theme.fg(ColorRole::Dim)),
+            styled(more, theme.fg(ColorRole::Dim)),
         ];
-        if pieces_width(&pieces) <= room || (remedy.is_empty() && more.is_empty()) {
-            pen.pieces(frame.area.x + 1, y, room, &pieces);
+        if styled_width(&pieces) <= available || (remedy.is_empty() && more.is_empty()) {
+            pen.styled_text(frame.area.x + 1, y, available, &pieces);
             return;
         }
     }
 }
 
 /// `You are changing a real cluster`, while a dialog that can do so is open.
-pub fn warning(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame) {
+pub fn draw_warning(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
     let may_change = view.host.attached.as_ref().is_some_and(|attached| attached.may_change);
     let can = model.overlays.iter().any(|overlay| match overlay {
         Overlay::Form(form) => form.kind != FormKind::Consume,
-        Overlay::Fault(form) => form.changes(),
-        Overlay::Ask(_) | Overlay::Menu(_) | Overlay::Palette(_) => true,
+        Overlay::Fault(form) => form.changes_cluster(),
+        Overlay::Confirm(_) | Overlay::Menu(_) | Overlay::Palette(_) => true,
         _ => false,
     });
     if !may_change || !can {
         return;
     }
-    let style = pen.theme.chip(Role::Dead);
+    let style = pen.theme.chip(ColorRole::Dead);
     let row = Rect { y: frame.header + 1, height: 1, ..frame.area };
     let brokers = plural(view.brokers.len() as u64, "broker");
     let text = format!("You are changing a real cluster: {}, {brokers}", view.host.name);
     pen.repeat(row.x, row.y, row.width, " ", style);
-    pen.centred(row, row.y, &[piece(text, style)]);
+    pen.centred(row, row.y, &[styled(text, style)]);
 }
 
 /// The text of a screen for which this cluster has no data.
-fn sentences(model: &Model, view: &ClusterView, attached: &Attached) -> Option<(String, Vec<String>)> {
-    if attached.heard_ms_ago.is_none() {
+fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedStatus) -> Option<(String, Vec<String>)> {
+    if attached.last_response_age_ms.is_none() {
         let name = &view.host.name;
-        let tried = attached.silence.iter().map(|(address, reason)| match reason.starts_with(address.as_str()) {
-            true => reason.clone(),
-            false => format!("{address}: {reason}"),
-        });
-        let said = match attached.is_login_refused() {
+        let tried =
+            attached.connection_errors.iter().map(|(address, reason)| match reason.starts_with(address.as_str()) {
+                true => reason.clone(),
+                false => format!("{address}: {reason}"),
+            });
+        let headline = match attached.is_login_refused() {
             true => format!("{name} refuses the login."),
             false => format!("No broker has answered at {name} yet."),
         };
-        return Some((said, tried.chain(["r asks again.".to_owned()]).collect()));
+        return Some((headline, tried.chain(["r asks again.".to_owned()]).collect()));
     }
-    let lacks = |part: Part| attached.unseen.iter().find(|unseen| unseen.part == part);
+    let lacks = |part: DataKind| attached.missing.iter().find(|missing| missing.kind == part);
     let has_groups = view.groups.as_ref().is_some_and(|groups| groups.known > 0);
-    let unseen = match model.screen {
+    let missing = match model.screen {
         Screen::Wire => {
             return Some((
                 "Requests and responses are shown only of a cluster that kafkarium hosts.".to_owned(),
@@ -179,20 +187,20 @@ fn sentences(model: &Model, view: &ClusterView, attached: &Attached) -> Option<(
                 ],
             ));
         }
-        Screen::Groups if !has_groups => lacks(Part::Groups),
-        Screen::Quorum => lacks(Part::Quorum),
-        Screen::Topics | Screen::Cluster if view.situation.no_topics => lacks(Part::Topics),
+        Screen::Groups if !has_groups => lacks(DataKind::Groups),
+        Screen::Quorum => lacks(DataKind::Quorum),
+        Screen::Topics | Screen::Cluster if view.health.no_topics => lacks(DataKind::Topics),
         _ => None,
     }?;
-    let remedy = Some(format!("{}.", unseen.remedy)).filter(|_| !unseen.remedy.is_empty());
-    let title = format!("This cluster does not show {}.", unseen.part.words());
-    Some((title, [format!("It answers {}.", unseen.why)].into_iter().chain(remedy).collect()))
+    let remedy = Some(format!("{}.", missing.remedy)).filter(|_| !missing.remedy.is_empty());
+    let title = format!("This cluster does not show {}.", missing.kind.label());
+    Some((title, [format!("It answers {}.", missing.reason)].into_iter().chain(remedy).collect()))
 }
 
 /// Draws the page that explains why there is no data. False: there is some.
-pub fn instead(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, body: Rect) -> bool {
+pub fn draw_no_data_page(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, body: Rect) -> bool {
     let Some(attached) = &view.host.attached else { return false };
-    let Some((title, lines)) = sentences(model, view, attached) else { return false };
+    let Some((title, lines)) = no_data_text(model, view, attached) else { return false };
     let theme = pen.theme;
     let cells = PAGE_CELLS.min(body.width.saturating_sub(2));
     let rows: Vec<String> = lines.iter().flat_map(|line| wrap(line, cells)).collect();
@@ -200,15 +208,15 @@ pub fn instead(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, body: Rect)
     let height = u16::try_from(rows.len()).unwrap_or(u16::MAX).saturating_add(2);
     let x = body.x + body.width.saturating_sub(widest) / 2;
     let y = body.y + body.height.saturating_sub(height) / 3;
-    pen.text(x, y, cells, &title, theme.bold(Role::Text));
+    pen.text(x, y, cells, &title, theme.bold(ColorRole::Text));
     for (row, y) in rows.iter().zip(y + 2..body.bottom()) {
-        pen.text(x, y, cells, row, theme.fg(Role::Dim));
+        pen.text(x, y, cells, row, theme.fg(ColorRole::Dim));
     }
     true
 }
 
 /// Why an action is impossible on a recording or an attached cluster; `None`: it is possible.
-pub fn refusal(view: &ClusterView, changes: bool) -> Option<(String, &'static str)> {
+pub fn unavailable_reason(view: &ClusterView, changes: bool) -> Option<(String, &'static str)> {
     if view.host.is_recording() {
         return Some(("This is a recording.".to_owned(), "It is read-only."));
     }

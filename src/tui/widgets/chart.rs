@@ -2,7 +2,7 @@
 //!
 //! Not here: exact values, which a table shows.
 
-use crate::common::language::values::moment;
+use crate::common::language::values::parse_timestamp;
 use jiff::Timestamp;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -15,11 +15,11 @@ const LABEL_MAX: usize = 30;
 /// The last column of a bar, in eighths.
 const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
 /// Larger numbers are milliseconds since 1970, for 2001 and later.
-const MILLISECONDS: f64 = 1e12;
+const MIN_TIMESTAMP_MS: f64 = 1e12;
 
 /// A figure.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Point {
+pub struct ChartPoint {
     /// What it is called.
     pub label: String,
     /// Where it is on a scale of times or numbers, if it is on one.
@@ -29,68 +29,68 @@ pub struct Point {
 }
 
 /// The position of a date, a time or a number on a scale; a time is in milliseconds since 1970.
-pub fn place(text: &str) -> Option<f64> {
+pub fn parse_position(text: &str) -> Option<f64> {
     let padded = if text.len() == "2026-01-31".len() { format!("{text} 00:00") } else { text.to_owned() };
-    moment(&padded).map(|at_ms| at_ms as f64).or_else(|| text.trim().parse().ok())
+    parse_timestamp(&padded).map(|at_ms| at_ms as f64).or_else(|| text.trim().parse().ok())
 }
 
 /// A position on a scale of this length, in words.
-fn tick(at: f64, span: f64) -> String {
+fn tick_label(at: f64, span: f64) -> String {
     let day = 86_400_000.0;
-    let time = (at >= MILLISECONDS).then(|| Timestamp::from_millisecond(at as i64).ok()).flatten();
+    let time = (at >= MIN_TIMESTAMP_MS).then(|| Timestamp::from_millisecond(at as i64).ok()).flatten();
     match time {
         Some(time) if span > 2.0 * day => time.strftime("%Y-%m-%d").to_string(),
         Some(time) => time.strftime("%H:%M:%S").to_string(),
-        None => rounded(at),
+        None => format_number(at),
     }
 }
 
 /// A number with the digits that a chart needs.
-fn rounded(number: f64) -> String {
+fn format_number(number: f64) -> String {
     if number.fract() == 0.0 { format!("{number:.0}") } else { format!("{number:.2}") }
 }
 
 /// The part of a text that fits.
-fn cut(text: &str, width: usize) -> String {
+fn truncate(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_owned();
     }
     let mut taken = 0;
-    let fits = |sign: &char| {
-        taken += sign.width().unwrap_or(0);
+    let fits = |character: &char| {
+        taken += character.width().unwrap_or(0);
         taken < width
     };
     text.chars().take_while(fits).chain(['…']).collect()
 }
 
 /// Draws values in this many columns. A line has `height` rows, and each bar has one.
-pub fn lines(points: &[Point], title: &str, width: u16, height: u16) -> Vec<String> {
+pub fn render_chart(points: &[ChartPoint], title: &str, width: u16, height: u16) -> Vec<String> {
     let scaled: Option<Vec<(f64, f64)>> = points.iter().map(|point| Some((point.at?, point.value))).collect();
     let grows = |points: &Vec<(f64, f64)>| points.len() > 2 && points.windows(2).all(|pair| pair[0].0 < pair[1].0);
     match scaled.filter(grows) {
-        Some(points) => line(&points, title, width, height),
-        None => bars(points, usize::from(width)),
+        Some(points) => render_line(&points, title, width, height),
+        None => render_bars(points, usize::from(width)),
     }
 }
 
-fn bars(points: &[Point], width: usize) -> Vec<String> {
+fn render_bars(points: &[ChartPoint], width: usize) -> Vec<String> {
     let label = points.iter().map(|point| point.label.width()).max().unwrap_or(0).min(LABEL_MAX);
-    let figures: Vec<String> = points.iter().map(|point| rounded(point.value)).collect();
+    let figures: Vec<String> = points.iter().map(|point| format_number(point.value)).collect();
     let figure = figures.iter().map(String::len).max().unwrap_or(0);
-    let room = width.saturating_sub(label + figure + 4).max(8);
+    let available = width.saturating_sub(label + figure + 4).max(8);
     let most = points.iter().map(|point| point.value).fold(0.0, f64::max);
-    let bar = |(point, told): (&Point, &String)| {
+    let bar = |(point, value): (&ChartPoint, &String)| {
         let part = if most > 0.0 { point.value.max(0.0) / most } else { 0.0 };
-        let eighths = (part * room as f64 * 8.0).round() as usize;
-        let name = cut(&point.label, label);
+        let eighths = (part * available as f64 * 8.0).round() as usize;
+        let name = truncate(&point.label, label);
         let gap = " ".repeat(label - name.width());
         let bar = "█".repeat(eighths / 8) + EIGHTHS[eighths % 8];
-        format!("{name}{gap}  {told:>figure$}  {bar}").trim_end().to_owned()
+        format!("{name}{gap}  {value:>figure$}  {bar}").trim_end().to_owned()
     };
     points.iter().zip(&figures).map(bar).collect()
 }
 
-fn line(points: &[(f64, f64)], title: &str, width: u16, height: u16) -> Vec<String> {
+fn render_line(points: &[(f64, f64)], title: &str, width: u16, height: u16) -> Vec<String> {
     let ends = |of: fn(&(f64, f64)) -> f64| {
         let least = points.iter().map(of).fold(f64::INFINITY, f64::min);
         [least, points.iter().map(of).fold(f64::NEG_INFINITY, f64::max)]
@@ -99,11 +99,11 @@ fn line(points: &[(f64, f64)], title: &str, width: u16, height: u16) -> Vec<Stri
     // The scale starts at zero, and a constant line needs a height.
     up[0] = up[0].min(0.0);
     up[1] = if up[0] == up[1] { up[1] + 1.0 } else { up[1] };
-    let labels = |[from, to]: [f64; 2]| [from, f64::midpoint(from, to), to].map(|at| tick(at, to - from));
+    let labels = |[from, to]: [f64; 2]| [from, f64::midpoint(from, to), to].map(|at| tick_label(at, to - from));
     let data = Dataset::default().marker(Marker::Braille).graph_type(GraphType::Line).data(points);
     let plot = Chart::new(vec![data])
         .x_axis(Axis::default().bounds(across).labels(labels(across)))
-        .y_axis(Axis::default().bounds(up).labels([up[0], f64::midpoint(up[0], up[1]), up[1]].map(rounded)));
+        .y_axis(Axis::default().bounds(up).labels([up[0], f64::midpoint(up[0], up[1]), up[1]].map(format_number)));
     let area = Rect::new(0, 0, width, height.saturating_sub(1));
     let mut buffer = Buffer::empty(area);
     plot.render(area, &mut buffer);
@@ -117,19 +117,19 @@ mod tests {
 
     #[test]
     fn a_bar_is_as_long_as_its_value() {
-        let point = |name: &str, value| Point { label: name.to_owned(), at: None, value };
-        let drawn = lines(&[point("Berlin", 40.0), point("Bern", 10.0), point("Rome", 0.0)], "", 26, 9);
+        let point = |name: &str, value| ChartPoint { label: name.to_owned(), at: None, value };
+        let drawn = render_chart(&[point("Berlin", 40.0), point("Bern", 10.0), point("Rome", 0.0)], "", 26, 9);
         assert_eq!(drawn, ["Berlin  40  ██████████████", "Bern    10  ███▌", "Rome     0"]);
-        assert_eq!(cut("Llanfairpwllgwyngyll", 6), "Llanf…");
+        assert_eq!(truncate("Llanfairpwllgwyngyll", 6), "Llanf…");
     }
 
     #[test]
     fn a_time_in_front_makes_a_line() {
-        assert_eq!(place("2026-01-31"), Some(1_769_817_600_000.0));
-        assert_eq!(place("Berlin"), None);
+        assert_eq!(parse_position("2026-01-31"), Some(1_769_817_600_000.0));
+        assert_eq!(parse_position("Berlin"), None);
         let point =
-            |hour: f64, value| Point { label: String::new(), at: Some(1_769_817_600_000.0 + hour * 3.6e6), value };
-        let drawn = lines(&[point(0.0, 1.0), point(1.0, 4.0), point(2.0, 2.0)], "orders", 60, 17).join("\n");
+            |hour: f64, value| ChartPoint { label: String::new(), at: Some(1_769_817_600_000.0 + hour * 3.6e6), value };
+        let drawn = render_chart(&[point(0.0, 1.0), point(1.0, 4.0), point(2.0, 2.0)], "orders", 60, 17).join("\n");
         assert!(drawn.starts_with("orders\n4") && drawn.contains("00:00:00") && drawn.contains("02:00:00"), "{drawn}");
     }
 }

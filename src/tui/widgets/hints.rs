@@ -6,9 +6,9 @@
 //! Not here: the actions, and the row's content while the user types or confirms.
 
 use crate::common::picture::view::{ClockMode, ClusterView};
-use crate::tui::layout::Frame;
-use crate::tui::pen::{Pen, piece, width};
-use crate::tui::theme::Role;
+use crate::tui::layout::FrameLayout;
+use crate::tui::pen::{Pen, styled, width};
+use crate::tui::theme::ColorRole;
 
 /// The rest of a hint row beside `:` and `?`.
 #[derive(Debug, Clone, Copy)]
@@ -23,20 +23,20 @@ pub struct HintRow {
 
 impl HintRow {
     /// Begins a screen's hint row.
-    pub fn begin(pen: &mut Pen<'_>, frame: Frame) -> HintRow {
+    pub fn begin(pen: &mut Pen<'_>, frame: FrameLayout) -> HintRow {
         let theme = pen.theme;
         let (x, y, end) = (frame.area.x + 1, frame.hints, frame.area.right().saturating_sub(1));
         let tail = [
-            piece(":", theme.bold(Role::Focus)),
-            piece(" command  ", theme.fg(Role::Dim)),
-            piece("?", theme.bold(Role::Focus)),
-            piece(" help", theme.fg(Role::Dim)),
+            styled(":", theme.bold(ColorRole::Focus)),
+            styled(" command  ", theme.fg(ColorRole::Dim)),
+            styled("?", theme.bold(ColorRole::Focus)),
+            styled(" help", theme.fg(ColorRole::Dim)),
         ];
-        HintRow { x, y, until: pen.pieces_right(x, end, y, &tail) }
+        HintRow { x, y, until: pen.styled_text_right(x, end, y, &tail) }
     }
 
     /// Draws keys with their words, the most useful first, as many as fit.
-    pub fn keys(self, pen: &mut Pen<'_>, keys: &[(&str, &str)]) {
+    pub fn draw_keys(self, pen: &mut Pen<'_>, keys: &[(&str, &str)]) {
         let theme = pen.theme;
         let mut at = self.x;
         for (key, word) in keys {
@@ -44,13 +44,13 @@ impl HintRow {
             if at + cells > self.until {
                 break;
             }
-            at = pen.text(at, self.y, cells, key, theme.bold(Role::Focus));
-            at = pen.text(at, self.y, cells, &format!(" {word}"), theme.fg(Role::Dim)) + 2;
+            at = pen.text(at, self.y, cells, key, theme.bold(ColorRole::Focus));
+            at = pen.text(at, self.y, cells, &format!(" {word}"), theme.fg(ColorRole::Dim)) + 2;
         }
     }
 }
 
 /// The effect of Space on the clock, in a word.
-pub fn space(view: &ClusterView) -> &'static str {
+pub fn space_hint(view: &ClusterView) -> &'static str {
     if matches!(view.clock, ClockMode::Live { .. }) { "pause" } else { "run" }
 }

@@ -9,7 +9,7 @@
 use super::mark;
 use crate::common::picture::view::{PartitionRow, PartitionSeverity, ReplicaBar, ReplicaRole};
 use crate::tui::pen::Pen;
-use crate::tui::theme::Role;
+use crate::tui::theme::ColorRole;
 use crate::tui::{glyphs, numbers};
 use ratatui::style::{Modifier, Style};
 
@@ -29,27 +29,27 @@ pub fn scale(row: &PartitionRow) -> u64 {
 }
 
 /// The records in the bars of this row: a log that is shorter than the scale fills its bar.
-fn window(row: &PartitionRow) -> u64 {
+fn records_shown(row: &PartitionRow) -> u64 {
     let length = row.log_end().map_or(0, |end| end.saturating_sub(row.log_start).max(0) as u64);
     scale(row).min(length.max(64))
 }
 
 /// How a bar is divided, in cells from the left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Cells {
+pub struct BarSegments {
     /// Below the high watermark.
     pub committed: u16,
     /// Above the high watermark: not committed.
-    pub above: u16,
+    pub uncommitted: u16,
     /// Diverging: will be truncated.
-    pub cut: u16,
+    pub divergent: u16,
     /// The leader has it, this replica does not.
     pub missing: u16,
 }
 
 /// Divides `cells` cells for one replica of a row whose bars show `scale` records.
-pub fn divide(row: &PartitionRow, replica: &ReplicaBar, scale: u64, cells: u16) -> Cells {
-    let (Some(row_end), Some(end)) = (row.log_end(), replica.log_end) else { return Cells::default() };
+pub fn split_bar(row: &PartitionRow, replica: &ReplicaBar, scale: u64, cells: u16) -> BarSegments {
+    let (Some(row_end), Some(end)) = (row.log_end(), replica.log_end) else { return BarSegments::default() };
     let in_cells = |records: u64, at_least_one: bool| -> u16 {
         let share = (u128::from(records) * u128::from(cells) + u128::from(scale) / 2) / u128::from(scale);
         let least = u16::from(at_least_one && records > 0);
@@ -59,17 +59,17 @@ pub fn divide(row: &PartitionRow, replica: &ReplicaBar, scale: u64, cells: u16) 
     let filled = in_cells(length.min(scale), true).min(cells);
     let out_of_sync = replica.role != ReplicaRole::InSync && replica.role != ReplicaRole::Leader;
     let missing = in_cells(replica.behind, out_of_sync).min(filled);
-    let cut = in_cells(replica.to_cut, true).min(cells - filled.min(cells) + missing);
+    let divergent = in_cells(replica.to_truncate, true).min(cells - filled.min(cells) + missing);
     let own = filled - missing;
     let above_records = row.high_watermark.map_or(0, |hw| end.saturating_sub(hw).max(0) as u64);
-    let above_records = above_records.saturating_sub(replica.to_cut);
-    let above = in_cells(above_records, replica.role == ReplicaRole::Leader).min(own);
-    Cells { committed: own - above, above, cut, missing: missing.saturating_sub(cut) }
+    let above_records = above_records.saturating_sub(replica.to_truncate);
+    let uncommitted = in_cells(above_records, replica.role == ReplicaRole::Leader).min(own);
+    BarSegments { committed: own - uncommitted, uncommitted, divergent, missing: missing.saturating_sub(divergent) }
 }
 
 /// How a cell of the matrix is laid out, by the width of the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CellShape {
+pub struct BarShape {
     /// Cells of the bar.
     pub bar: u16,
     /// A column between glyph and bar.
@@ -77,77 +77,70 @@ pub struct CellShape {
     /// All cells, with the number.
     pub width: u16,
     /// `leader` in full, or `lead`.
-    pub long_words: bool,
+    pub long_labels: bool,
 }
 
 /// Draws one replica at (`x`, `y`): symbol, bar, lag. `flash` inverts the symbol (the leader is new).
-pub fn draw(
-    pen: &mut Pen<'_>,
-    x: u16,
-    y: u16,
-    shape: CellShape,
-    row: &PartitionRow,
-    replica: &ReplicaBar,
-    flash: bool,
-) {
+pub fn draw(pen: &mut Pen<'_>, x: u16, y: u16, shape: BarShape, row: &PartitionRow, replica: &ReplicaBar, flash: bool) {
     let healthy = row.severity == PartitionSeverity::Healthy;
-    let mark = mark::replica(replica.role);
-    let holds_up = row.severity == PartitionSeverity::Stalled
+    let mark = mark::for_replica(replica.role);
+    let blocks_watermark = row.severity == PartitionSeverity::Stalled
         && replica.role == ReplicaRole::InSync
         && replica.log_end.is_some()
         && replica.log_end <= row.high_watermark;
-    let strong = if holds_up { Role::Lag } else { mark.role };
-    let role = if healthy { strong.low() } else { strong };
+    let strong = if blocks_watermark { ColorRole::Lag } else { mark.role };
+    let role = if healthy { strong.dimmed() } else { strong };
     let mut glyph_style = pen.theme.fg(role);
     if flash {
         glyph_style = glyph_style.add_modifier(Modifier::REVERSED | Modifier::BOLD);
     }
     let at = pen.text(x, y, 1, mark.glyph, glyph_style) + shape.gap;
-    draw_bar(pen, at, y, divide(row, replica, window(row), shape.bar), role);
-    let (text, style) = number(pen, shape, replica, role, healthy, holds_up);
-    pen.right(at + shape.bar, x + shape.width, y, &text, style);
+    draw_bar(pen, at, y, split_bar(row, replica, records_shown(row), shape.bar), role);
+    let (text, style) = lag_label(pen, shape, replica, role, healthy, blocks_watermark);
+    pen.text_right(at + shape.bar, x + shape.width, y, &text, style);
 }
 
-fn draw_bar(pen: &mut Pen<'_>, x: u16, y: u16, cells: Cells, role: Role) {
+fn draw_bar(pen: &mut Pen<'_>, x: u16, y: u16, cells: BarSegments, role: ColorRole) {
     let theme = pen.theme;
     let at = pen.repeat(x, y, cells.committed, glyphs::COMMITTED, theme.fg(role));
-    let at = pen.repeat(at, y, cells.above, glyphs::ABOVE_HW, theme.fg(role.low()));
-    let at = pen.repeat(at, y, cells.cut, glyphs::CUT, theme.fg(Role::Dead));
-    pen.repeat(at, y, cells.missing, glyphs::MISSING, theme.fg(Role::Faint));
+    let at = pen.repeat(at, y, cells.uncommitted, glyphs::ABOVE_HW, theme.fg(role.dimmed()));
+    let at = pen.repeat(at, y, cells.divergent, glyphs::CUT, theme.fg(ColorRole::Dead));
+    pen.repeat(at, y, cells.missing, glyphs::MISSING, theme.fg(ColorRole::Faint));
 }
 
-fn number(
+fn lag_label(
     pen: &Pen<'_>,
-    shape: CellShape,
+    shape: BarShape,
     replica: &ReplicaBar,
-    role: Role,
+    role: ColorRole,
     healthy: bool,
-    holds_up: bool,
+    blocks_watermark: bool,
 ) -> (String, Style) {
     let theme = pen.theme;
     match replica.role {
-        ReplicaRole::Leader if shape.long_words => ("leader".into(), theme.fg(role)),
+        ReplicaRole::Leader if shape.long_labels => ("leader".into(), theme.fg(role)),
         ReplicaRole::Leader => ("lead".into(), theme.fg(role)),
-        ReplicaRole::LastComplete => ("last".into(), theme.fg(Role::Dead)),
-        ReplicaRole::InSync if replica.log_end.is_none() => (numbers::UNKNOWN.into(), theme.fg(Role::Faint)),
-        ReplicaRole::InSync if !holds_up => {
-            let style = if healthy || replica.behind == 0 { theme.fg(Role::Faint) } else { theme.fg(Role::Dim) };
-            (numbers::lag(replica.behind), style)
+        ReplicaRole::LastComplete => ("last".into(), theme.fg(ColorRole::Dead)),
+        ReplicaRole::InSync if replica.log_end.is_none() => (numbers::UNKNOWN.into(), theme.fg(ColorRole::Faint)),
+        ReplicaRole::InSync if !blocks_watermark => {
+            let style =
+                if healthy || replica.behind == 0 { theme.fg(ColorRole::Faint) } else { theme.fg(ColorRole::Dim) };
+            (numbers::format_lag(replica.behind), style)
         }
-        _ if replica.log_end.is_none() => (numbers::UNKNOWN.into(), theme.fg(Role::Dim)),
-        _ => (numbers::lag(replica.behind), theme.bold(Role::Lag)),
+        _ if replica.log_end.is_none() => (numbers::UNKNOWN.into(), theme.fg(ColorRole::Dim)),
+        _ => (numbers::format_lag(replica.behind), theme.bold(ColorRole::Lag)),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::view::{BrokerId, Folded, PartitionName};
+    use crate::common::picture::view::{BrokerId, FoldedPartitions, PartitionName};
 
     fn row(replicas: Vec<ReplicaBar>, high_watermark: i64) -> PartitionRow {
         PartitionRow {
             name: PartitionName::new("orders", 0),
-            folded: Folded::default(),
+            folded: FoldedPartitions::default(),
             severity: PartitionSeverity::MissingCopy,
             leader: Some(BrokerId(1)),
             leader_epoch: 3,
@@ -167,7 +160,15 @@ mod tests {
 
     fn replica(broker: i32, role: ReplicaRole, log_end: i64, behind: u64) -> ReplicaBar {
         let in_isr = matches!(role, ReplicaRole::Leader | ReplicaRole::InSync);
-        ReplicaBar { broker: BrokerId(broker), role, log_start: 0, log_end: Some(log_end), behind, to_cut: 0, in_isr }
+        ReplicaBar {
+            broker: BrokerId(broker),
+            role,
+            log_start: 0,
+            log_end: Some(log_end),
+            behind,
+            to_truncate: 0,
+            in_isr,
+        }
     }
 
     #[test]
@@ -182,28 +183,37 @@ mod tests {
     fn a_replica_out_of_sync_and_behind_shows_it() {
         let row =
             row(vec![replica(1, ReplicaRole::Leader, 5_000, 0), replica(2, ReplicaRole::OutOfSync, 4_999, 1)], 4_999);
-        let leader = divide(&row, &row.replicas[0], 1_024, 10);
-        assert_eq!(leader, Cells { committed: 9, above: 1, cut: 0, missing: 0 });
-        assert_eq!(divide(&row, &row.replicas[1], 1_024, 10), Cells { committed: 9, above: 0, cut: 0, missing: 1 });
+        let leader = split_bar(&row, &row.replicas[0], 1_024, 10);
+        assert_eq!(leader, BarSegments { committed: 9, uncommitted: 1, divergent: 0, missing: 0 });
+        assert_eq!(
+            split_bar(&row, &row.replicas[1], 1_024, 10),
+            BarSegments { committed: 9, uncommitted: 0, divergent: 0, missing: 1 }
+        );
     }
 
     #[test]
     fn a_log_shorter_than_the_scale_fills_the_leaders_bar() {
         let row = row(vec![replica(1, ReplicaRole::Leader, 400, 0), replica(2, ReplicaRole::Dead, 100, 300)], 400);
-        assert_eq!((scale(&row), window(&row)), (1_024, 400));
-        assert_eq!(divide(&row, &row.replicas[0], window(&row), 8), Cells { committed: 8, ..Cells::default() });
+        assert_eq!((scale(&row), records_shown(&row)), (1_024, 400));
         assert_eq!(
-            divide(&row, &row.replicas[1], window(&row), 8),
-            Cells { committed: 2, missing: 6, ..Cells::default() }
+            split_bar(&row, &row.replicas[0], records_shown(&row), 8),
+            BarSegments { committed: 8, ..BarSegments::default() }
+        );
+        assert_eq!(
+            split_bar(&row, &row.replicas[1], records_shown(&row), 8),
+            BarSegments { committed: 2, missing: 6, ..BarSegments::default() }
         );
     }
 
     #[test]
     fn an_empty_log_is_an_empty_bar_and_a_short_one_grows_from_the_left() {
         let empty = row(vec![replica(1, ReplicaRole::Leader, 0, 0)], 0);
-        assert_eq!(divide(&empty, &empty.replicas[0], 64, 8), Cells::default());
+        assert_eq!(split_bar(&empty, &empty.replicas[0], 64, 8), BarSegments::default());
         let short = row(vec![replica(1, ReplicaRole::Leader, 16, 0)], 16);
-        assert_eq!(divide(&short, &short.replicas[0], 64, 8), Cells { committed: 2, ..Cells::default() });
+        assert_eq!(
+            split_bar(&short, &short.replicas[0], 64, 8),
+            BarSegments { committed: 2, ..BarSegments::default() }
+        );
     }
 
     /// With any numbers, a bar stays in its cells.
@@ -211,11 +221,14 @@ mod tests {
     fn a_bar_never_overflows() {
         for (end, behind, to_cut, hw) in [(i64::MAX, u64::MAX, 9, 0), (10, 0, u64::MAX, 0), (0, 70, 5, i64::MIN)] {
             let mut bar = replica(2, ReplicaRole::Truncating, end, behind);
-            bar.to_cut = to_cut;
+            bar.to_truncate = to_cut;
             let row = row(vec![replica(1, ReplicaRole::Leader, 100, 0), bar.clone()], hw);
             for cells in 0..20 {
-                let parts = divide(&row, &bar, scale(&row), cells);
-                assert!(parts.committed + parts.above + parts.cut + parts.missing <= cells, "{parts:?} in {cells}");
+                let parts = split_bar(&row, &bar, scale(&row), cells);
+                assert!(
+                    parts.committed + parts.uncommitted + parts.divergent + parts.missing <= cells,
+                    "{parts:?} in {cells}"
+                );
             }
         }
     }

@@ -1,14 +1,14 @@
 //! The program as a user or a script runs it: what is written where, and how it ends.
 
+mod environment;
 mod files;
-mod surroundings;
 mod text;
 
-use kafkarium::cli::exit::Exit;
+use kafkarium::cli::exit::ExitStatus;
 use kafkarium::cluster::hosts::control_socket::ControlServer;
 use kafkarium::cluster::hosts::data_dir::DataDir;
-use kafkarium::cluster::hosts::options::DataPlace;
-use kafkarium::common::language::{Command as Line, Execute, Reply};
+use kafkarium::cluster::hosts::options::DataLocation;
+use kafkarium::common::language::{Command as Line, CommandExecutor, Reply};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::path::Path;
@@ -22,10 +22,10 @@ fn kafkarium(home: &Path) -> Command {
     command
 }
 
-fn run(home: &Path, words: &[&str]) -> (Exit, String, String) {
-    let Output { status, stdout, stderr } = kafkarium(home).args(words).output().expect("it starts");
-    let code = status.code().unwrap_or_else(|| panic!("{words:?} was ended by a signal"));
-    let exit = Exit::from_code(u8::try_from(code).expect("an exit code has 8 bits"));
+fn run(home: &Path, args: &[&str]) -> (ExitStatus, String, String) {
+    let Output { status, stdout, stderr } = kafkarium(home).args(args).output().expect("it starts");
+    let code = status.code().unwrap_or_else(|| panic!("{args:?} was ended by a signal"));
+    let exit = ExitStatus::from_code(u8::try_from(code).expect("an exit code has 8 bits"));
     let text = |bytes| String::from_utf8(bytes).expect("UTF-8");
     (exit, text(stdout), text(stderr))
 }
@@ -37,10 +37,10 @@ fn home() -> tempfile::TempDir {
 /// Has one broker, 2.
 struct OneBroker;
 
-impl Execute for OneBroker {
+impl CommandExecutor for OneBroker {
     fn execute(&self, command: Line) -> Reply {
         match command.to_string().as_str() {
-            "kill 2" => Reply::told("Broker 2 is dead.", json!({"brokers": [2]})),
+            "kill 2" => Reply::with_data("Broker 2 is dead.", json!({"brokers": [2]})),
             "wait lost = 1 --within 1s" => Reply::timed_out("lost is 0"),
             line => Reply::failed(format!("`{line}`: there is only broker 2")),
         }
@@ -51,17 +51,17 @@ impl Execute for OneBroker {
 fn help_names_the_verbs_and_the_exit_codes() {
     let home = home();
     let (exit, out, err) = run(home.path(), &["--help"]);
-    assert_eq!((exit, err.as_str()), (Exit::Done, ""));
+    assert_eq!((exit, err.as_str()), (ExitStatus::Done, ""));
     insta::assert_snapshot!("help", out);
     let (_, out, _) = run(home.path(), &["ctl", "link", "cut", "--help"]);
     insta::assert_snapshot!("help_link_cut", out);
 }
 
 #[test]
-fn version_tells_what_is_embedded() {
+fn version_lists_the_embedded_libraries() {
     let home = home();
     let (exit, out, _) = run(home.path(), &["--version"]);
-    assert_eq!(exit, Exit::Done);
+    assert_eq!(exit, ExitStatus::Done);
     for part in ["kafkarium 0.1.0", "kafka-protocol 0.18.0", "redb 4.6.0", "Apache Kafka 4"] {
         assert!(out.contains(part), "{out}");
     }
@@ -72,27 +72,31 @@ fn completions_and_manual_are_written_to_standard_output() {
     let home = home();
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
         let (exit, out, err) = run(home.path(), &["completions", shell]);
-        assert!(exit == Exit::Done && out.contains("powerloss") && err.is_empty(), "{shell}");
+        assert!(exit == ExitStatus::Done && out.contains("powerloss") && err.is_empty(), "{shell}");
     }
     let (exit, out, _) = run(home.path(), &["man"]);
-    assert!(exit == Exit::Done && out.contains(".SH \"COMMAND LANGUAGE\""));
+    assert!(exit == ExitStatus::Done && out.contains(".SH \"COMMAND LANGUAGE\""));
     let pages = home.path().join("pages");
     let (exit, ..) = run(home.path(), &["man", "--dir", &pages.to_string_lossy()]);
-    assert!(exit == Exit::Done && pages.join("kafkarium.1").is_file() && pages.join("kafkarium-ctl.1").is_file());
+    assert!(exit == ExitStatus::Done && pages.join("kafkarium.1").is_file() && pages.join("kafkarium-ctl.1").is_file());
 }
 
 #[test]
-fn the_page_of_all_commands_is_fresh() {
+fn the_command_reference_is_up_to_date() {
     let home = home();
     let (exit, page, _) = run(home.path(), &["man", "--markdown"]);
-    let kept = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/commands.md")).expect("the page");
-    assert!(exit == Exit::Done && page == kept, "`cargo run -- man --markdown > docs/commands.md` writes it anew");
+    let committed =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/commands.md")).expect("the page");
+    assert!(
+        exit == ExitStatus::Done && page == committed,
+        "`cargo run -- man --markdown > docs/commands.md` writes it anew"
+    );
 }
 
 #[test]
-fn the_manual_is_as_old_as_it_is_said_to_be() {
+fn the_manual_is_dated_by_source_date_epoch() {
     let home = home();
-    let dated = |words: &[&str]| kafkarium(home.path()).args(words).env("SOURCE_DATE_EPOCH", "1604188800").output();
+    let dated = |args: &[&str]| kafkarium(home.path()).args(args).env("SOURCE_DATE_EPOCH", "1604188800").output();
     let page = dated(&["man"]).expect("it starts").stdout;
     assert!(String::from_utf8_lossy(&page).contains(".TH kafkarium 1 2020-11-01 \"kafkarium "));
     assert!(dated(&["man", "--dir", "pages"]).expect("it starts").status.success());
@@ -101,55 +105,61 @@ fn the_manual_is_as_old_as_it_is_said_to_be() {
 }
 
 #[test]
-fn settings_that_no_cluster_could_live_with_are_refused() {
+fn invalid_settings_are_rejected() {
     let home = home();
     let given = ["--set", "broker.session.timeout.ms=50", "--set", "no.such.setting=1"];
-    for (words, reason) in [(&given[..2], "broker.heartbeat.interval.ms"), (&given[2..], "no.such.setting")] {
-        let (exit, _, told) = run(home.path(), &[&["serve", "--port", "0", "--ephemeral"], words].concat());
-        assert_eq!(exit, Exit::Usage, "{told}");
-        assert!(told.contains(reason), "{told}");
+    for (args, reason) in [(&given[..2], "broker.heartbeat.interval.ms"), (&given[2..], "no.such.setting")] {
+        let (exit, _, output) = run(home.path(), &[&["serve", "--port", "0", "--ephemeral"], args].concat());
+        assert_eq!(exit, ExitStatus::Usage, "{output}");
+        assert!(output.contains(reason), "{output}");
     }
 }
 
 #[test]
-fn ctl_ends_with_what_the_command_came_to() {
+fn ctl_exits_with_the_result_of_the_command() {
     let home = home();
     let server = ControlServer::bind(&home.path().join("s"), Arc::new(OneBroker)).expect("bound");
     let socket = server.path().to_string_lossy().into_owned();
-    let ctl = |words: &[&str]| run(home.path(), &[&["ctl", "--socket", &socket], words].concat());
-    let told = |exit, out: &str, err: &str| (exit, out.to_owned(), err.to_owned());
-    assert_eq!(ctl(&["kill", "2"]), told(Exit::Done, "Broker 2 is dead.\n", ""));
-    assert_eq!(ctl(&["kill", "3"]), told(Exit::Failed, "", "kafkarium: `kill 3`: there is only broker 2\n"));
-    assert_eq!(ctl(&["wait", "lost = 1", "--within", "1s"]), told(Exit::TimedOut, "", "kafkarium: lost is 0\n"));
-    assert_eq!(ctl(&["kil", "2"]), told(Exit::Usage, "", "kafkarium: no such command `kil`: did you mean `kill`?\n"));
+    let ctl = |args: &[&str]| run(home.path(), &[&["ctl", "--socket", &socket], args].concat());
+    let output = |exit, out: &str, err: &str| (exit, out.to_owned(), err.to_owned());
+    assert_eq!(ctl(&["kill", "2"]), output(ExitStatus::Done, "Broker 2 is dead.\n", ""));
+    assert_eq!(ctl(&["kill", "3"]), output(ExitStatus::Failed, "", "kafkarium: `kill 3`: there is only broker 2\n"));
+    assert_eq!(
+        ctl(&["wait", "lost = 1", "--within", "1s"]),
+        output(ExitStatus::TimedOut, "", "kafkarium: lost is 0\n")
+    );
+    assert_eq!(
+        ctl(&["kil", "2"]),
+        output(ExitStatus::Usage, "", "kafkarium: no such command `kil`: did you mean `kill`?\n")
+    );
     let nearest = "kafkarium: no such command `topic creat`: did you mean `topic create`?\n";
-    assert_eq!(ctl(&["topic", "creat", "x"]), told(Exit::Usage, "", nearest));
+    assert_eq!(ctl(&["topic", "creat", "x"]), output(ExitStatus::Usage, "", nearest));
     let (exit, out, err) = ctl(&["kill", "2", "--output", "json"]);
-    let answer: Value = serde_json::from_str(&out).expect("JSON");
-    assert_eq!((exit, err.as_str()), (Exit::Done, ""));
-    assert_eq!(answer, json!({"ok": true, "text": "Broker 2 is dead.", "data": {"brokers": [2]}, "exit_code": 0}));
+    let response: Value = serde_json::from_str(&out).expect("JSON");
+    assert_eq!((exit, err.as_str()), (ExitStatus::Done, ""));
+    assert_eq!(response, json!({"ok": true, "text": "Broker 2 is dead.", "data": {"brokers": [2]}, "exit_code": 0}));
     let (exit, out, err) = ctl(&["--output", "json", "kill", "3"]);
-    assert!(exit == Exit::Failed && err.is_empty() && out.contains("\"ok\":false"), "{out} {err}");
+    assert!(exit == ExitStatus::Failed && err.is_empty() && out.contains("\"ok\":false"), "{out} {err}");
 }
 
 #[test]
-fn ctl_finds_the_only_one_that_runs() {
+fn ctl_finds_the_only_running_cluster() {
     let home = home();
     let (exit, _, err) = run(home.path(), &["ctl", "heal"]);
-    assert!(exit == Exit::NobodyThere && err.contains("no kafkarium runs"), "{err}");
+    assert!(exit == ExitStatus::Unreachable && err.contains("no kafkarium runs"), "{err}");
     let default = home.path().join(".local/share/kafkarium");
-    let mut held = DataDir::open(&DataPlace::Folder(default)).expect("free");
+    let mut held = DataDir::open(&DataLocation::Folder(default)).expect("free");
     let server = ControlServer::bind(&held.default_socket(), Arc::new(OneBroker)).expect("bound");
-    held.tell(Some(server.path().to_owned())).expect("told");
-    assert_eq!(run(home.path(), &["ctl", "kill", "2"]).0, Exit::Done);
-    let other = DataDir::open(&DataPlace::Folder(home.path().join("run/kafkarium/1-a"))).expect("free");
+    held.record_holder(Some(server.path().to_owned())).expect("told");
+    assert_eq!(run(home.path(), &["ctl", "kill", "2"]).0, ExitStatus::Done);
+    let other = DataDir::open(&DataLocation::Folder(home.path().join("run/kafkarium/1-a"))).expect("free");
     let (exit, _, err) = run(home.path(), &["ctl", "kill", "2"]);
-    assert!(exit == Exit::Usage && err.contains("several kafkariums run"), "{err}");
+    assert!(exit == ExitStatus::Usage && err.contains("several kafkariums run"), "{err}");
     let folder = held.folder().to_string_lossy().into_owned();
-    assert_eq!(run(home.path(), &["ctl", "--data", &folder, "kill", "2"]).0, Exit::Done);
+    assert_eq!(run(home.path(), &["ctl", "--data", &folder, "kill", "2"]).0, ExitStatus::Done);
     // Only root can change a file's owner, and see other users' processes.
     if std::os::unix::fs::chown(other.folder().join("lock"), Some(4_711), None).is_ok() {
-        assert_eq!(run(home.path(), &["ctl", "kill", "2"]).0, Exit::Done, "another user's is not in question");
+        assert_eq!(run(home.path(), &["ctl", "kill", "2"]).0, ExitStatus::Done, "another user's is not in question");
     }
     drop(other);
 }
@@ -158,17 +168,17 @@ fn ctl_finds_the_only_one_that_runs() {
 fn data_in_use_are_left_alone() {
     let home = home();
     let folder = home.path().join("d");
-    let words = |verb| ["data", verb, "--yes", "--data", "d"];
-    let (exit, _, err) = run(home.path(), &words("reset"));
-    assert!(exit == Exit::NoInput && !folder.exists(), "{err}");
-    let held = DataDir::open(&DataPlace::Folder(folder.clone())).expect("free");
+    let args = |verb| ["data", verb, "--yes", "--data", "d"];
+    let (exit, _, err) = run(home.path(), &args("reset"));
+    assert!(exit == ExitStatus::NoInput && !folder.exists(), "{err}");
+    let held = DataDir::open(&DataLocation::Folder(folder.clone())).expect("free");
     std::fs::write(folder.join("log"), "records").expect("written");
-    let (exit, _, err) = run(home.path(), &words("reset"));
-    assert!(exit == Exit::DataInUse && err.contains("in use by another kafkarium (process"), "{err}");
+    let (exit, _, err) = run(home.path(), &args("reset"));
+    assert!(exit == ExitStatus::DataInUse && err.contains("in use by another kafkarium (process"), "{err}");
     drop(held);
     let (exit, _, err) = run(home.path(), &["data", "reset", "--data", "d"]);
-    assert!(exit == Exit::Usage && folder.join("log").exists(), "{err}");
-    assert_eq!(run(home.path(), &words("reset")).0, Exit::Done);
+    assert!(exit == ExitStatus::Usage && folder.join("log").exists(), "{err}");
+    assert_eq!(run(home.path(), &args("reset")).0, ExitStatus::Done);
     assert!(!folder.join("log").exists());
 }
 
@@ -176,7 +186,7 @@ fn data_in_use_are_left_alone() {
 fn data_are_compacted() {
     let home = home();
     let folder = home.path().join("d");
-    drop(DataDir::open(&DataPlace::Folder(folder.clone())).expect("free"));
+    drop(DataDir::open(&DataLocation::Folder(folder.clone())).expect("free"));
     let path = folder.join("broker-1.redb");
     let database = redb::Database::create(&path).expect("created");
     let table: redb::TableDefinition<'_, u64, &[u8]> = redb::TableDefinition::new("log");
@@ -194,25 +204,25 @@ fn data_are_compacted() {
     let size = || std::fs::metadata(&path).expect("there").len();
     let before = size();
     let (exit, out, err) = run(home.path(), &["data", "compact", "--data", "d"]);
-    assert_eq!(exit, Exit::Done, "{err}");
+    assert_eq!(exit, ExitStatus::Done, "{err}");
     assert!(out.starts_with("1 files:") && size() < before / 2, "{out}: {before} to {}", size());
 }
 
 #[test]
 fn a_closed_pipe_is_no_error() {
     let home = home();
-    for words in [&["completions", "bash"][..], &["sim", "--mutants"], &["sim", "--seed", "1", "--log"]] {
+    for args in [&["completions", "bash"][..], &["sim", "--mutants"], &["sim", "--seed", "1", "--log"]] {
         let (out, err) = (Stdio::piped(), Stdio::piped());
-        let mut child = kafkarium(home.path()).args(words).stdout(out).stderr(err).spawn().expect("starts");
+        let mut child = kafkarium(home.path()).args(args).stdout(out).stderr(err).spawn().expect("starts");
         let mut first = [0_u8; 16];
         child.stdout.take().expect("piped").read_exact(&mut first).expect("some output");
         let ended = child.wait_with_output().expect("ended");
-        assert!(ended.status.success() && ended.stderr.is_empty(), "{words:?}: {ended:?}");
+        assert!(ended.status.success() && ended.stderr.is_empty(), "{args:?}: {ended:?}");
     }
 }
 
 #[test]
-fn lines_that_are_piped_in_end_with_what_came_of_them() {
+fn piped_commands_set_the_exit_code() {
     let home = home();
     for (lines, code) in [("expect alive = 3\n", 0), ("expect alive = 4\nexpect alive = 3\n", 1)] {
         let mut command = kafkarium(home.path());
@@ -225,12 +235,12 @@ fn lines_that_are_piped_in_end_with_what_came_of_them() {
 }
 
 #[test]
-fn what_sim_reports_sim_and_replay_open_again() {
+fn commands_that_sim_prints_reproduce_the_violation() {
     let home = home();
     let world = ["--brokers", "3", "--seconds", "2", "--transfers", "--mutant", "ack-before-isr"];
     let (exit, out, err) =
         run(home.path(), &[&["sim", "--emit-plan", "plan", "--emit-demo", "seed.md"], &world[..]].concat());
-    assert_eq!((exit, err.as_str()), (Exit::Done, ""));
+    assert_eq!((exit, err.as_str()), (ExitStatus::Done, ""));
     let again: Vec<&str> =
         out.lines().filter_map(|line| line.split_once(" kafkarium ")).map(|(_, again)| again).collect();
     assert_eq!(again.len(), 2, "{out}");
@@ -246,6 +256,6 @@ fn what_sim_reports_sim_and_replay_open_again() {
     assert!(out.starts_with("seed 1 hash"), "{out}");
     for wrong in [&["sim", "--brokers", "2"][..], &["replay", "7", "--brokers", "1"]] {
         let (exit, _, err) = run(home.path(), wrong);
-        assert!(exit == Exit::Usage && err.contains("3 to 9 brokers"), "{err}");
+        assert!(exit == ExitStatus::Usage && err.contains("3 to 9 brokers"), "{err}");
     }
 }

@@ -1,6 +1,6 @@
 //! Text of clients stays text: on a terminal, and in CSV for a spreadsheet.
 
-use crate::support::{Server, program};
+use crate::support::{ServerProcess, kafkarium_command};
 use std::io::Read;
 use std::process::{Command, Output};
 
@@ -8,14 +8,14 @@ use std::process::{Command, Output};
 const HOSTILE: &str = "\x1b]0;title\x07\u{9b}\u{202e}";
 const ESCAPED: &str = r"\u001b]0;title\u0007\u009b\u202e";
 
-fn command(server: &Server, words: &[&str]) -> Command {
-    let mut command = program(server.folder());
+fn command(server: &ServerProcess, words: &[&str]) -> Command {
+    let mut command = kafkarium_command(server.folder());
     command.args(words).args(["-b", &server.bootstrap()]).env("TERM", "xterm");
     command
 }
 
 /// Standard output and standard error, as pipes.
-fn piped(server: &Server, words: &[&str]) -> (String, String) {
+fn piped(server: &ServerProcess, words: &[&str]) -> (String, String) {
     let Output { status, stdout, stderr } = command(server, words).output().expect("it starts");
     let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8(bytes).expect("UTF-8"));
     assert!(status.success(), "{words:?}: {stderr}");
@@ -23,7 +23,7 @@ fn piped(server: &Server, words: &[&str]) -> (String, String) {
 }
 
 /// Both streams, as a terminal gets them.
-fn on_terminal(server: &Server, words: &[&str]) -> String {
+fn on_terminal(server: &ServerProcess, words: &[&str]) -> String {
     let (mut pty, inside) = pty_process::blocking::open().expect("a pseudo-terminal");
     let stream = || std::os::fd::AsFd::as_fd(&inside).try_clone_to_owned().expect("a second descriptor");
     let mut child = command(server, words).stdout(stream()).stderr(stream()).spawn().expect("it starts");
@@ -37,7 +37,7 @@ fn on_terminal(server: &Server, words: &[&str]) -> String {
 
 #[test]
 fn control_characters_are_escaped_on_a_terminal_only() {
-    let server = Server::start_on(1, &["--ephemeral"], |_| ());
+    let server = ServerProcess::start_on(1, &["--ephemeral"], |_| ());
     piped(&server, &["topics", "create", "t", "--partitions=1"]);
     piped(&server, &["produce", "t", "--value", HOSTILE]);
     assert_eq!(piped(&server, &["consume", "t", "--group", HOSTILE]).0, format!("{HOSTILE}\n"));
@@ -58,7 +58,7 @@ fn control_characters_are_escaped_on_a_terminal_only() {
 
 #[test]
 fn csv_has_no_formulas_unless_exact_cells_are_requested() {
-    let server = Server::start_on(1, &["--ephemeral"], |_| ());
+    let server = ServerProcess::start_on(1, &["--ephemeral"], |_| ());
     let query = "select '=1+1' \"@a\", '-A1' b, '+49 30 123' c, -1e-7 d";
     let (csv, report) = piped(&server, &["sql", "--output=csv", query]);
     assert_eq!(csv, "'@a,b,c,d\n'=1+1,'-A1,+49 30 123,-1e-7\n");

@@ -1,10 +1,10 @@
 //! The Access screen: what it asks, how the answers look, and what its forms send.
 
-use super::fake::Scene;
-use super::{Console, looks};
+use super::fake::Scenario;
+use super::{FakeConsole, style_grid};
 use crossterm::event::KeyCode;
 use kafkarium::common::language::Reply;
-use kafkarium::common::picture::view::Attached;
+use kafkarium::common::picture::view::AttachedStatus;
 use kafkarium::tui::msg::Msg;
 use serde_json::{Value, json};
 
@@ -26,39 +26,39 @@ fn acls() -> Value {
 }
 
 /// Answers what the screen asks, one list after the other.
-fn answer(console: &mut Console, answers: [Reply; 3]) {
-    for (at, (line, reply)) in ["acl list", "user list", "quota list"].into_iter().zip(answers).enumerate() {
+fn respond(console: &mut FakeConsole, replies: [Reply; 3]) {
+    for (at, (line, reply)) in ["acl list", "user list", "quota list"].into_iter().zip(replies).enumerate() {
         assert_eq!(console.cluster.tapped.get(at).map(String::as_str), Some(line));
-        console.give(Msg::Tapped(line.to_owned(), reply));
+        console.send(Msg::QueryReply(line.to_owned(), reply));
     }
 }
 
-fn access(columns: u16, rows: u16) -> Console {
-    let mut console = Console::dark(Scene::Healthy, columns, rows);
+fn access_console(columns: u16, rows: u16) -> FakeConsole {
+    let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
     console.keys("0");
-    console.give(Msg::Tick(100));
+    console.send(Msg::Tick(100));
     assert!(console.text().contains("The cluster is being asked."), "{}", console.text());
     let users = json!([{ "user": "app", "mechanism": "SCRAM-SHA-512", "iterations": 8192 }]);
     let quotas = json!([
         { "user": "app", "client_id": null, "ip": null, "key": "producer_byte_rate", "value": 1_000_000.0 },
         { "user": "", "client_id": "reports", "ip": null, "key": "request_percentage", "value": 50.0 },
     ]);
-    answer(&mut console, [acls(), users, quotas].map(|data| Reply::told("", data)));
+    respond(&mut console, [acls(), users, quotas].map(|data| Reply::with_data("", data)));
     console
 }
 
 #[test]
 fn three_lists_at_every_size() {
     for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
-        let console = access(columns, rows);
-        let text = format!("{}\n{}", console.text(), looks(&console.buffer()));
+        let console = access_console(columns, rows);
+        let text = format!("{}\n{}", console.text(), style_grid(&console.buffer()));
         insta::assert_snapshot!(format!("access_{columns}x{rows}"), text);
     }
 }
 
 #[test]
-fn a_filter_is_about_all_lists_and_what_is_selected_is_removed_after_a_question() {
-    let mut console = access(120, 36);
+fn a_filter_applies_to_all_lists_and_removal_needs_confirmation() {
+    let mut console = access_console(120, 36);
     console.keys("/guest");
     console.press(KeyCode::Enter);
     let text = console.text();
@@ -74,7 +74,7 @@ fn a_filter_is_about_all_lists_and_what_is_selected_is_removed_after_a_question(
 
 #[test]
 fn forms_send_lines_of_the_command_language() {
-    let mut console = access(120, 36);
+    let mut console = access_console(120, 36);
     // The selected ACL fills the form.
     console.keys("e");
     assert!(console.text().contains("May a user do this?"), "{}", console.text());
@@ -110,7 +110,7 @@ fn forms_send_lines_of_the_command_language() {
 
 #[test]
 fn a_password_is_neither_shown_nor_in_a_line() {
-    let mut console = access(120, 36);
+    let mut console = access_console(120, 36);
     console.press(KeyCode::Tab);
     console.keys("n");
     console.keys("ada");
@@ -125,19 +125,19 @@ fn a_password_is_neither_shown_nor_in_a_line() {
 }
 
 #[test]
-fn what_is_missing_says_how_it_is_given() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
-    console.cluster.attached = Some(Attached { heard_ms_ago: Some(1_200), ..Attached::default() });
+fn a_missing_right_is_shown_with_the_command_that_grants_it() {
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
+    console.cluster.attached = Some(AttachedStatus { last_response_age_ms: Some(1_200), ..AttachedStatus::default() });
     console.refresh();
     console.keys("0");
-    console.give(Msg::Tick(100));
+    console.send(Msg::Tick(100));
     let refused = "reader lacks the right Describe on the cluster (CLUSTER_AUTHORIZATION_FAILED). An administrator gives it:\n  \
                    kafka-acls.sh --bootstrap-server a:1 --add --allow-principal User:reader --operation Describe --cluster";
     let none = Reply::failed("No Authorizer is configured: every client may do everything");
-    answer(&mut console, [Reply::failed(refused), none, Reply::told("", json!([]))]);
+    respond(&mut console, [Reply::failed(refused), none, Reply::with_data("", json!([]))]);
     let text = console.text();
-    for told in ["--allow-principal User:reader", "No Authorizer is configured", "No quota."] {
-        assert!(text.contains(told), "{told} is not in\n{text}");
+    for expected in ["--allow-principal User:reader", "No Authorizer is configured", "No quota."] {
+        assert!(text.contains(expected), "{expected} is not in\n{text}");
     }
     console.keys("n");
     assert!(
@@ -148,11 +148,11 @@ fn what_is_missing_says_how_it_is_given() {
 }
 
 #[test]
-fn nobody_is_asked_who_does_not_answer() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
-    console.cluster.attached = Some(Attached::default());
+fn an_unreachable_cluster_gets_no_requests() {
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
+    console.cluster.attached = Some(AttachedStatus::default());
     console.refresh();
     console.keys("0");
-    console.give(Msg::Tick(100));
+    console.send(Msg::Tick(100));
     assert_eq!(console.cluster.tapped, [""; 0]);
 }

@@ -1,18 +1,18 @@
 //! Nothing changes by accident: an incomplete command at `:` does not run, and `↵` in a menu shows the effect before it acts.
 
-use super::fake::Scene;
-use super::{Console, run};
+use super::fake::Scenario;
+use super::{FakeConsole, run_in_palette};
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
-use kafkarium::cluster::hosts::sim::run::Run;
-use kafkarium::cluster::hosts::sim::stage::Stage;
-use kafkarium::common::language::{catalogue, parse_line};
-use kafkarium::common::picture::view::{ClusterPort, GroupsRequest, TopicsRequest, ViewRequest};
+use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
+use kafkarium::cluster::hosts::sim::run::SimRun;
+use kafkarium::common::language::{command_docs, parse_line};
+use kafkarium::common::picture::view::{ConsoleBackend, GroupsRequest, TopicsRequest, ViewRequest};
 use kafkarium::sorted::LargeSet;
 use kafkarium::tui::commands;
 use kafkarium::tui::model::{Model, Screen};
 use kafkarium::tui::msg::{Cmd, Msg};
 use kafkarium::tui::overlays::Overlay;
-use kafkarium::tui::run::{Answer, ask};
+use kafkarium::tui::run::{BackendResult, execute_on_backend};
 use kafkarium::tui::theme::{Theme, ThemeName};
 use kafkarium::tui::update::update;
 use ratatui::layout::Rect;
@@ -21,19 +21,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A simulated cluster with a load and a group, and a console whose keys really act on it.
-struct World {
-    stage: Stage,
+struct SimConsole {
+    stage: InteractiveSim,
     model: Model,
     /// All changes of the cluster, a file or the console itself.
-    done: Vec<Cmd>,
+    changes: Vec<Cmd>,
 }
 
-impl World {
-    fn new(columns: u16, rows: u16) -> World {
-        let stage = Stage::new(Run::open(7, 3), 7);
-        let palette = Arc::from(commands::palette(stage.commands()));
+impl SimConsole {
+    fn new(columns: u16, rows: u16) -> SimConsole {
+        let stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
+        let palette = Arc::from(commands::palette_commands(stage.commands()));
         let model = Model::new(Theme::new(ThemeName::Dark), palette, Rect::new(0, 0, columns, rows));
-        let mut world = World { stage, model, done: Vec::new() };
+        let mut world = SimConsole { stage, model, changes: Vec::new() };
         for line in [
             "topic create orders --partitions 3 --replicas 3",
             "produce orders --rate 20/s",
@@ -43,31 +43,33 @@ impl World {
             let reply = world.stage.execute(parse_line(line).expect("a command"));
             assert!(reply.is_done(), "{line}: {reply:?}");
         }
-        world.stage.pass(Duration::from_millis(3_000));
-        while world.stage.pass(Duration::ZERO) {}
-        world.look();
+        world.stage.advance(Duration::from_millis(3_000));
+        while world.stage.advance(Duration::ZERO) {}
+        world.refresh();
         world
     }
 
-    fn look(&mut self) {
+    fn refresh(&mut self) {
         for _ in 0..2 {
             let view = self.stage.view(&self.model.view_request());
             update(&mut self.model, Msg::View(view));
         }
     }
 
-    fn give(&mut self, msg: Msg) {
+    fn send(&mut self, msg: Msg) {
         let mut queue = VecDeque::from([msg]);
         while let Some(msg) = queue.pop_front() {
             for cmd in update(&mut self.model, msg) {
                 let acts = match &cmd {
-                    Cmd::Submit(line) => !parse_line(line).is_ok_and(|command| command.only_reads()),
-                    Cmd::Produce(_) | Cmd::Quit | Cmd::SaveDemo { .. } | Cmd::Keep(_) | Cmd::Record(_) => true,
+                    Cmd::Submit(line) => !parse_line(line).is_ok_and(|command| command.is_read_only()),
+                    Cmd::Produce(_) | Cmd::Quit | Cmd::SaveLesson { .. } | Cmd::SaveRecording(_) | Cmd::Record(_) => {
+                        true
+                    }
                     _ => false,
                 };
-                self.done.extend(acts.then(|| cmd.clone()));
-                if let Answer::Said(said) = ask(&mut self.stage, cmd) {
-                    queue.extend(said);
+                self.changes.extend(acts.then(|| cmd.clone()));
+                if let BackendResult::Handled(response) = execute_on_backend(&mut self.stage, cmd) {
+                    queue.extend(response);
                 }
             }
         }
@@ -75,52 +77,52 @@ impl World {
     }
 
     fn press(&mut self, code: KeyCode) {
-        self.give(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
+        self.send(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
     }
 
     /// Everything that a command could change, as text. The cluster's time is paused meanwhile.
-    fn state(&mut self) -> String {
-        let want = ViewRequest {
+    fn cluster_state(&mut self) -> String {
+        let request = ViewRequest {
             row_count: 200,
             groups: Some(GroupsRequest { row_count: 50, ..GroupsRequest::default() }),
             topics: Some(TopicsRequest { row_count: 50, ..TopicsRequest::default() }),
             ..ViewRequest::default()
         };
-        let view = self.stage.view(&want);
+        let view = self.stage.view(&request);
         let brokers: Vec<_> = view.brokers.iter().map(|card| (card.id, &card.state, &card.faults)).collect();
         format!("{} {brokers:?} {:?} {:?} {:?} {:?}", view.at_ms, view.faults, view.rows, view.topics, view.groups)
     }
 }
 
 /// Every prefix of the name of a command, and of each word in it.
-fn beginnings() -> LargeSet<String> {
-    let names = catalogue().into_iter().map(|doc| doc.name);
+fn command_prefixes() -> LargeSet<String> {
+    let names = command_docs().into_iter().map(|doc| doc.name);
     let words = names.flat_map(|name| name.split(' ').map(str::to_owned).chain([name.clone()]).collect::<Vec<_>>());
     words.flat_map(|word| (1..=word.len()).map(|end| word[..end].to_owned()).collect::<Vec<_>>()).collect()
 }
 
 #[test]
-fn what_is_not_a_whole_command_runs_nothing() {
-    let mut world = World::new(80, 24);
-    let before = world.state();
-    let begun: Vec<String> = beginnings().into_iter().filter(|text| parse_line(text).is_err()).collect();
-    assert!(begun.len() > 300, "only {} beginnings", begun.len());
-    for text in begun {
+fn an_incomplete_command_runs_nothing() {
+    let mut world = SimConsole::new(80, 24);
+    let before = world.cluster_state();
+    let prefixes: Vec<String> = command_prefixes().into_iter().filter(|text| parse_line(text).is_err()).collect();
+    assert!(prefixes.len() > 300, "only {} beginnings", prefixes.len());
+    for text in prefixes {
         world.model.overlays.clear();
         world.press(KeyCode::Char(':'));
         // As it is typed: a paste gives the same line in one piece.
-        world.give(Msg::Paste(text.clone()));
+        world.send(Msg::Paste(text.clone()));
         world.press(KeyCode::Enter);
-        assert_eq!(world.done, [], "{text}");
-        assert!(!matches!(world.model.overlays.last(), Some(Overlay::Ask(_))), "{text} is asked for");
+        assert_eq!(world.changes, [], "{text}");
+        assert!(!matches!(world.model.overlays.last(), Some(Overlay::Confirm(_))), "{text} is asked for");
     }
-    assert_eq!(world.state(), before);
+    assert_eq!(world.cluster_state(), before);
 }
 
 #[test]
-fn every_menu_begins_with_what_changes_nothing_or_says_what_it_would_do() {
-    let mut world = World::new(80, 24);
-    let before = world.state();
+fn the_first_item_of_every_menu_is_harmless_or_shows_a_preview() {
+    let mut world = SimConsole::new(80, 24);
+    let before = world.cluster_state();
     let mut menus = LargeSet::new();
     for screen in Screen::ALL {
         for tabs in 0..3 {
@@ -130,41 +132,42 @@ fn every_menu_begins_with_what_changes_nothing_or_says_what_it_would_do() {
                     continue;
                 }
                 world.model.screen = screen;
-                world.look();
+                world.refresh();
                 world.press(opens);
                 if matches!(world.model.overlays.last(), Some(Overlay::Menu(_))) {
                     menus.insert((screen, tabs, format!("{opens:?}")));
                     world.press(KeyCode::Enter);
                 }
-                assert_eq!(world.done, [], "{} {tabs} {opens:?}", screen.name());
+                assert_eq!(world.changes, [], "{} {tabs} {opens:?}", screen.name());
                 world.model.overlays.clear();
                 // The preview is discarded: a second `↵` would run the action.
-                world.model.armed = None;
+                world.model.pending_confirm = None;
             }
             world.press(KeyCode::Tab);
         }
     }
     assert!(menus.len() > 8, "{menus:?}");
-    assert_eq!(world.state(), before);
+    assert_eq!(world.cluster_state(), before);
 }
 
 /// On each screen, a user who only presses `↵` changes nothing.
 #[test]
 fn enter_alone_never_changes_the_cluster() {
     for keys in ["", "7", "77", "5", "6"] {
-        let mut console = Console::dark(Scene::Failover, 80, 24);
+        let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
         console.keys(keys);
         // In a menu of changes, the first `↵` shows the effect and the second one acts.
         let presses = if keys.is_empty() || keys == "5" { 12 } else { 2 };
         (0..presses).for_each(|_| console.press(KeyCode::Enter));
-        let changes = console.cluster.submitted.iter().filter(|line| !parse_line(line).is_ok_and(|it| it.only_reads()));
+        let changes =
+            console.cluster.submitted.iter().filter(|line| !parse_line(line).is_ok_and(|it| it.is_read_only()));
         assert_eq!(changes.count(), 0, "{keys}: {:?}", console.cluster.submitted);
     }
 }
 
 #[test]
-fn a_menu_tells_what_its_line_would_do_before_it_does_it() {
-    let mut console = Console::dark(Scene::Healthy, 80, 24);
+fn a_menu_previews_its_command_before_it_runs_it() {
+    let mut console = FakeConsole::dark(Scenario::Healthy, 80, 24);
     console.keys("lX");
     console.press(KeyCode::Enter);
     assert!(console.cluster.submitted.is_empty());
@@ -186,12 +189,12 @@ fn words_that_people_type_lead_to_what_they_mean() {
         ("topics", Screen::Topics),
         ("controller", Screen::Quorum),
     ] {
-        let mut console = Console::dark(Scene::Failover, 80, 24);
-        run(&mut console, word);
+        let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
+        run_in_palette(&mut console, word);
         assert_eq!((console.model.screen, console.model.overlays.len()), (screen, 0), "{word}");
         assert!(console.cluster.submitted.is_empty());
     }
-    let line = |console: &Console| match console.model.overlays.last() {
+    let line = |console: &FakeConsole| match console.model.overlays.last() {
         Some(Overlay::Palette(palette)) => palette.line().to_owned(),
         other => panic!("{other:?}"),
     };
@@ -208,23 +211,23 @@ fn words_that_people_type_lead_to_what_they_mean() {
         ("lagg", "lagg"),
         ("kill ", "kill "),
     ] {
-        let mut console = Console::dark(Scene::Failover, 80, 24);
-        run(&mut console, typed);
+        let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
+        run_in_palette(&mut console, typed);
         assert_eq!(line(&console), completed, "{typed}");
         assert!(console.cluster.submitted.is_empty(), "{typed}: {:?}", console.cluster.submitted);
     }
 }
 
 #[test]
-fn what_cannot_be_undone_is_asked_for_and_says_what_it_takes() {
+fn an_irreversible_command_needs_confirmation_and_shows_its_effect() {
     for (line, takes) in [
         ("topic delete orders", "610 MB of records"),
         ("topic alter orders --partitions 12", "partitions can't be taken away"),
         ("config alter topic orders --set retention.ms=1000", "It cannot be undone"),
         ("branch", "forgotten"),
     ] {
-        let mut console = Console::dark(Scene::Failover, 120, 36);
-        run(&mut console, line);
+        let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
+        run_in_palette(&mut console, line);
         assert!(console.cluster.submitted.is_empty() && console.text().contains(takes), "{line}: {}", console.text());
         console.keys("D");
         assert_eq!(console.cluster.submitted, [line]);

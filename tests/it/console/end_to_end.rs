@@ -2,12 +2,12 @@
 //!
 //! Every step waits for text on the screen; nothing sleeps.
 
-use super::terminal::Terminal;
+use super::terminal::PtyTerminal;
 use std::path::Path;
 use std::process::Command;
 
 /// The program with its demo workload, on free ports, leaving nothing behind.
-fn up(home: &Path, arguments: &[&str]) -> Command {
+fn up_command(home: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
     command.args(["up", "--port", "0", "--reduced-motion"]);
     command.args(arguments);
@@ -21,7 +21,7 @@ fn up(home: &Path, arguments: &[&str]) -> Command {
 }
 
 /// The broker in whose column a partition has the leader's glyph.
-fn leader_of(terminal: &Terminal, partition: &str) -> Option<usize> {
+fn leader_of(terminal: &PtyTerminal, partition: &str) -> Option<usize> {
     let column_of = |row: &str, text: &str| row.find(text).map(|at| row[..at].chars().count());
     let (_, heads) = terminal.row_with(" broker 1 ")?;
     let columns = (1..=3).map(|id| column_of(&heads, &format!(" broker {id} "))).collect::<Option<Vec<_>>>()?;
@@ -32,9 +32,9 @@ fn leader_of(terminal: &Terminal, partition: &str) -> Option<usize> {
 }
 
 /// The same, as soon as there is one: on a busy machine the cluster may be electing.
-fn shown_leader(terminal: &mut Terminal, partition: &str) -> usize {
+fn wait_for_leader(terminal: &mut PtyTerminal, partition: &str) -> usize {
     let mut leader = None;
-    terminal.until("a leader", |terminal| {
+    terminal.wait_until("a leader", |terminal| {
         leader = leader_of(terminal, partition);
         leader.is_some()
     });
@@ -42,13 +42,13 @@ fn shown_leader(terminal: &mut Terminal, partition: &str) -> usize {
 }
 
 /// The in-sync replicas in a partition's row: `2/3`.
-fn isr_of(terminal: &Terminal, partition: &str) -> Option<String> {
+fn isr_of(terminal: &PtyTerminal, partition: &str) -> Option<String> {
     let (_, row) = terminal.row_with(&format!(" {partition} "))?;
     row.split_whitespace().find(|word| word.len() == 3 && word.contains('/')).map(str::to_owned)
 }
 
-fn lives(terminal: &mut Terminal) {
-    terminal.until("a healthy cluster with its orders", |terminal| {
+fn wait_until_healthy(terminal: &mut PtyTerminal) {
+    terminal.wait_until("a healthy cluster with its orders", |terminal| {
         let text = terminal.text();
         text.contains("HEALTHY") && text.contains("records acknowledged") && leader_of(terminal, "orders-0").is_some()
     });
@@ -57,128 +57,131 @@ fn lives(terminal: &mut Terminal) {
 #[test]
 fn a_leader_dies_by_key_and_another_takes_over() {
     let home = tempfile::tempdir().expect("a folder");
-    let mut terminal = Terminal::start(up(home.path(), &["--ephemeral"]), 160, 45);
-    lives(&mut terminal);
+    let mut terminal = PtyTerminal::start(up_command(home.path(), &["--ephemeral"]), 160, 45);
+    wait_until_healthy(&mut terminal);
     assert!(!terminal.is_cooked(), "the console reads single keys");
-    let victim = shown_leader(&mut terminal, "orders-0");
+    let victim = wait_for_leader(&mut terminal, "orders-0");
 
     // The first press shows the effect.
     terminal.keys(if victim == 1 { "lh" } else { &"ll"[..victim - 1] });
-    terminal.shows(&format!("K to kill {victim}  ▲"));
+    terminal.wait_for_text(&format!("K to kill {victim}  ▲"));
     terminal.keys("K");
-    terminal.shows(" DEAD ");
-    terminal.until("another leader", |terminal| {
+    terminal.wait_for_text(" DEAD ");
+    terminal.wait_until("another leader", |terminal| {
         leader_of(terminal, "orders-0").is_some_and(|leader| leader != victim)
             && isr_of(terminal, "orders-0").as_deref() == Some("2/3")
     });
-    terminal.shows("0 lost   0 duplicated");
+    terminal.wait_for_text("0 lost   0 duplicated");
 
     terminal.keys("R");
-    terminal.until("the broker to be back in sync", |terminal| {
+    terminal.wait_until("the broker to be back in sync", |terminal| {
         let text = terminal.text();
         text.contains("HEALTHY") && !text.contains(" DEAD ") && isr_of(terminal, "orders-0").as_deref() == Some("3/3")
     });
 
     terminal.resize(80, 24);
-    terminal.until("the picture at 80 × 24", |terminal| {
+    terminal.wait_until("the picture at 80 × 24", |terminal| {
         let row = |text| terminal.row_with(text).map(|(number, _)| number);
         row("kfk") == Some(0) && row("? help") == Some(23) && row("orders-0").is_some()
     });
 
     terminal.keys("q");
-    terminal.shows("Quit");
+    terminal.wait_for_text("Quit");
     terminal.keys("\x03");
-    assert_eq!(terminal.ends(), 0);
-    terminal.is_clean();
+    assert_eq!(terminal.wait_exit(), 0);
+    terminal.assert_restored();
 }
 
 /// The console is busy with the first pair when the second one arrives: its event library then forgets a key in some of the turns.
 #[test]
 fn a_key_and_a_new_size_that_arrive_together_both_count() {
     let home = tempfile::tempdir().expect("a folder");
-    let mut terminal = Terminal::start(up(home.path(), &["--ephemeral"]), 160, 45);
-    lives(&mut terminal);
-    for turn in 0..150 {
+    let mut terminal = PtyTerminal::start(up_command(home.path(), &["--ephemeral"]), 160, 45);
+    wait_until_healthy(&mut terminal);
+    for round in 0..150 {
         terminal.resize(80, 24);
         terminal.keys("5");
         terminal.resize(81, 24);
-        let (key, name) = [("4", "4 Groups"), ("6", "6 Quorum")][turn % 2];
+        let (key, name) = [("4", "4 Groups"), ("6", "6 Quorum")][round % 2];
         terminal.keys(key);
-        terminal.shows(name);
+        terminal.wait_for_text(name);
     }
 }
 
 #[test]
-fn a_topic_is_asked_in_sql() {
+fn a_topic_is_queried_with_sql() {
     let home = tempfile::tempdir().expect("a folder");
-    let mut command = up(home.path(), &["--ephemeral"]);
+    let mut command = up_command(home.path(), &["--ephemeral"]);
     command.env("XDG_CONFIG_HOME", home.path());
-    let mut terminal = Terminal::start(command, 160, 45);
-    lives(&mut terminal);
+    let mut terminal = PtyTerminal::start(command, 160, 45);
+    wait_until_healthy(&mut terminal);
     terminal.keys("5/payments");
     terminal.keys("\r");
-    terminal.shows("payments, settings");
+    terminal.wait_for_text("payments, settings");
     terminal.keys("S");
-    terminal.shows("select * from payments where timestamp > ago('5 min') limit 100");
+    terminal.wait_for_text("select * from payments where timestamp > ago('5 min') limit 100");
 
     // Ctrl-U empties the line; words are completed by what stands below.
     terminal.keys("\x15select value->>'b");
-    terminal.shows("Tab by");
+    terminal.wait_for_text("Tab by");
     terminal.keys("\t, count(*) n from pay\t");
     terminal.keys("group by 1 order by 1");
-    terminal.shows("select value->>'by', count(*) n from payments group by 1 order by 1");
+    terminal.wait_for_text("select value->>'by', count(*) n from payments group by 1 order by 1");
     terminal.keys("\r");
-    terminal.shows("● live");
-    let count = |terminal: &Terminal| -> Option<u64> {
+    terminal.wait_for_text("● live");
+    let count = |terminal: &PtyTerminal| -> Option<u64> {
         terminal.row_with(" sepa ")?.1.split_whitespace().find_map(|word| word.parse().ok())
     };
-    terminal.until("a count", |terminal| count(terminal).is_some());
+    terminal.wait_until("a count", |terminal| count(terminal).is_some());
     let first = count(&terminal);
-    terminal.until("a later count", |terminal| count(terminal) > first);
+    terminal.wait_until("a later count", |terminal| count(terminal) > first);
     terminal.keys("v");
-    terminal.shows("█");
+    terminal.wait_for_text("█");
 
     terminal.keys("sby-card\r");
-    terminal.shows("Saved ");
+    terminal.wait_for_text("Saved ");
     terminal.keys("e\x15delete from payments\r");
-    terminal.shows("this query is read-only");
+    terminal.wait_for_text("this query is read-only");
     terminal.keys("o");
-    terminal.shows("Saved queries");
+    terminal.wait_for_text("Saved queries");
     terminal.keys("1");
-    terminal.shows("group by 1 order by 1");
+    terminal.wait_for_text("group by 1 order by 1");
     terminal.keys("q\x03");
-    assert_eq!(terminal.ends(), 0);
+    assert_eq!(terminal.wait_exit(), 0);
 }
 
 #[test]
-fn a_termination_stops_the_brokers_and_gives_the_terminal_back() {
+fn sigterm_stops_the_brokers_and_restores_the_terminal() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("data");
-    let mut terminal = Terminal::start(up(home.path(), &["--data", &data.to_string_lossy()]), 120, 36);
-    lives(&mut terminal);
+    let mut terminal = PtyTerminal::start(up_command(home.path(), &["--data", &data.to_string_lossy()]), 120, 36);
+    wait_until_healthy(&mut terminal);
     terminal.signal(rustix::process::Signal::TERM);
-    assert_eq!(terminal.ends(), 0);
-    terminal.is_clean();
+    assert_eq!(terminal.wait_exit(), 0);
+    terminal.assert_restored();
     // The same data is opened again. It is persistent, so the console quits without a question.
-    let mut terminal = Terminal::start(up(home.path(), &["--empty", "--data", &data.to_string_lossy()]), 80, 24);
-    terminal.until("the orders of before", |terminal| terminal.row_with(" orders-0 ").is_some());
+    let mut terminal =
+        PtyTerminal::start(up_command(home.path(), &["--empty", "--data", &data.to_string_lossy()]), 80, 24);
+    terminal.wait_until("the orders of before", |terminal| terminal.row_with(" orders-0 ").is_some());
     terminal.keys("q");
-    assert_eq!(terminal.ends(), 0);
-    terminal.is_clean();
+    assert_eq!(terminal.wait_exit(), 0);
+    terminal.assert_restored();
 }
 
 /// Its records are persistent, but another program reads them: quitting would stop the cluster.
 #[test]
-fn leaving_asks_once_while_another_program_is_connected() {
+fn quitting_needs_confirmation_while_another_program_is_connected() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("data");
-    let mut terminal = Terminal::start(up(home.path(), &["--data", &data.to_string_lossy()]), 160, 45);
-    lives(&mut terminal);
+    let mut terminal = PtyTerminal::start(up_command(home.path(), &["--data", &data.to_string_lossy()]), 160, 45);
+    wait_until_healthy(&mut terminal);
     // On a busy machine a warning is there first.
-    terminal.until("where clients connect to", |terminal| terminal.row_with("127.0.0.1:").is_some());
+    terminal.wait_until("where clients connect to", |terminal| terminal.row_with("127.0.0.1:").is_some());
     let (_, header) = terminal.row_with("127.0.0.1:").expect("just seen");
-    let port =
-        header.split("127.0.0.1:").nth(1).and_then(|rest| rest.split(|sign: char| !sign.is_ascii_digit()).next());
+    let port = header
+        .split("127.0.0.1:")
+        .nth(1)
+        .and_then(|rest| rest.split(|character: char| !character.is_ascii_digit()).next());
     let server = format!("127.0.0.1:{}", port.expect("a port"));
     let mut reader = std::process::Command::new(env!("CARGO_BIN_EXE_kafkarium"))
         .args(["consume", "orders", "--group", "outside", "--follow", "-b", &server])
@@ -189,69 +192,69 @@ fn leaving_asks_once_while_another_program_is_connected() {
         .expect("a reader");
     // The process of a connection is determined from time to time: until then its number is unknown.
     terminal.keys("8");
-    terminal.shows(" outside ");
+    terminal.wait_for_text(" outside ");
     terminal.keys("/outside\r");
-    terminal.shows(&format!("({})", reader.id()));
+    terminal.wait_for_text(&format!("({})", reader.id()));
     terminal.keys("q");
-    terminal.shows("Another program is connected to the cluster.");
+    terminal.wait_for_text("Another program is connected to the cluster.");
     terminal.keys("\x1b");
-    terminal.until("the question gone", |terminal| !terminal.text().contains("Another program"));
+    terminal.wait_until("the question gone", |terminal| !terminal.text().contains("Another program"));
     terminal.keys("\x03");
-    terminal.shows("Another program is connected to the cluster.");
+    terminal.wait_for_text("Another program is connected to the cluster.");
     terminal.keys("\x03");
-    assert_eq!(terminal.ends(), 0);
-    terminal.is_clean();
+    assert_eq!(terminal.wait_exit(), 0);
+    terminal.assert_restored();
     drop(reader.kill());
     drop(reader.wait());
 }
 
 /// Moves to another moment of the past.
-fn step_in_past(terminal: &mut Terminal, key: &str) {
+fn step_in_past(terminal: &mut PtyTerminal, key: &str) {
     // The moment in the header, and the fact in the timeline's title; there is none before there are topics.
-    let place = |terminal: &Terminal| {
+    let position = |terminal: &PtyTerminal| {
         let clock =
             terminal.row_with("◂ REWOUND").and_then(|(_, row)| row.split_whitespace().last().map(str::to_owned));
         (clock, terminal.row_with("Timeline").map(|(_, row)| row))
     };
-    let before = place(terminal);
+    let before = position(terminal);
     terminal.keys(key);
-    terminal.until("another fact", |terminal| place(terminal) != before);
+    terminal.wait_until("another fact", |terminal| position(terminal) != before);
 }
 
 /// Whether the page of `w` contains these words.
-fn is_explained(terminal: &mut Terminal, words: &str) -> bool {
+fn is_explained(terminal: &mut PtyTerminal, text: &str) -> bool {
     terminal.keys("w");
-    terminal.shows("Esc close");
-    let is_said = terminal.text().contains(words);
+    terminal.wait_for_text("Esc close");
+    let is_shown = terminal.text().contains(text);
     terminal.keys("\x1b");
-    terminal.until("the page gone", |terminal| !terminal.text().contains("Esc close"));
-    is_said
+    terminal.wait_until("the page gone", |terminal| !terminal.text().contains("Esc close"));
+    is_shown
 }
 
 #[test]
 fn the_past_of_a_live_cluster_is_viewed_and_left() {
     let home = tempfile::tempdir().expect("a folder");
-    let mut terminal = Terminal::start(up(home.path(), &["--ephemeral"]), 160, 45);
-    lives(&mut terminal);
+    let mut terminal = PtyTerminal::start(up_command(home.path(), &["--ephemeral"]), 160, 45);
+    wait_until_healthy(&mut terminal);
     // By then there are pictures of the healthy cluster.
-    terminal.until("hundreds of records", |terminal| {
+    terminal.wait_until("hundreds of records", |terminal| {
         let row = terminal.row_with(" records acknowledged").map(|(_, row)| row).unwrap_or_default();
         row.split_whitespace().nth(1).is_some_and(|count| count.len() > 2)
     });
-    let victim = shown_leader(&mut terminal, "orders-0");
+    let victim = wait_for_leader(&mut terminal, "orders-0");
     terminal.keys(if victim == 1 { "lh" } else { &"ll"[..victim - 1] });
-    terminal.shows(&format!("K to kill {victim}  ▲"));
+    terminal.wait_for_text(&format!("K to kill {victim}  ▲"));
     terminal.keys("K");
-    terminal.until("another leader", |terminal| {
+    terminal.wait_until("another leader", |terminal| {
         let leader = leader_of(terminal, "orders-0");
         terminal.text().contains(" DEAD ") && leader.is_some_and(|leader| leader != victim)
     });
 
     // By facts: back to before the kill, and forward to it.
     terminal.keys("{");
-    terminal.shows("◂ REWOUND T−");
-    terminal.shows("the past: changes are off");
-    let walk = |terminal: &mut Terminal, key: &str, is_there: &dyn Fn(&Terminal) -> bool| {
+    terminal.wait_for_text("◂ REWOUND T−");
+    terminal.wait_for_text("the past: changes are off");
+    let walk = |terminal: &mut PtyTerminal, key: &str, is_there: &dyn Fn(&PtyTerminal) -> bool| {
         while !is_there(terminal) {
             step_in_past(terminal, key);
         }
@@ -269,54 +272,54 @@ fn the_past_of_a_live_cluster_is_viewed_and_left() {
 
     // Other screens show the same moment, and allow no changes.
     terminal.keys("6");
-    terminal.until("the quorum of then", |terminal| {
+    terminal.wait_until("the quorum of then", |terminal| {
         let text = terminal.text();
         text.contains("◂ REWOUND") && text.contains(" 6 Quorum ") && !text.contains(" DEAD ")
     });
     terminal.keys("1K");
-    terminal.shows("Nothing can be changed in the past.");
+    terminal.wait_for_text("Nothing can be changed in the past.");
 
     terminal.keys("\x1b[F");
-    terminal.until("the present", |terminal| {
+    terminal.wait_until("the present", |terminal| {
         let text = terminal.text();
         text.contains("● LIVE") && text.contains(" DEAD ") && !text.contains("REWOUND")
     });
-    terminal.shows("0 lost   0 duplicated");
+    terminal.wait_for_text("0 lost   0 duplicated");
     terminal.keys("q");
-    terminal.shows("Quit");
+    terminal.wait_for_text("Quit");
     terminal.keys("\x03");
-    assert_eq!(terminal.ends(), 0);
-    terminal.is_clean();
+    assert_eq!(terminal.wait_exit(), 0);
+    terminal.assert_restored();
 }
 
 #[test]
 fn the_readers_of_the_demo_can_be_paused_slowed_and_killed() {
     let home = tempfile::tempdir().expect("a folder");
-    let mut terminal = Terminal::start(up(home.path(), &["--ephemeral"]), 160, 45);
-    lives(&mut terminal);
+    let mut terminal = PtyTerminal::start(up_command(home.path(), &["--ephemeral"]), 160, 45);
+    wait_until_healthy(&mut terminal);
     terminal.keys("4");
-    terminal.until("both readers in their group", |terminal| {
+    terminal.wait_until("both readers in their group", |terminal| {
         let text = terminal.text();
         text.contains("orders-app-1") && text.contains("orders-app-2") && text.contains("all members read, ")
     });
     terminal.keys(":consume pause orders-app-1\r");
-    terminal.shows("orders-app-1 is paused");
+    terminal.wait_for_text("orders-app-1 is paused");
     terminal.keys(":consume resume orders-app-1\r");
-    terminal.shows("orders-app-1 reads again");
+    terminal.wait_for_text("orders-app-1 reads again");
     terminal.keys(":consume slow orders-app-2 5/s\r");
-    terminal.shows("orders-app-2 is slow");
+    terminal.wait_for_text("orders-app-2 is slow");
     terminal.keys(":consume kill orders-app-2\r");
-    terminal.shows("orders-app-2 is dead");
+    terminal.wait_for_text("orders-app-2 is dead");
     // With or without members in the group, the fate of the records is shown.
-    terminal.until("the other to read alone", |terminal| {
+    terminal.wait_until("the other to read alone", |terminal| {
         let text = terminal.text();
         // After a kill during a rebalance, the reason is the rebalance, not its silence.
         (text.contains("was silent for 3 s") || text.contains("1 member ")) && text.contains("all members read, ")
     });
-    terminal.shows("0 lost   0 duplicated");
+    terminal.wait_for_text("0 lost   0 duplicated");
     terminal.keys("q");
-    terminal.shows("Quit");
+    terminal.wait_for_text("Quit");
     terminal.keys("\x03");
-    assert_eq!(terminal.ends(), 0);
-    terminal.is_clean();
+    assert_eq!(terminal.wait_exit(), 0);
+    terminal.assert_restored();
 }

@@ -17,18 +17,19 @@ mod fake_topics;
 mod fake_xray;
 
 use kafkarium::common::language::{
-    CommandDoc, Completion, CompletionValue, Names, Outcome, ProduceDraft, TailRecord, catalogue, complete,
+    CommandDoc, CommandOutcome, Completion, CompletionSource, CompletionValue, DisplayRecord, ProduceDraft,
+    command_docs, complete,
 };
 use kafkarium::common::picture::view::*;
 use std::sync::Arc;
 
-/// What the cluster looks like.
+/// The state of the scripted cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Scene {
+pub enum Scenario {
     /// All in sync.
     Healthy,
     /// Broker 2 died 1.2 s ago and is not fenced yet.
-    BeforeTheFence,
+    BeforeFencing,
     /// Broker 2 died 2.4 s ago; the leaders have moved.
     Failover,
     /// Broker 2 is back and copies.
@@ -43,30 +44,30 @@ pub enum Scene {
     Empty,
     /// Nine brokers, 10,000 partitions.
     Large,
-    /// As [`Scene::Healthy`], with a share group, a group of Kafka Streams, and one whose member reads from a follower.
-    Kinds,
+    /// As [`Scenario::Healthy`], with a share group, a group of Kafka Streams, and one whose member reads from a follower.
+    GroupKinds,
 }
 
-impl Scene {
+impl Scenario {
     /// All scenes.
-    pub const ALL: [Scene; 9] = [
-        Scene::Healthy,
-        Scene::BeforeTheFence,
-        Scene::Failover,
-        Scene::CatchingUp,
-        Scene::NoBroker,
-        Scene::Starting,
-        Scene::NoController,
-        Scene::Empty,
-        Scene::Large,
+    pub const ALL: [Scenario; 9] = [
+        Scenario::Healthy,
+        Scenario::BeforeFencing,
+        Scenario::Failover,
+        Scenario::CatchingUp,
+        Scenario::NoBroker,
+        Scenario::Starting,
+        Scenario::NoController,
+        Scenario::Empty,
+        Scenario::Large,
     ];
 }
 
 /// Name, epoch, high watermark, rate, replicas as `broker role behind`: `L` leader, `s` in sync, `d` dead, `l` last
 /// complete copy, `o` out of sync, `c` catching up.
-type Line = (&'static str, i32, i64, u64, &'static str);
+type PartitionSpec = (&'static str, i32, i64, u64, &'static str);
 
-const ATTENTION: [Line; 7] = [
+const UNHEALTHY_PARTITIONS: [PartitionSpec; 7] = [
     ("clicks-1", 4, 88_102, 0, "2l0 5o3100"),
     ("payments-2", 3, 40_418, 0, "4L0 1s3 5s415"),
     ("orders-0", 8, 12_866, 212, "3L0 1s2 2d20"),
@@ -76,7 +77,7 @@ const ATTENTION: [Line; 7] = [
     ("orders-5", 4, 12_711, 205, "5L0 2d504 3s1"),
 ];
 
-const HEALTHY: [Line; 21] = [
+const HEALTHY_PARTITIONS: [PartitionSpec; 21] = [
     ("orders-1", 5, 12_690, 208, "3L0 4s1 5s1"),
     ("orders-2", 5, 12_733, 211, "4L0 1s1 5s1"),
     ("orders-4", 3, 12_655, 201, "5L0 1s1 3s1"),
@@ -100,17 +101,17 @@ const HEALTHY: [Line; 21] = [
     ("sessions-1", 2, 3_278, 17, "1L0 4s1 5s1"),
 ];
 
-/// The cluster behind the door.
+/// A console backend that serves a scripted scenario and records the commands that it gets.
 #[derive(Debug)]
 pub struct FakeCluster {
     /// What it looks like.
-    pub scene: Scene,
+    pub scenario: Scenario,
     /// Paused by a command.
     pub paused: bool,
     /// It was recorded for ten seconds, four times a second, and at its facts.
-    pub recalls: bool,
+    pub has_recording: bool,
     /// The cluster is remote.
-    pub attached: Option<Attached>,
+    pub attached: Option<AttachedStatus>,
     /// Every line that was submitted.
     pub submitted: Vec<String>,
     /// Everything produced by hand.
@@ -120,7 +121,7 @@ pub struct FakeCluster {
     /// Passwords that were set.
     pub passwords: Vec<NewPassword>,
     /// The current SQL query.
-    pub asked_sql: Option<String>,
+    pub sql_query: Option<String>,
     /// Link faults besides the dead broker, and details of links and commands.
     pub link_faults: bool,
     /// The number of rows built so far: drawing must not need more than are in view.
@@ -135,41 +136,41 @@ pub const NOW_MS: u64 = 3_600_000;
 const WALL_MS: i64 = 43_471_520;
 
 impl FakeCluster {
-    /// A cluster that looks like `scene`.
-    pub fn new(scene: Scene) -> FakeCluster {
+    /// A cluster that looks like `scenario`.
+    pub fn new(scenario: Scenario) -> FakeCluster {
         FakeCluster {
-            scene,
+            scenario,
             paused: false,
-            recalls: false,
+            has_recording: false,
             attached: None,
             submitted: Vec::new(),
             produced: Vec::new(),
             tapped: Vec::new(),
             passwords: Vec::new(),
-            asked_sql: None,
+            sql_query: None,
             link_faults: false,
             rows_built: 0,
-            commands: catalogue(),
+            commands: command_docs(),
             replies: Vec::new(),
             next_id: 1,
         }
     }
 
-    fn reply(&mut self, line: &str, outcome: Outcome) -> CommandId {
+    fn reply(&mut self, line: &str, outcome: CommandOutcome) -> CommandId {
         let id = CommandId(self.next_id);
         self.next_id += 1;
         self.replies.push(CommandReply { id, line: line.to_string(), outcome });
         id
     }
 
-    fn dead_broker(&self) -> bool {
-        matches!(self.scene, Scene::Failover | Scene::BeforeTheFence)
+    fn has_dead_broker(&self) -> bool {
+        matches!(self.scenario, Scenario::Failover | Scenario::BeforeFencing)
     }
 
     fn brokers(&self) -> Vec<BrokerCard> {
-        let count = match self.scene {
-            Scene::Empty | Scene::NoBroker | Scene::Starting | Scene::NoController => 3,
-            Scene::Large => 9,
+        let count = match self.scenario {
+            Scenario::Empty | Scenario::NoBroker | Scenario::Starting | Scenario::NoController => 3,
+            Scenario::Large => 9,
             _ => 5,
         };
         (1..=count).map(|id| self.broker(id)).collect()
@@ -187,7 +188,7 @@ impl FakeCluster {
             since_ms: 0,
             cause: String::new(),
             fenced_at_ms: None,
-            heard_at_ms: None,
+            last_heartbeat_ms: None,
             quorum: match id {
                 1 => QuorumRole::Controller,
                 2 | 3 => QuorumRole::Voter,
@@ -205,7 +206,7 @@ impl FakeCluster {
             faults: Vec::new(),
             next_wake: (id == 1).then(|| NextWake { at_ms: NOW_MS + 80, why: "heartbeat".into() }),
         };
-        if id == 5 && !matches!(self.scene, Scene::Large | Scene::Healthy) {
+        if id == 5 && !matches!(self.scenario, Scenario::Large | Scenario::Healthy) {
             card.faults = vec![FaultChip { kind: FaultKind::Slow, text: "+200 ms".into() }];
         }
         let kill = |card: &mut BrokerCard, ago: u64, fence: u64| {
@@ -215,15 +216,15 @@ impl FakeCluster {
             card.leaders = 0;
             card.fenced_at_ms = Some(NOW_MS - ago + fence);
         };
-        match (self.scene, id) {
-            (Scene::BeforeTheFence, 2) => kill(&mut card, 1_200, 2_000),
-            (Scene::Failover, 2) => kill(&mut card, 2_400, 2_000),
-            (Scene::NoBroker, 1) => {
+        match (self.scenario, id) {
+            (Scenario::BeforeFencing, 2) => kill(&mut card, 1_200, 2_000),
+            (Scenario::Failover, 2) => kill(&mut card, 2_400, 2_000),
+            (Scenario::NoBroker, 1) => {
                 card.state = BrokerState::Crashed { message: "high watermark 12 beyond log end 11".into() };
             }
-            (Scene::NoBroker, 3) => card.state = BrokerState::Suspended,
-            (Scene::NoBroker, _) | (Scene::NoController, 2 | 3) => kill(&mut card, 9_000, 600),
-            (Scene::Starting, _) => {
+            (Scenario::NoBroker, 3) => card.state = BrokerState::Suspended,
+            (Scenario::NoBroker, _) | (Scenario::NoController, 2 | 3) => kill(&mut card, 9_000, 600),
+            (Scenario::Starting, _) => {
                 card.state = BrokerState::Starting;
                 card.since_ms = NOW_MS - 400;
             }
@@ -232,19 +233,19 @@ impl FakeCluster {
         card
     }
 
-    fn lines(&self) -> Vec<(PartitionSeverity, Line)> {
-        let severity = |name: &str| match (self.scene, name) {
-            (Scene::Healthy, _) => PartitionSeverity::Healthy,
+    fn partition_specs(&self) -> Vec<(PartitionSeverity, PartitionSpec)> {
+        let severity = |name: &str| match (self.scenario, name) {
+            (Scenario::Healthy, _) => PartitionSeverity::Healthy,
             (_, "clicks-1") => PartitionSeverity::NoLeader,
             (_, "payments-2") => PartitionSeverity::Stalled,
             _ => PartitionSeverity::MissingCopy,
         };
-        let mut lines: Vec<_> = ATTENTION.iter().map(|line| (severity(line.0), *line)).collect();
-        lines.extend(HEALTHY.iter().map(|line| (PartitionSeverity::Healthy, *line)));
+        let mut lines: Vec<_> = UNHEALTHY_PARTITIONS.iter().map(|line| (severity(line.0), *line)).collect();
+        lines.extend(HEALTHY_PARTITIONS.iter().map(|line| (PartitionSeverity::Healthy, *line)));
         lines
     }
 
-    fn row(&self, severity: PartitionSeverity, line: Line) -> PartitionRow {
+    fn row(&self, severity: PartitionSeverity, line: PartitionSpec) -> PartitionRow {
         let (name, epoch, high_watermark, rate, replicas) = line;
         let (topic, partition) = name.rsplit_once('-').expect("a partition's name");
         let stalled = severity == PartitionSeverity::Stalled;
@@ -255,12 +256,12 @@ impl FakeCluster {
         let leader = replicas.iter().find(|replica| replica.role == ReplicaRole::Leader).map(|replica| replica.broker);
         PartitionRow {
             name: PartitionName::new(topic, partition.parse().expect("a number")),
-            folded: Folded::default(),
+            folded: FoldedPartitions::default(),
             severity,
             leader,
             leader_epoch: epoch,
             is_under_replicated: replicas.iter().any(|replica| !replica.in_isr),
-            leader_since_ms: if self.scene == Scene::Failover && name == "orders-0" { NOW_MS - 350 } else { 1 },
+            leader_since_ms: if self.scenario == Scenario::Failover && name == "orders-0" { NOW_MS - 350 } else { 1 },
             isr,
             elr: Vec::new(),
             min_isr: 2,
@@ -277,13 +278,13 @@ impl FakeCluster {
         let (broker, rest) = text.split_at(1);
         let (role, behind) = rest.split_at(1);
         let behind: u64 = behind.parse().expect("a number");
-        let healthy = self.scene == Scene::Healthy;
+        let healthy = self.scenario == Scenario::Healthy;
         let role = match role {
             "L" => ReplicaRole::Leader,
             "l" if healthy => ReplicaRole::Leader,
             "s" => ReplicaRole::InSync,
             "d" | "o" if healthy => ReplicaRole::InSync,
-            "d" if self.scene == Scene::CatchingUp => ReplicaRole::CatchingUp,
+            "d" if self.scenario == Scenario::CatchingUp => ReplicaRole::CatchingUp,
             "d" => ReplicaRole::Dead,
             "l" => ReplicaRole::LastComplete,
             _ => ReplicaRole::OutOfSync,
@@ -295,68 +296,69 @@ impl FakeCluster {
             log_start: 0,
             log_end: Some(end - behind as i64),
             behind,
-            to_cut: 0,
+            to_truncate: 0,
             in_isr: matches!(role, ReplicaRole::Leader | ReplicaRole::InSync | ReplicaRole::LastComplete),
         }
     }
 
-    fn rows(&mut self, want: &ViewRequest) -> PartitionRows {
-        if matches!(self.scene, Scene::Empty | Scene::NoBroker | Scene::Starting) {
+    fn rows(&mut self, request: &ViewRequest) -> PartitionRows {
+        if matches!(self.scenario, Scenario::Empty | Scenario::NoBroker | Scenario::Starting) {
             return PartitionRows::default();
         }
-        if self.scene == Scene::Large {
-            return self.large_rows(want);
+        if self.scenario == Scenario::Large {
+            return self.large_rows(request);
         }
-        let (invert, text) = match want.filter.strip_prefix('!') {
+        let (invert, text) = match request.filter.strip_prefix('!') {
             Some(text) => (true, text),
-            None => (false, &want.filter[..]),
+            None => (false, &request.filter[..]),
         };
         let kept: Vec<_> = self
-            .lines()
+            .partition_specs()
             .into_iter()
             .filter(|(_, line)| text.is_empty() || line.0.contains(&text.to_lowercase()) != invert)
             .collect();
-        let selected = want.selected.as_ref().map(PartitionName::to_string);
+        let selected = request.selected.as_ref().map(PartitionName::to_string);
         let rows: Vec<PartitionRow> = kept
             .iter()
-            .skip(want.first_row)
-            .take(want.row_count)
+            .skip(request.first_row)
+            .take(request.row_count)
             .map(|(severity, line)| self.row(*severity, *line))
             .collect();
         self.rows_built += rows.len();
         PartitionRows {
             total: kept.len(),
             attention_total: kept.iter().filter(|(severity, _)| *severity != PartitionSeverity::Healthy).count(),
-            first: want.first_row,
+            first: request.first_row,
             selected_index: selected.and_then(|name| kept.iter().position(|(_, line)| line.0 == name)),
             rows,
         }
     }
 
-    fn large_rows(&mut self, want: &ViewRequest) -> PartitionRows {
+    fn large_rows(&mut self, request: &ViewRequest) -> PartitionRows {
         const TOTAL: usize = 10_000;
-        let rows: Vec<PartitionRow> = (want.first_row..TOTAL.min(want.first_row + want.row_count))
+        let rows: Vec<PartitionRow> = (request.first_row..TOTAL.min(request.first_row + request.row_count))
             .map(|index| {
-                let mut row = self.row(PartitionSeverity::Healthy, HEALTHY[index % HEALTHY.len()]);
+                let mut row =
+                    self.row(PartitionSeverity::Healthy, HEALTHY_PARTITIONS[index % HEALTHY_PARTITIONS.len()]);
                 row.name = PartitionName::new("big", index as i32);
                 row
             })
             .collect();
         self.rows_built += rows.len();
-        let selected_index = want.selected.as_ref().map(|name| name.partition as usize);
-        PartitionRows { total: TOTAL, attention_total: 0, first: want.first_row, rows, selected_index }
+        let selected_index = request.selected.as_ref().map(|name| name.partition as usize);
+        PartitionRows { total: TOTAL, attention_total: 0, first: request.first_row, rows, selected_index }
     }
 
-    fn totals(&self) -> Totals {
-        let counts = match self.scene {
-            Scene::Healthy => (0, 0, 0, 28),
-            Scene::Large => (0, 0, 0, 10_000),
-            Scene::Empty | Scene::NoBroker | Scene::Starting => (0, 0, 0, 0),
-            Scene::BeforeTheFence => (4, 3, 0, 21),
-            Scene::CatchingUp => (0, 1, 5, 22),
+    fn totals(&self) -> PartitionTotals {
+        let counts = match self.scenario {
+            Scenario::Healthy => (0, 0, 0, 28),
+            Scenario::Large => (0, 0, 0, 10_000),
+            Scenario::Empty | Scenario::NoBroker | Scenario::Starting => (0, 0, 0, 0),
+            Scenario::BeforeFencing => (4, 3, 0, 21),
+            Scenario::CatchingUp => (0, 1, 5, 22),
             _ => (1, 1, 5, 21),
         };
-        Totals {
+        PartitionTotals {
             partitions: counts.0 + counts.1 + counts.2 + counts.3,
             no_leader: counts.0,
             stalled: counts.1,
@@ -365,11 +367,11 @@ impl FakeCluster {
             bytes_in_per_s: Some(3_100_000),
             bytes_out_per_s: Some(6_400_000),
             records_in_per_s: 3_412,
-            ..Totals::default()
+            ..PartitionTotals::default()
         }
     }
 
-    fn situation(&self) -> Situation {
+    fn health_summary(&self) -> HealthSummary {
         let worst = |name: (&str, i32), severity, ago: u64, broker| WorstPartition {
             name: PartitionName::new(name.0, name.1),
             severity,
@@ -378,7 +380,7 @@ impl FakeCluster {
         };
         let clicks = worst(("clicks", 1), PartitionSeverity::NoLeader, 2_400, 2);
         let payments = worst(("payments", 2), PartitionSeverity::Stalled, 3_100, 5);
-        let death = |ago: u64, elected, fence_at_ms| Death {
+        let death = |ago: u64, elected, fence_at_ms| OutageSummary {
             broker: BrokerId(2),
             at_ms: NOW_MS - ago,
             state: BrokerState::Killed,
@@ -388,33 +390,39 @@ impl FakeCluster {
             back_at_ms: None,
             is_clean: true,
         };
-        match self.scene {
-            Scene::BeforeTheFence => Situation {
-                last_death: Some(death(1_200, 0, Some(NOW_MS + 800))),
+        match self.scenario {
+            Scenario::BeforeFencing => HealthSummary {
+                last_outage: Some(death(1_200, 0, Some(NOW_MS + 800))),
                 worst: vec![clicks, payments],
-                ..Situation::default()
+                ..HealthSummary::default()
             },
-            Scene::Failover => Situation {
-                last_death: Some(death(2_400, 3, None)),
+            Scenario::Failover => HealthSummary {
+                last_outage: Some(death(2_400, 3, None)),
                 worst: vec![clicks, payments],
-                ..Situation::default()
+                ..HealthSummary::default()
             },
-            Scene::CatchingUp => Situation {
-                catching_up: vec![CatchUp { broker: BrokerId(2), replicas: 5, records: 1_022, cut: 14 }],
+            Scenario::CatchingUp => HealthSummary {
+                catching_up: vec![CatchUp { broker: BrokerId(2), replicas: 5, records: 1_022, truncated: 14 }],
                 worst: vec![payments],
-                ..Situation::default()
+                ..HealthSummary::default()
             },
-            Scene::NoController => Situation {
+            Scenario::NoController => HealthSummary {
                 no_controller_since_ms: Some(NOW_MS - 4_200),
-                contest: Some(Contest { voters: 3, needed: 2, up: 1, reachable: 1, ..Contest::default() }),
-                ..Situation::default()
+                election: Some(ElectionStatus {
+                    voters: 3,
+                    needed: 2,
+                    up: 1,
+                    reachable: 1,
+                    ..ElectionStatus::default()
+                }),
+                ..HealthSummary::default()
             },
-            Scene::Empty => Situation { no_topics: true, ..Situation::default() },
-            _ => Situation::default(),
+            Scenario::Empty => HealthSummary { no_topics: true, ..HealthSummary::default() },
+            _ => HealthSummary::default(),
         }
     }
 
-    fn timeline(&self, want: &ViewRequest) -> Timeline {
+    fn timeline(&self, request: &ViewRequest) -> Timeline {
         let event = |id, ago: u64, ongoing, kind, text: &str, broker: Option<i32>| TimelineEvent {
             id,
             at_ms: NOW_MS - ago,
@@ -427,21 +435,21 @@ impl FakeCluster {
             partition: (kind == EventKind::IsrShrunk).then(|| PartitionName::new("clicks", 1)),
         };
         let mut events = Vec::new();
-        if !matches!(self.scene, Scene::Healthy | Scene::Empty | Scene::Large) {
+        if !matches!(self.scenario, Scenario::Healthy | Scenario::Empty | Scenario::Large) {
             events.push(event(1, 46_000, true, EventKind::DiskSlow, "broker 5 disk +200 ms", Some(5)));
             events.push(event(2, 31_000, false, EventKind::IsrShrunk, "clicks-1 ISR 2,5 → 2", None));
         }
-        if self.dead_broker() {
+        if self.has_dead_broker() {
             events.push(event(3, 2_400, true, EventKind::BrokerDied, "kill −9 broker 2", Some(2)));
         }
-        if self.scene == Scene::Failover {
+        if self.scenario == Scenario::Failover {
             events.push(event(4, 1_200, false, EventKind::Fenced, "fenced 2, 3 leaders", Some(2)));
             events.push(event(5, 600, false, EventKind::LeaderElected, "orders-0 led by 3, epoch 8", Some(3)));
         }
-        let samples = want.strip_samples as u64;
+        let samples = request.strip_samples as u64;
         Timeline {
-            end_ms: want.end_ms.unwrap_or(NOW_MS),
-            window_ms: want.window_ms,
+            end_ms: request.end_ms.unwrap_or(NOW_MS),
+            window_ms: request.window_ms,
             events,
             dropped: 0,
             stalls: (0..samples).map(|n| u32::from(n * 10 > samples * 9) * 4 + u32::from(n * 4 > samples)).collect(),
@@ -449,16 +457,20 @@ impl FakeCluster {
         }
     }
 
-    fn why(&self, about: &WhyAbout) -> Option<Why> {
-        let step =
-            |ago: u64, kind, text: &str| WhyStep { at_ms: NOW_MS - ago, kind, text: text.into(), expected: false };
-        (self.scene == Scene::Failover).then(|| Why {
+    fn explain(&self, about: &ExplainSubject) -> Option<Explanation> {
+        let step = |ago: u64, kind, text: &str| ExplanationStep {
+            at_ms: NOW_MS - ago,
+            kind,
+            text: text.into(),
+            expected: false,
+        };
+        (self.scenario == Scenario::Failover).then(|| Explanation {
             about: about.clone(),
             question: "Why does payments-2's high watermark stand at 40,418?".into(),
             steps: vec![
                 step(46_000, EventKind::DiskSlow, "You slowed broker 5's disk by 200 ms a write."),
                 step(44_200, EventKind::HighWatermarkStalled, "Its fetches now take 410 ms; it is 412 records behind."),
-                WhyStep {
+                ExplanationStep {
                     at_ms: NOW_MS + 26_900,
                     kind: EventKind::IsrShrunk,
                     text:
@@ -474,45 +486,45 @@ impl FakeCluster {
 }
 
 /// The recorded moments: every quarter of a second, and each fact.
-fn moments() -> Vec<u64> {
-    let mut moments: Vec<u64> = (1..=40).map(|quarter| NOW_MS - quarter * 250).chain(FACTS.map(|(_, at)| at)).collect();
-    moments.sort_unstable();
-    moments.dedup();
-    moments
+fn recorded_times() -> Vec<u64> {
+    let mut times: Vec<u64> = (1..=40).map(|quarter| NOW_MS - quarter * 250).chain(EVENTS.map(|(_, at)| at)).collect();
+    times.sort_unstable();
+    times.dedup();
+    times
 }
 
 /// The facts of a failover that are in the recording, and when they happened.
-const FACTS: [(u64, u64); 3] = [(3, NOW_MS - 2_400), (4, NOW_MS - 1_200), (5, NOW_MS - 600)];
+const EVENTS: [(u64, u64); 3] = [(3, NOW_MS - 2_400), (4, NOW_MS - 1_200), (5, NOW_MS - 600)];
 
-fn recorded(at_ms: Option<u64>) -> Recorded {
-    let moments = moments();
+fn recording_range(at_ms: Option<u64>) -> RecordedRange {
+    let times = recorded_times();
     let shown = at_ms.unwrap_or(NOW_MS);
-    let event_before = FACTS.into_iter().rfind(|(_, at)| *at < shown);
-    Recorded {
-        first_ms: moments[0],
-        last_ms: moments[moments.len() - 1],
-        previous_ms: moments.iter().copied().rfind(|at| *at < shown),
-        next_ms: at_ms.and_then(|at_ms| moments.iter().copied().find(|at| *at > at_ms)),
+    let event_before = EVENTS.into_iter().rfind(|(_, at)| *at < shown);
+    RecordedRange {
+        first_ms: times[0],
+        last_ms: times[times.len() - 1],
+        previous_ms: times.iter().copied().rfind(|at| *at < shown),
+        next_ms: at_ms.and_then(|at_ms| times.iter().copied().find(|at| *at > at_ms)),
         event_before,
-        event_after: at_ms.and_then(|at_ms| FACTS.into_iter().find(|(_, at)| *at > at_ms)),
+        event_after: at_ms.and_then(|at_ms| EVENTS.into_iter().find(|(_, at)| *at > at_ms)),
     }
 }
 
 impl FakeCluster {
     /// The view at a recorded moment: before the kill the cluster is healthy.
-    fn past(&self, at_ms: u64, want: &ViewRequest) -> ClusterView {
-        let at_ms = moments().into_iter().rfind(|at| *at <= at_ms).unwrap_or(moments()[0]);
+    fn view_at(&self, at_ms: u64, request: &ViewRequest) -> ClusterView {
+        let at_ms = recorded_times().into_iter().rfind(|at| *at <= at_ms).unwrap_or(recorded_times()[0]);
         let behind_ms = NOW_MS - at_ms;
-        let scene = if behind_ms > 2_400 { Scene::Healthy } else { self.scene };
-        let mut then = FakeCluster { recalls: true, ..FakeCluster::new(scene) };
-        let view = then.view(&ViewRequest { at_ms: None, ..want.clone() });
+        let scene = if behind_ms > 2_400 { Scenario::Healthy } else { self.scenario };
+        let mut then = FakeCluster { has_recording: true, ..FakeCluster::new(scene) };
+        let view = then.view(&ViewRequest { at_ms: None, ..request.clone() });
         ClusterView {
             at_ms,
             wall_ms: WALL_MS - i64::try_from(behind_ms).expect("a few seconds"),
             clock: ClockMode::Rewound { behind_ms },
-            recorded: Some(recorded(Some(at_ms))),
-            timeline: self.timeline(want),
-            xray: view.xray.clone().map(|mut xray| {
+            recorded: Some(recording_range(Some(at_ms))),
+            timeline: self.timeline(request),
+            partition_detail: view.partition_detail.clone().map(|mut xray| {
                 // Only the last second has details.
                 let is_known = behind_ms <= 1_000;
                 xray.replicas.iter_mut().filter(|_| !is_known).for_each(|replica| replica.batches = None);
@@ -525,40 +537,43 @@ impl FakeCluster {
 
 impl FakeCluster {
     /// The groups; their lag is still unknown if `is_asking` is set.
-    fn groups(&self, want: &GroupsRequest) -> GroupsView {
-        let mut groups = fake_groups::view(want, NOW_MS, self.scene);
-        if self.attached.as_ref().is_some_and(|attached| attached.is_asking) {
+    fn groups(&self, request: &GroupsRequest) -> GroupsView {
+        let mut groups = fake_groups::view(request, NOW_MS, self.scenario);
+        if self.attached.as_ref().is_some_and(|attached| attached.is_loading) {
             groups.rows.iter_mut().for_each(|row| (row.lag, row.is_lag_awaited) = (None, true));
         }
         groups
     }
 }
 
-impl ClusterPort for FakeCluster {
-    fn view(&mut self, want: &ViewRequest) -> Arc<ClusterView> {
+impl ConsoleBackend for FakeCluster {
+    fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         let brokers = self.brokers();
         let servers: Vec<String> = brokers.iter().map(|card| format!("localhost:{}", card.port)).collect();
-        let faults = self.dead_broker() as u64;
-        if let Some(at_ms) = want.at_ms.filter(|_| self.recalls) {
-            return Arc::new(self.past(at_ms, want));
+        let faults = self.has_dead_broker() as u64;
+        if let Some(at_ms) = request.at_ms.filter(|_| self.has_recording) {
+            return Arc::new(self.view_at(at_ms, request));
         }
         let view = ClusterView {
             at_ms: NOW_MS,
             wall_ms: WALL_MS,
             lesson: None,
-            recorded: self.recalls.then(|| recorded(None)),
+            recorded: self.has_recording.then(|| recording_range(None)),
             quorum: None,
-            pipelines: want.pipelines.map(|_| Box::new(fake_pipelines::told())),
-            xray: want.xray.as_ref().and_then(|want| fake_xray::view(want, self.scene)),
+            pipelines: request.pipelines.map(|_| Box::new(fake_pipelines::view())),
+            partition_detail: request
+                .partition_detail
+                .as_ref()
+                .and_then(|request| fake_xray::view(request, self.scenario)),
             wire: None,
-            link_faults: want.faults.clone().filter(|_| self.link_faults).map(fake_faults::told),
-            groups: want.groups.as_ref().map(|want| self.groups(want)),
-            topics: want.topics.as_ref().map(|want| fake_topics::view(want, self.scene)),
+            link_faults: request.faults.clone().filter(|_| self.link_faults).map(fake_faults::view),
+            groups: request.groups.as_ref().map(|request| self.groups(request)),
+            topics: request.topics.as_ref().map(|request| fake_topics::view(request, self.scenario)),
             placement: None,
-            place: None,
+            partition: None,
             utc_offset_s: 0,
             clock: if self.paused { ClockMode::Paused { stale_ms: None } } else { ClockMode::default() },
-            host: HostFacts {
+            host: HostInfo {
                 world: None,
                 attached: None,
                 http: None,
@@ -568,24 +583,24 @@ impl ClusterPort for FakeCluster {
                 can: Capabilities {
                     pause: true,
                     slow: true,
-                    recall: self.recalls,
+                    recall: self.has_recording,
                     faults: true,
                     sql: true,
                     ..Capabilities::default()
                 },
                 notice: None,
-                quit_loses: (self.scene == Scene::Large).then(|| "The data of this run is removed.".into()),
+                quit_loses: (self.scenario == Scenario::Large).then(|| "The data of this run is removed.".into()),
             },
             totals: self.totals(),
-            rows: self.rows(want),
-            timeline: self.timeline(want),
-            situation: self.situation(),
-            why: want.why.as_ref().and_then(|about| self.why(about)),
+            rows: self.rows(request),
+            timeline: self.timeline(request),
+            health: self.health_summary(),
+            explanation: request.explain.as_ref().and_then(|about| self.explain(about)),
             verdict: kafkarium::common::picture::view::RulesVerdict::default(),
-            ledger: (self.scene == Scene::Failover).then_some(Ledger {
+            ledger: (self.scenario == Scenario::Failover).then_some(LedgerView {
                 acked: 31_240,
                 readable: 31_238,
-                ..Ledger::default()
+                ..LedgerView::default()
             }),
             faults: (0..faults)
                 .map(|_| ActiveFault {
@@ -595,22 +610,22 @@ impl ClusterPort for FakeCluster {
                     undo: "start 2".into(),
                     links: Vec::new(),
                 })
-                .chain(self.link_faults.then(fake_faults::on_links).into_iter().flatten())
+                .chain(self.link_faults.then(fake_faults::link_faults).into_iter().flatten())
                 .collect(),
             brokers,
         };
         Arc::new(match &self.attached {
-            Some(attached) => fake_attached::seen(view, attached),
+            Some(attached) => fake_attached::as_attached(view, attached),
             None => view,
         })
     }
 
-    fn preview(&self, line: &str) -> Option<Preview> {
+    fn preview(&self, line: &str) -> Option<RequestPreview> {
         self.attached.as_ref().and_then(|_| fake_attached::preview(line))
     }
 
-    fn changed(&mut self) -> Change {
-        Change::Nothing
+    fn changed(&mut self) -> ViewChange {
+        ViewChange::Nothing
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
@@ -618,13 +633,15 @@ impl ClusterPort for FakeCluster {
         match line {
             "pause" => self.paused = true,
             "run" => self.paused = false,
-            "kill 2" => self.scene = Scene::Failover,
+            "kill 2" => self.scenario = Scenario::Failover,
             _ => {}
         }
         let outcome = match line {
-            "topic list" => Outcome::Done { summary: String::new(), output: vec!["orders".into(), "clicks".into()] },
-            "start 4" => Outcome::Failed { reason: "Broker 4 is up already".into(), next: String::new() },
-            _ => Outcome::Done { summary: format!("{line}: done"), output: Vec::new() },
+            "topic list" => {
+                CommandOutcome::Done { summary: String::new(), output: vec!["orders".into(), "clicks".into()] }
+            }
+            "start 4" => CommandOutcome::Failed { reason: "Broker 4 is up already".into(), next: String::new() },
+            _ => CommandOutcome::Done { summary: format!("{line}: done"), output: Vec::new() },
         };
         self.reply(line, outcome)
     }
@@ -633,30 +650,30 @@ impl ClusterPort for FakeCluster {
         std::mem::take(&mut self.replies)
     }
 
-    fn consequence(&self, line: &str) -> Option<Consequence> {
-        let (weight, text) = match line {
-            "kill 2" if self.dead_broker() => (Weight::Refused, "Broker 2 is dead already."),
-            "kill 3" => (Weight::Severe, "Leaves 1 of 3 voters: no controller until one returns."),
-            "kill 2" => (Weight::Notice, "4 partitions get new leaders."),
-            "powerloss 3" => (Weight::Severe, "31 records that are not synced are lost."),
-            "topic delete orders" => (Weight::Severe, "This removes 6 partitions and 610 MB of records."),
+    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+        let (severity, text) = match line {
+            "kill 2" if self.has_dead_broker() => (Severity::Refused, "Broker 2 is dead already."),
+            "kill 3" => (Severity::Severe, "Leaves 1 of 3 voters: no controller until one returns."),
+            "kill 2" => (Severity::Notice, "4 partitions get new leaders."),
+            "powerloss 3" => (Severity::Severe, "31 records that are not synced are lost."),
+            "topic delete orders" => (Severity::Severe, "This removes 6 partitions and 610 MB of records."),
             _ => return None,
         };
-        Some(Consequence { weight, text: text.into() })
+        Some(PredictedEffect { severity, text: text.into() })
     }
 
     fn undo_of(&self, line: &str) -> Option<String> {
-        line.strip_prefix("kill ").map(|who| format!("start {who}"))
+        line.strip_prefix("kill ").map(|broker| format!("start {broker}"))
     }
 
     fn complete(&self, line: &str) -> Completion {
-        struct Lent;
-        impl Names for Lent {
+        struct FakeNames;
+        impl CompletionSource for FakeNames {
             fn brokers(&self) -> Vec<CompletionValue> {
                 let value = |id: i32| CompletionValue {
                     text: id.to_string(),
                     note: if id == 2 { "already dead".into() } else { "up".into() },
-                    refused: id == 2,
+                    is_rejected: id == 2,
                 };
                 (1..=5).map(value).collect()
             }
@@ -678,7 +695,7 @@ impl ClusterPort for FakeCluster {
                 Vec::new()
             }
         }
-        complete(line, &Lent)
+        complete(line, &FakeNames)
     }
 
     fn commands(&self) -> &[CommandDoc] {
@@ -693,15 +710,15 @@ impl ClusterPort for FakeCluster {
 
     fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
         self.produced.push(draft.clone());
-        self.reply("produce", Outcome::Done { summary: "Sent 1 record to orders-3".into(), output: Vec::new() })
+        self.reply("produce", CommandOutcome::Done { summary: "Sent 1 record to orders-3".into(), output: Vec::new() })
     }
 
-    fn open_reader(&mut self, _want: &ReadRequest) -> TailId {
+    fn open_reader(&mut self, _request: &ReadRequest) -> TailId {
         TailId(1)
     }
 
     fn poll_tail(&mut self, _tail: TailId, _limit: usize) -> TailBatch {
-        let record = |n: i64| TailRecord {
+        let record = |n: i64| DisplayRecord {
             partition: (n % 6) as i32,
             offset: 12_800 + n,
             timestamp_ms: WALL_MS - 1_000 * (12 - n),
@@ -710,14 +727,14 @@ impl ClusterPort for FakeCluster {
                 format!("{{\"id\":{},\"total\":{}.40,\"items\":[{{\"sku\":\"a-{n}\"}}]}}", 88_000 + n, 200 + n)
             }),
             headers: vec![("source".into(), "web".into())],
-            ..TailRecord::default()
+            ..DisplayRecord::default()
         };
         TailBatch { records: (0..12).map(record).collect(), ..TailBatch::default() }
     }
 
     fn close_tail(&mut self, _tail: TailId) {}
 
-    fn tap(&mut self, line: &str) {
+    fn send_query(&mut self, line: &str) {
         self.tapped.push(line.to_owned());
     }
 
@@ -726,7 +743,7 @@ impl ClusterPort for FakeCluster {
         Some(CommandId(0))
     }
 
-    fn ask_sql(&mut self, query: Option<&str>) {
-        self.asked_sql = query.map(str::to_owned);
+    fn set_sql_query(&mut self, query: Option<&str>) {
+        self.sql_query = query.map(str::to_owned);
     }
 }

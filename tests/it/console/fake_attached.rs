@@ -1,9 +1,11 @@
 //! The scripted cluster as a remote one.
 
-use kafkarium::common::picture::view::{Attached, BrokerState, Capabilities, ClusterView, HostFacts, Preview, Unseen};
+use kafkarium::common::picture::view::{
+    AttachedStatus, BrokerState, Capabilities, ClusterView, HostInfo, MissingData, RequestPreview,
+};
 
 /// The same picture without data that clients cannot get.
-pub fn seen(mut view: ClusterView, attached: &Attached) -> ClusterView {
+pub fn as_attached(mut view: ClusterView, attached: &AttachedStatus) -> ClusterView {
     for card in &mut view.brokers {
         (card.bytes_in_per_s, card.bytes_out_per_s, card.next_wake) = (None, None, None);
         card.faults.clear();
@@ -20,23 +22,23 @@ pub fn seen(mut view: ClusterView, attached: &Attached) -> ClusterView {
         event.text = event.text.replace("kill −9 broker 2", "broker 2 does not answer: connection refused");
         event.since_ms = Some(event.at_ms.saturating_sub(1_000));
     }
-    if let Some(death) = &mut view.situation.last_death {
+    if let Some(death) = &mut view.health.last_outage {
         death.state = BrokerState::Silent { reason: "connection refused".to_owned() };
     }
-    view.host = HostFacts {
+    view.host = HostInfo {
         name: "prod-eu".to_owned(),
         bootstrap_servers: "kafka-1.prod-eu:9092".to_owned(),
         can: Capabilities { pause: true, refresh: true, ..Capabilities::default() },
         attached: Some(attached.clone()),
-        ..HostFacts::default()
+        ..HostInfo::default()
     };
     view
 }
 
 /// The effect of a line.
-pub fn preview(line: &str) -> Option<Preview> {
+pub fn preview(line: &str) -> Option<RequestPreview> {
     let name = line.strip_prefix("topic delete ")?;
-    Some(Preview {
+    Some(RequestPreview {
         name: name.to_owned(),
         users: vec![
             "billing reads it: 2 members, lag 12".to_owned(),
@@ -49,10 +51,10 @@ pub fn preview(line: &str) -> Option<Preview> {
 }
 
 /// A cluster that hides its sizes.
-pub fn hides_sizes() -> Unseen {
-    Unseen {
-        part: kafkarium::common::picture::view::Part::Sizes,
-        why: "CLUSTER_AUTHORIZATION_FAILED".to_owned(),
+pub fn missing_sizes() -> MissingData {
+    MissingData {
+        kind: kafkarium::common::picture::view::DataKind::Sizes,
+        reason: "CLUSTER_AUTHORIZATION_FAILED".to_owned(),
         remedy: "Describe on the cluster shows them".to_owned(),
     }
 }

@@ -1,15 +1,15 @@
 //! The links of the scripted cluster: one that is cut one way, one that is slow both ways, one that loses messages; and their details.
 
 use super::NOW_MS;
-use kafkarium::common::link::{CLIENTS, LinkFaults};
+use kafkarium::common::link_faults::{CLIENTS, LinkFaults};
 use kafkarium::common::picture::view::{
-    ActiveFault, BrokerId, Copies, FaultKind, FaultsRequest, FaultsView, LinkView, Outlook, Point, PointKind, Traffic,
-    Weight,
+    ActiveFault, BrokerId, CommandImpact, FaultKind, FaultsRequest, FaultsView, ImpactKind, ImpactPoint,
+    LinkReplication, LinkTraffic, LinkView, Severity,
 };
 use std::time::Duration;
 
 /// The faults of links.
-pub fn on_links() -> Vec<ActiveFault> {
+pub fn link_faults() -> Vec<ActiveFault> {
     let fault = |kind, text: &str, ago_ms, undo: &str, links| ActiveFault {
         kind,
         text: text.into(),
@@ -26,12 +26,12 @@ pub fn on_links() -> Vec<ActiveFault> {
 }
 
 /// The details that the screen requests.
-pub fn told(want: FaultsRequest) -> Box<FaultsView> {
-    Box::new(FaultsView { link: want.link.map(link), outlook: want.line.map(outlook) })
+pub fn view(request: FaultsRequest) -> Box<FaultsView> {
+    Box::new(FaultsView { link: request.link.map(link_view), impact: request.line.map(forecast) })
 }
 
 /// The details of a link: the one from 1 to 5 is cut, and so on.
-fn link(ends: (BrokerId, BrokerId)) -> LinkView {
+fn link_view(ends: (BrokerId, BrokerId)) -> LinkView {
     let faults = match (ends.0.0, ends.1.0) {
         (1, 5) => LinkFaults { is_cut: true, ..LinkFaults::default() },
         (3, 4) | (4, 3) => {
@@ -40,16 +40,16 @@ fn link(ends: (BrokerId, BrokerId)) -> LinkView {
         (-1, 3) => LinkFaults { loss_per_million: 50_000, ..LinkFaults::default() },
         _ => LinkFaults::default(),
     };
-    let copies = |partitions, in_sync, behind| Copies { partitions, in_sync, behind };
+    let copies = |partitions, in_sync, behind| LinkReplication { partitions, in_sync, behind };
     LinkView {
         ends,
         faults,
         held: 0,
         since_ms: faults.is_cut.then_some(NOW_MS - 8_400),
         lost: if faults.is_cut { 1_204 } else { 0 },
-        traffic: (ends.0.0 != 2).then_some(Traffic { messages: Some(31), bytes: 48_200, over_ms: 1_000 }),
+        traffic: (ends.0.0 != 2).then_some(LinkTraffic { messages: Some(31), bytes: 48_200, over_ms: 1_000 }),
         copies: if ends.0 == CLIENTS || ends.1 == CLIENTS { copies(0, 0, 0) } else { copies(4, 3, 120) },
-        asks: if ends.0 == CLIENTS || ends.1 == CLIENTS { copies(0, 0, 0) } else { copies(2, 2, 0) },
+        reverse_copies: if ends.0 == CLIENTS || ends.1 == CLIENTS { copies(0, 0, 0) } else { copies(2, 2, 0) },
         from_controller: ends.0.0 == 1,
         to_controller: ends.1.0 == 1,
         leaves_isr_at_ms: faults.is_cut.then_some(NOW_MS + 21_600),
@@ -58,18 +58,20 @@ fn link(ends: (BrokerId, BrokerId)) -> LinkView {
 }
 
 /// The effect of a line; broker 5 has not reported anything.
-fn outlook(line: String) -> Outlook {
-    let point = |kind, count: Option<u64>, text: &str| Point { kind, count, text: text.to_owned() };
+fn forecast(line: String) -> CommandImpact {
+    let point = |kind, count: Option<u64>, text: &str| ImpactPoint { kind, count, text: text.to_owned() };
     let points = match line.as_str() {
-        "kill 5" => vec![point(PointKind::Unknown, None, "not known: no broker has reported yet")],
-        "start 2" => vec![point(PointKind::Said(Weight::Notice), None, "It copies what it missed in 11 partitions.")],
+        "kill 5" => vec![point(ImpactKind::Unknown, None, "not known: no broker has reported yet")],
+        "start 2" => {
+            vec![point(ImpactKind::Other(Severity::Notice), None, "It copies what it missed in 11 partitions.")]
+        }
         _ => vec![
-            point(PointKind::NewLeader, Some(8), "partitions elect a new leader"),
-            point(PointKind::Offline, Some(2), "partitions lose their last in-sync copy: orders-0 and 1 more"),
-            point(PointKind::BelowMin, Some(5), "partitions drop below min ISR: writes refused"),
-            point(PointKind::AtRisk, Some(31), "records are not copied yet: lost if acks=1"),
-            point(PointKind::NoQuorum, None, "quorum keeps 1 of 3 voters: no controller"),
+            point(ImpactKind::NewLeader, Some(8), "partitions elect a new leader"),
+            point(ImpactKind::Offline, Some(2), "partitions lose their last in-sync copy: orders-0 and 1 more"),
+            point(ImpactKind::BelowMin, Some(5), "partitions drop below min ISR: writes refused"),
+            point(ImpactKind::AtRisk, Some(31), "records are not copied yet: lost if acks=1"),
+            point(ImpactKind::NoQuorum, None, "quorum keeps 1 of 3 voters: no controller"),
         ],
     };
-    Outlook { line, points }
+    CommandImpact { line, points }
 }

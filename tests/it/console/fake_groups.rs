@@ -1,18 +1,18 @@
 //! The consumer groups of the scripted cluster.
 
-use super::Scene;
+use super::Scenario;
 use kafkarium::common::picture::view::*;
-use kafkarium::engine::share::snapshot::{ShareRecordState, ShareStretch};
+use kafkarium::engine::share::snapshot::{ShareRecordRange, ShareRecordState};
 use kafkarium::engine::time::Instant;
 use std::sync::Arc;
 
 /// The number of groups in large scenes.
-const MANY: usize = 500;
+const LARGE_GROUP_COUNT: usize = 500;
 
 fn partition(topic: &str, number: i32, committed: i64, end: i64, owner: Option<usize>) -> GroupPartition {
     let lag = u64::try_from(end - committed).unwrap_or(0);
     GroupPartition {
-        stands_ms: 0,
+        stalled_ms: 0,
         name: PartitionName::new(topic, number),
         committed: Some(committed),
         end: Some(end),
@@ -23,28 +23,28 @@ fn partition(topic: &str, number: i32, committed: i64, end: i64, owner: Option<u
     }
 }
 
-fn member(number: u32, owns: &[i32], awaits: &[i32], seen_ms: Option<u64>) -> GroupMember {
+fn member(number: u32, owns: &[i32], awaits: &[i32], last_request_ms: Option<u64>) -> GroupMember {
     let names = |numbers: &[i32]| numbers.iter().map(|number| PartitionName::new("orders", *number)).collect();
     GroupMember {
         tasks: Vec::new(),
         id: Arc::from(format!("billing-{number}-0f3a{number}b7c")),
         client: Arc::from(format!("billing-{number}")),
         instance: None,
-        seen_ms,
+        last_request_ms,
         session_timeout_ms: 6_000,
         host: Arc::from("/10.0.0.17"),
         subscribes: vec![Arc::from("orders")],
         rebalance_timeout_ms: 60_000,
         epoch: None,
         owns: names(owns),
-        gives_back: Vec::new(),
-        awaits: names(awaits),
+        revoking: Vec::new(),
+        pending_assignment: names(awaits),
         measured: Default::default(),
         throttle_ms: 0,
     }
 }
 
-fn billing(now_ms: u64) -> GroupDetail {
+fn classic_group(now_ms: u64) -> GroupDetail {
     let ends = [(12_310, 12_873), (11_982, 12_690), (11_540, 12_733), (10_810, 12_602), (11_402, 12_655)];
     GroupDetail {
         name: Arc::from("billing"),
@@ -52,7 +52,7 @@ fn billing(now_ms: u64) -> GroupDetail {
         since_ms: now_ms - 2_400,
         stable_until_ms: Some(now_ms - 2_400),
         state_ends_ms: Some(now_ms + 7_400),
-        reads_on: false,
+        reads_during_rebalance: false,
         is_consumer_protocol: false,
         is_streams: false,
         other_kind: None,
@@ -84,7 +84,7 @@ fn billing(now_ms: u64) -> GroupDetail {
                 at_ms: now_ms - 252_000,
                 generation: Some(41),
                 cause: "billing-9-0f3a9b7c joined".into(),
-                effect: Some(GroupEffect { took_ms: Some(340), moved: 2, members: 3 }),
+                effect: Some(RebalanceEffect { took_ms: Some(340), moved: 2, members: 3 }),
             },
             GroupRebalance {
                 at_ms: now_ms - 590_000,
@@ -97,7 +97,7 @@ fn billing(now_ms: u64) -> GroupDetail {
 }
 
 /// A partition of a share group, which commits no offset.
-fn without_offsets(number: i32) -> GroupPartition {
+fn share_partition(number: i32) -> GroupPartition {
     GroupPartition {
         committed: None,
         end: None,
@@ -108,9 +108,9 @@ fn without_offsets(number: i32) -> GroupPartition {
 }
 
 /// A share group: a member gets a record for the third time, and another record is archived.
-fn queue(now_ms: u64) -> GroupDetail {
+fn share_group(now_ms: u64) -> GroupDetail {
     use ShareRecordState::{Acknowledged, Acquired, Archived, Available};
-    let stretch = |first, last, state, deliveries, member: Option<&str>| ShareStretch {
+    let range = |first, last, state, deliveries, member: Option<&str>| ShareRecordRange {
         first,
         last,
         state,
@@ -118,21 +118,21 @@ fn queue(now_ms: u64) -> GroupDetail {
         member: member.map(Arc::from),
         until: member.map(|_| Instant::from_millis(now_ms + 21_400)),
     };
-    let shared = |number, stretches: Vec<ShareStretch>, finished: (u64, u64)| {
+    let shared = |number, ranges: Vec<ShareRecordRange>, finished: (u64, u64)| {
         let count = |state| {
-            let of = stretches.iter().filter(|of: &&ShareStretch| of.state == state);
+            let of = ranges.iter().filter(|of: &&ShareRecordRange| of.state == state);
             of.map(|of| u64::try_from(of.last + 1 - of.first).expect("forwards")).sum()
         };
-        SharedPartition {
+        SharePartitionView {
             name: PartitionName::new("pictures", number),
-            start: stretches[0].first,
-            end: stretches.last().expect("some").last + 1,
+            start: ranges[0].first,
+            end: ranges.last().expect("some").last + 1,
             available: count(Available),
             acquired: count(Acquired),
             acknowledged: finished.0,
             archived: finished.1,
             delivery_limit: 5,
-            stretches,
+            ranges,
         }
     };
     let (cleo, dan) = (member(1, &[0, 1], &[], Some(now_ms - 900)), member(2, &[0, 1], &[], Some(now_ms - 2_100)));
@@ -154,29 +154,29 @@ fn queue(now_ms: u64) -> GroupDetail {
         coordinator: BrokerId(3),
         coordinator_before: None,
         members: vec![own(cleo, "cleo"), own(dan, "dan")],
-        partitions: vec![without_offsets(0), without_offsets(1)],
+        partitions: vec![share_partition(0), share_partition(1)],
         shared: vec![
             shared(
                 0,
                 vec![
-                    stretch(412, 412, Acquired, 3, Some("cleo-id")),
-                    stretch(413, 420, Acknowledged, 1, None),
-                    stretch(421, 421, Archived, 5, None),
-                    stretch(422, 423, Available, 2, None),
-                    stretch(424, 427, Acquired, 1, Some("dan-id")),
-                    stretch(428, 440, Available, 0, None),
+                    range(412, 412, Acquired, 3, Some("cleo-id")),
+                    range(413, 420, Acknowledged, 1, None),
+                    range(421, 421, Archived, 5, None),
+                    range(422, 423, Available, 2, None),
+                    range(424, 427, Acquired, 1, Some("dan-id")),
+                    range(428, 440, Available, 0, None),
                 ],
                 (419, 2),
             ),
-            shared(1, vec![stretch(380, 392, Available, 0, None)], (380, 0)),
+            shared(1, vec![range(380, 392, Available, 0, None)], (380, 0)),
         ],
         rebalances: Vec::new(),
-        ..billing(now_ms)
+        ..classic_group(now_ms)
     }
 }
 
 /// A group of Kafka Streams with tasks of every kind.
-fn totals(now_ms: u64) -> GroupDetail {
+fn streams_group(now_ms: u64) -> GroupDetail {
     let own = |number, tasks: &[&str], owns: &[i32]| GroupMember {
         tasks: tasks.iter().map(|task| (*task).to_owned()).collect(),
         client: Arc::from("totals"),
@@ -189,7 +189,7 @@ fn totals(now_ms: u64) -> GroupDetail {
         stable_until_ms: None,
         is_consumer_protocol: true,
         is_streams: true,
-        reads_on: true,
+        reads_during_rebalance: true,
         assignor: Some(Arc::from("streams")),
         generation: 7,
         members: vec![
@@ -198,22 +198,26 @@ fn totals(now_ms: u64) -> GroupDetail {
             own(3, &["0_3", "0_4", "0_1 standby"], &[3, 4]),
         ],
         rebalances: Vec::new(),
-        ..billing(now_ms)
+        ..classic_group(now_ms)
     }
 }
 
 /// A stable group whose first member reads from the follower in its rack.
-fn near(now_ms: u64) -> GroupDetail {
-    let mut group =
-        GroupDetail { state: GroupState::Stable, stable_until_ms: None, is_consumer_protocol: true, ..billing(now_ms) };
+fn rack_aware_group(now_ms: u64) -> GroupDetail {
+    let mut group = GroupDetail {
+        state: GroupState::Stable,
+        stable_until_ms: None,
+        is_consumer_protocol: true,
+        ..classic_group(now_ms)
+    };
     group.partitions.iter_mut().take(2).for_each(|one| one.follower = Some(BrokerId(3)));
     group
 }
 
 /// The groups that a host would return.
-pub fn view(want: &GroupsRequest, now_ms: u64, scene: Scene) -> GroupsView {
+pub fn view(request: &GroupsRequest, now_ms: u64, scene: Scenario) -> GroupsView {
     let mut rows = Vec::new();
-    if !matches!(scene, Scene::Empty | Scene::Starting) {
+    if !matches!(scene, Scenario::Empty | Scenario::Starting) {
         let row = |name: &str, state, members, lag| GroupRow {
             name: Arc::from(name),
             state,
@@ -221,44 +225,50 @@ pub fn view(want: &GroupsRequest, now_ms: u64, scene: Scene) -> GroupsView {
             lag,
             is_lag_awaited: false,
             is_stuck: false,
-            lag_history: (0..want.spark_samples as u64).map(|n| n * n % 7 * lag.unwrap_or(0) / 7).collect(),
+            lag_history: (0..request.spark_samples as u64).map(|n| n * n % 7 * lag.unwrap_or(0) / 7).collect(),
         };
         rows.push(row("billing", GroupState::Preparing, 3, Some(6_214)));
         rows.push(row("email", GroupState::Stable, 2, Some(12)));
         rows.push(row("fraud-check", GroupState::NoCoordinator, 2, Some(188)));
         rows.push(row("reports-of-the-whole-company", GroupState::Empty, 0, Some(1_204_113)));
-        if scene == Scene::Kinds {
+        if scene == Scenario::GroupKinds {
             rows.clear();
             rows.push(row("near", GroupState::Stable, 3, Some(6_214)));
             rows.push(row("queue", GroupState::Stable, 2, Some(33)));
             rows.push(row("totals", GroupState::Stable, 3, Some(6_214)));
         }
-        let more = if scene == Scene::Large { MANY } else { 0 };
+        let more = if scene == Scenario::Large { LARGE_GROUP_COUNT } else { 0 };
         rows.extend((0..more).map(|n| row(&format!("team-{n:03}"), GroupState::Stable, 2, Some(n as u64))));
     }
     let known = rows.len();
-    rows.retain(|row| row.name.contains(&want.filter));
-    if want.by_lag {
+    rows.retain(|row| row.name.contains(&request.filter));
+    if request.by_lag {
         rows.sort_by_key(|row| std::cmp::Reverse(row.lag));
     }
     let total = rows.len();
-    let selected = rows.iter().position(|row| want.selected.as_ref() == Some(&row.name)).unwrap_or(0);
+    let selected = rows.iter().position(|row| request.selected.as_ref() == Some(&row.name)).unwrap_or(0);
     let detail = rows.get(selected).map(|row| {
-        let detail = GroupDetail { name: Arc::clone(&row.name), ..billing(now_ms) };
+        let detail = GroupDetail { name: Arc::clone(&row.name), ..classic_group(now_ms) };
         Box::new(match row.state {
-            _ if &*row.name == "near" => GroupDetail { name: Arc::clone(&row.name), ..near(now_ms) },
-            _ if &*row.name == "queue" => GroupDetail { name: Arc::clone(&row.name), ..queue(now_ms) },
-            _ if &*row.name == "totals" => GroupDetail { name: Arc::clone(&row.name), ..totals(now_ms) },
+            _ if &*row.name == "near" => GroupDetail { name: Arc::clone(&row.name), ..rack_aware_group(now_ms) },
+            _ if &*row.name == "queue" => GroupDetail { name: Arc::clone(&row.name), ..share_group(now_ms) },
+            _ if &*row.name == "totals" => GroupDetail { name: Arc::clone(&row.name), ..streams_group(now_ms) },
             GroupState::Preparing => detail,
             GroupState::Empty => GroupDetail { state: row.state, members: Vec::new(), stable_until_ms: None, ..detail },
-            state => GroupDetail { state, is_consumer_protocol: true, reads_on: true, stable_until_ms: None, ..detail },
+            state => GroupDetail {
+                state,
+                is_consumer_protocol: true,
+                reads_during_rebalance: true,
+                stable_until_ms: None,
+                ..detail
+            },
         })
     });
-    let rows = rows.into_iter().skip(want.first_row).take(want.row_count).collect();
+    let rows = rows.into_iter().skip(request.first_row).take(request.row_count).collect();
     let open = |for_ms, is_ending| OpenTransaction { for_ms, timeout_ms: 60_000, partitions: 3, is_ending };
     let transaction = |id: &str, coordinator, open| TransactionRow { id: Arc::from(id), coordinator, open };
     let transactions = match scene {
-        Scene::Empty | Scene::Starting => Vec::new(),
+        Scenario::Empty | Scenario::Starting => Vec::new(),
         _ => vec![
             transaction("payments-1", BrokerId(3), Some(open(41_200, false))),
             transaction("enricher-0", BrokerId(1), Some(open(130, true))),
@@ -269,7 +279,7 @@ pub fn view(want: &GroupsRequest, now_ms: u64, scene: Scene) -> GroupsView {
     let transactional_ids = transactions.len();
     GroupsView {
         rows,
-        first_row: want.first_row,
+        first_row: request.first_row,
         total,
         known,
         selected_index: selected,

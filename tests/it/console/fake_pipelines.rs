@@ -1,15 +1,22 @@
 //! Applications of the scripted cluster: a shop, a job that enriches its orders and is too slow, and its readers.
 
-use kafkarium::common::picture::view::{Application, Bottleneck, Edge, PipedTopic, Pipelines};
+use kafkarium::common::picture::view::{Application, Bottleneck, PipelineEdge, PipelineTopic, Pipelines};
 use std::sync::Arc;
 
-fn edge(topic: &str, records_per_s: u64, waits: Option<u64>, age_ms: Option<u64>) -> Edge {
+fn edge(topic: &str, records_per_s: u64, waits: Option<u64>, age_ms: Option<u64>) -> PipelineEdge {
     let bytes_per_s = Some(records_per_s * 120);
-    Edge { topic: Arc::from(topic), records_per_s: Some(records_per_s), bytes_per_s, waits, age_ms, ..Edge::default() }
+    PipelineEdge {
+        topic: Arc::from(topic),
+        records_per_s: Some(records_per_s),
+        bytes_per_s,
+        waits,
+        age_ms,
+        ..PipelineEdge::default()
+    }
 }
 
 /// An application with one group of its name, if it reads.
-fn application(name: &str, reads: Vec<Edge>, writes: Vec<Edge>) -> Application {
+fn application(name: &str, reads: Vec<PipelineEdge>, writes: Vec<PipelineEdge>) -> Application {
     let group = (!reads.is_empty()).then(|| Arc::from(name));
     Application {
         name: Arc::from(name),
@@ -23,14 +30,14 @@ fn application(name: &str, reads: Vec<Edge>, writes: Vec<Edge>) -> Application {
     }
 }
 
-/// All of them.
-pub fn told() -> Pipelines {
-    let topic = |(name, partitions, records_per_s): (&str, usize, u64)| PipedTopic {
+/// The applications and topics of the scripted cluster, with its bottleneck.
+pub fn view() -> Pipelines {
+    let topic = |(name, partitions, records_per_s): (&str, usize, u64)| PipelineTopic {
         name: Arc::from(name),
         partitions,
         records_per_s,
         history: (0..16).map(|sample| records_per_s + sample * 5 % 20).collect(),
-        ..PipedTopic::default()
+        ..PipelineTopic::default()
     };
     Pipelines {
         applications: vec![

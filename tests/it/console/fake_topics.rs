@@ -1,12 +1,12 @@
 //! 500 topics behind the console's door, those of a failover, or none.
 
-use super::Scene;
+use super::Scenario;
 use kafkarium::common::picture::view::*;
 use std::sync::Arc;
 
 /// Topics while a broker is dead, the worst first: name, partitions, copies, without leader, stalled, short a copy, records a second and
 /// megabytes.
-const FAILOVER: [(&str, [u32; 5], [u64; 2]); 7] = [
+const FAILOVER_TOPICS: [(&str, [u32; 5], [u64; 2]); 7] = [
     ("clicks", [4, 2, 1, 0, 1], [1_612, 8_100]),
     ("payments", [4, 3, 0, 1, 1], [367, 610]),
     ("orders", [6, 3, 0, 0, 3], [1_236, 1_400]),
@@ -42,23 +42,23 @@ const SETTINGS: [(&str, &str, &str, &str); 10] = [
 
 fn setting((name, value, default, doc): (&'static str, &str, &'static str, &'static str)) -> TopicSetting {
     let set_by = match (name, value == default) {
-        (_, true) => SetBy::Default,
-        ("min.insync.replicas", _) => SetBy::Brokers,
-        _ => SetBy::Topic,
+        (_, true) => SettingSource::Default,
+        ("min.insync.replicas", _) => SettingSource::Brokers,
+        _ => SettingSource::Topic,
     };
     TopicSetting { name, value: Some(value.into()), set_by, default: Some(default), doc }
 }
 
-fn failover(place: usize, want: &TopicsRequest) -> TopicRow {
+fn failover_row(index: usize, request: &TopicsRequest) -> TopicRow {
     let (name, [partitions, replicas, no_leader, stalled, under_replicated], [records_per_s, megabytes]) =
-        FAILOVER[place];
+        FAILOVER_TOPICS[index];
     let severity = match (no_leader, stalled, under_replicated) {
         (1.., ..) => PartitionSeverity::NoLeader,
         (_, 1.., _) => PartitionSeverity::Stalled,
         (.., 1..) => PartitionSeverity::MissingCopy,
         _ => PartitionSeverity::Healthy,
     };
-    let wave = |sample: u64| records_per_s * (7 + (sample * 5 + place as u64) % 4) / 10;
+    let wave = |sample: u64| records_per_s * (7 + (sample * 5 + index as u64) % 4) / 10;
     TopicRow {
         name: Arc::from(name),
         internal: false,
@@ -71,19 +71,19 @@ fn failover(place: usize, want: &TopicsRequest) -> TopicRow {
         under_replicated,
         moving: 0,
         records_per_s,
-        rate_history: (0..want.spark_samples as u64).map(wave).collect(),
+        rate_history: (0..request.spark_samples as u64).map(wave).collect(),
         bytes: Some(megabytes * 1_000_000),
         cleanup: "delete".into(),
-        changed: u32::from(place < 3),
-        tells_settings: true,
+        changed: u32::from(index < 3),
+        has_settings: true,
     }
 }
 
 /// The requested window.
-pub fn view(want: &TopicsRequest, scene: Scene) -> TopicsView {
+pub fn view(request: &TopicsRequest, scene: Scenario) -> TopicsView {
     let total = match scene {
-        Scene::Large => 500,
-        Scene::Failover => FAILOVER.len(),
+        Scenario::Large => 500,
+        Scenario::Failover => FAILOVER_TOPICS.len(),
         _ => 0,
     };
     let one_of_many = |index: usize| TopicRow {
@@ -98,17 +98,18 @@ pub fn view(want: &TopicsRequest, scene: Scene) -> TopicsView {
         under_replicated: 0,
         moving: 0,
         records_per_s: 17 * index as u64,
-        rate_history: (0..want.spark_samples as u64).map(|sample| sample * 7 % 5 * index as u64).collect(),
+        rate_history: (0..request.spark_samples as u64).map(|sample| sample * 7 % 5 * index as u64).collect(),
         bytes: Some(1_000_003 * index as u64),
         cleanup: "delete".into(),
         changed: 0,
-        tells_settings: true,
+        has_settings: true,
     };
-    let row = |index: usize| if scene == Scene::Failover { failover(index, want) } else { one_of_many(index) };
-    let selected = (0..total).find(|index| want.selected.as_deref() == Some(&*row(*index).name)).unwrap_or(0);
+    let row =
+        |index: usize| if scene == Scenario::Failover { failover_row(index, request) } else { one_of_many(index) };
+    let selected = (0..total).find(|index| request.selected.as_deref() == Some(&*row(*index).name)).unwrap_or(0);
     TopicsView {
-        rows: (want.first_row..total.min(want.first_row + want.row_count)).map(row).collect(),
-        first_row: want.first_row,
+        rows: (request.first_row..total.min(request.first_row + request.row_count)).map(row).collect(),
+        first_row: request.first_row,
         total,
         own: TopicSums {
             topics: total as u32,

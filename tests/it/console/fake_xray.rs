@@ -1,22 +1,22 @@
 //! Details of the scripted cluster's partitions: the replica on broker 2 has fourteen records that no other has.
 
-use super::Scene;
+use super::Scenario;
 use kafkarium::common::picture::view::*;
 use kafkarium::engine::log::ProducerSummary;
-use kafkarium::engine::observe::{BatchHead, ProducerInside};
+use kafkarium::engine::observe::{BatchSummary, ProducerDetail};
 use std::sync::Arc;
 
-const BATCHES: [i64; 18] = [
+const BASE_OFFSETS: [i64; 18] = [
     12_741, 12_750, 12_759, 12_766, 12_772, 12_781, 12_788, 12_796, 12_805, 12_812, 12_820, 12_826, 12_834, 12_840,
     12_847, 12_856, 12_862, 12_869,
 ];
 const EPOCHS: [(i32, i64); 3] = [(6, 12_604), (7, 12_772), (8, 12_840)];
-const END: i64 = 12_873;
-const CUT: i64 = 12_840;
+const LOG_END: i64 = 12_873;
+const DIVERGING_OFFSET: i64 = 12_840;
 
-fn batches(end: i64, want: &XrayRequest) -> Arc<[BatchHead]> {
-    let ends = BATCHES.iter().skip(1).copied().chain([END]);
-    let head = |(base, next): (i64, i64)| BatchHead {
+fn batches(end: i64, request: &PartitionDetailRequest) -> Arc<[BatchSummary]> {
+    let ends = BASE_OFFSETS.iter().skip(1).copied().chain([LOG_END]);
+    let head = |(base, next): (i64, i64)| BatchSummary {
         base_offset: base,
         last_offset: next - 1,
         leader_epoch: epoch_at(&EPOCHS, base).expect("an epoch"),
@@ -27,63 +27,66 @@ fn batches(end: i64, want: &XrayRequest) -> Arc<[BatchHead]> {
         is_transactional: false,
         is_control: false,
     };
-    let all = BATCHES.into_iter().zip(ends).map(head);
-    all.filter(|head| head.base_offset < end.min(want.to) && head.last_offset >= want.from).collect()
+    let all = BASE_OFFSETS.into_iter().zip(ends).map(head);
+    all.filter(|head| head.base_offset < end.min(request.to) && head.last_offset >= request.from).collect()
 }
 
-fn replica(broker: i32, role: ReplicaRole, end: i64, epochs: usize, want: &XrayRequest) -> XrayReplica {
-    XrayReplica {
+fn replica(broker: i32, role: ReplicaRole, end: i64, epochs: usize, request: &PartitionDetailRequest) -> ReplicaDetail {
+    ReplicaDetail {
         broker: BrokerId(broker),
         role,
         leader_epoch: Some(EPOCHS[epochs - 1].0),
         log_start: 12_604,
         log_end: Some(end),
         in_isr: matches!(role, ReplicaRole::Leader | ReplicaRole::InSync),
-        behind: (END - end) as u64,
+        behind: (LOG_END - end) as u64,
         diverges_at: None,
         // No one has read this log before its first batch.
-        batches_from: batches(end, want).first().map_or(want.from, |head| head.base_offset),
-        batches: Some(batches(end, want)),
+        batches_from: batches(end, request).first().map_or(request.from, |head| head.base_offset),
+        batches: Some(batches(end, request)),
         epochs: Arc::from(&EPOCHS[..epochs]),
     }
 }
 
 /// The replica on broker 2 at this stage of the scene, and its truncation.
-fn second(want: &XrayRequest, scene: Scene) -> (XrayReplica, Option<Truncation>) {
+fn diverging_replica(request: &PartitionDetailRequest, scene: Scenario) -> (ReplicaDetail, Option<Truncation>) {
     let cut = Truncation {
         broker: BrokerId(2),
         leader: Some(BrokerId(3)),
         from: 12_854,
-        to: CUT,
+        to: DIVERGING_OFFSET,
         epoch: Some(7),
         leader_epoch: 8,
-        stage: TruncationStage::Extra,
+        stage: TruncationStage::Diverged,
         at_ms: None,
         is_over: false,
     };
-    let diverging =
-        XrayReplica { diverges_at: Some(CUT), behind: 33, ..replica(2, ReplicaRole::Dead, 12_854, 2, want) };
+    let diverging = ReplicaDetail {
+        diverges_at: Some(DIVERGING_OFFSET),
+        behind: 33,
+        ..replica(2, ReplicaRole::Dead, 12_854, 2, request)
+    };
     match scene {
-        Scene::Failover | Scene::BeforeTheFence => (diverging, Some(cut)),
-        Scene::CatchingUp => {
-            let truncation = Truncation { stage: TruncationStage::Cuts, at_ms: Some(3_599_900), ..cut };
-            (replica(2, ReplicaRole::CatchingUp, CUT, 2, want), Some(truncation))
+        Scenario::Failover | Scenario::BeforeFencing => (diverging, Some(cut)),
+        Scenario::CatchingUp => {
+            let truncation = Truncation { stage: TruncationStage::Truncated, at_ms: Some(3_599_900), ..cut };
+            (replica(2, ReplicaRole::CatchingUp, DIVERGING_OFFSET, 2, request), Some(truncation))
         }
-        Scene::Large => {
-            let truncation = Truncation { stage: TruncationStage::Asks, ..cut };
-            (XrayReplica { role: ReplicaRole::OutOfSync, ..diverging }, Some(truncation))
+        Scenario::Large => {
+            let truncation = Truncation { stage: TruncationStage::FindingDivergence, ..cut };
+            (ReplicaDetail { role: ReplicaRole::OutOfSync, ..diverging }, Some(truncation))
         }
-        _ => (replica(2, ReplicaRole::InSync, 12_866, 3, want), None),
+        _ => (replica(2, ReplicaRole::InSync, 12_866, 3, request), None),
     }
 }
 
 /// The details that a host would return.
-pub fn view(want: &XrayRequest, scene: Scene) -> Option<Box<XrayView>> {
-    if matches!(scene, Scene::Empty | Scene::Starting) {
+pub fn view(request: &PartitionDetailRequest, scene: Scenario) -> Option<Box<PartitionDetailView>> {
+    if matches!(scene, Scenario::Empty | Scenario::Starting) {
         return None;
     }
-    let producer = |(id, sequence, at, transaction_start): (i64, i32, i64, Option<i64>)| XrayProducer {
-        known: ProducerInside {
+    let producer = |(id, sequence, at, transaction_start): (i64, i32, i64, Option<i64>)| ProducerDetailView {
+        state: ProducerDetail {
             summary: ProducerSummary {
                 producer_id: id,
                 producer_epoch: 0,
@@ -96,13 +99,13 @@ pub fn view(want: &XrayRequest, scene: Scene) -> Option<Box<XrayView>> {
         },
         transactional_id: transaction_start.map(|_| Arc::from("payments")),
     };
-    let (second, truncation) = second(want, scene);
-    let name = |number| PartitionName { topic: Arc::clone(&want.partition.topic), partition: number };
-    let number = want.partition.partition;
-    Some(Box::new(XrayView {
-        near_readers: Vec::new(),
-        is_outside: false,
-        name: want.partition.clone(),
+    let (second, truncation) = diverging_replica(request, scene);
+    let name = |number| PartitionName { topic: Arc::clone(&request.partition.topic), partition: number };
+    let number = request.partition.partition;
+    Some(Box::new(PartitionDetailView {
+        follower_readers: Vec::new(),
+        is_attached: false,
+        name: request.partition.clone(),
         previous: (number > 0).then(|| name(number - 1)),
         next: Some(name(number + 1)),
         leader: Some(BrokerId(3)),
@@ -117,8 +120,8 @@ pub fn view(want: &XrayRequest, scene: Scene) -> Option<Box<XrayView>> {
         reason: String::new(),
         replicas: vec![
             second,
-            replica(3, ReplicaRole::Leader, END, 3, want),
-            replica(1, ReplicaRole::InSync, 12_866, 3, want),
+            replica(3, ReplicaRole::Leader, LOG_END, 3, request),
+            replica(1, ReplicaRole::InSync, 12_866, 3, request),
         ],
         producers: [(9_001, 17, 12_860, Some(12_860)), (4_001, 481, 12_872, None), (4_002, 96, 12_865, None)]
             .map(producer)

@@ -1,33 +1,33 @@
 //! The Faults screen on a scripted cluster: a dead broker, a link cut one way, one that is slow both ways, and none.
 
-use super::fake::Scene;
-use super::{Console, looks, theme};
+use super::fake::Scenario;
+use super::{FakeConsole, style_grid, theme};
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::cluster::hosts::sim::run::Run;
-use kafkarium::cluster::hosts::sim::stage::Stage;
+use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
+use kafkarium::cluster::hosts::sim::run::SimRun;
 use kafkarium::common::language::parse_line;
-use kafkarium::common::picture::view::ClusterPort;
+use kafkarium::common::picture::view::ConsoleBackend;
 use kafkarium::tui::draw::draw;
 use kafkarium::tui::model::Model;
 use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::theme::{Depth, Role, Theme, ThemeName};
+use kafkarium::tui::theme::{ColorDepth, ColorRole, Theme, ThemeName};
 use kafkarium::tui::update::update;
 use kafkarium::tui::{commands, screenshot};
 use std::sync::Arc;
 use std::time::Duration;
 
-pub fn faults(theme: Theme, columns: u16, rows: u16, keys: &str) -> Console {
-    let mut console = Console::new(Scene::Failover, theme, columns, rows);
+pub fn faults_console(theme: Theme, columns: u16, rows: u16, keys: &str) -> FakeConsole {
+    let mut console = FakeConsole::new(Scenario::Failover, theme, columns, rows);
     console.cluster.link_faults = true;
     console.keys("7");
     console.keys(keys);
     console
 }
 
-macro_rules! picture {
+macro_rules! assert_screen {
     ($name:literal, $console:expr) => {
         let buffer = $console.buffer();
-        insta::assert_snapshot!($name, format!("{}\n{}", screenshot::text(&buffer), looks(&buffer)));
+        insta::assert_snapshot!($name, format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
     };
 }
 
@@ -37,30 +37,30 @@ fn dark() -> Theme {
 
 #[test]
 fn faults_at_every_breakpoint_and_theme() {
-    picture!("faults_80x24", faults(dark(), 80, 24, "lll"));
-    picture!("faults_120x36", faults(dark(), 120, 36, "lll"));
-    picture!("faults_160x45", faults(dark(), 160, 45, "lll"));
-    picture!("faults_200x60", faults(dark(), 200, 60, "jjl"));
-    picture!("faults_light", faults(theme(ThemeName::Light), 120, 36, "G"));
-    picture!("faults_high_contrast", faults(theme(ThemeName::HighContrast), 120, 36, "lll"));
-    picture!("faults_16_colours", faults(dark().with_depth(Depth::Sixteen), 120, 36, "lll"));
+    assert_screen!("faults_80x24", faults_console(dark(), 80, 24, "lll"));
+    assert_screen!("faults_120x36", faults_console(dark(), 120, 36, "lll"));
+    assert_screen!("faults_160x45", faults_console(dark(), 160, 45, "lll"));
+    assert_screen!("faults_200x60", faults_console(dark(), 200, 60, "jjl"));
+    assert_screen!("faults_light", faults_console(theme(ThemeName::Light), 120, 36, "G"));
+    assert_screen!("faults_high_contrast", faults_console(theme(ThemeName::HighContrast), 120, 36, "lll"));
+    assert_screen!("faults_16_colours", faults_console(dark().with_depth(ColorDepth::Ansi16), 120, 36, "lll"));
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
-    picture!("faults_no_colour_ascii", faults(ascii, 80, 24, "lll"));
+    assert_screen!("faults_no_colour_ascii", faults_console(ascii, 80, 24, "lll"));
 }
 
 #[test]
 fn no_size_is_too_odd_for_faults() {
     for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
         for keys in ["", "jjj", "GG", "llllll"] {
-            let text = faults(dark(), columns, rows, keys).text();
+            let text = faults_console(dark(), columns, rows, keys).text();
             assert!(text.contains("FROM"), "{columns}x{rows}\n{text}");
         }
     }
 }
 
 #[test]
-fn a_cut_in_one_direction_is_told_in_that_direction_only() {
-    let text = faults(dark(), 160, 45, "").text();
+fn a_one_way_cut_is_shown_in_that_direction_only() {
+    let text = faults_console(dark(), 160, 45, "").text();
     let row = |name: &str| {
         let row = text.lines().find(|line| line.contains(&format!("│ {name} "))).expect("every sender has a row");
         row.split("││").next().unwrap_or_default().to_owned()
@@ -71,100 +71,100 @@ fn a_cut_in_one_direction_is_told_in_that_direction_only() {
 
 #[test]
 fn keys_of_links_run_lines_of_the_language() {
-    let asks = |keys: &str| {
-        let mut console = faults(dark(), 120, 36, keys);
+    let submitted_after = |keys: &str| {
+        let mut console = faults_console(dark(), 120, 36, keys);
         console.keys("c");
         console.cluster.submitted
     };
-    assert!(asks("").contains(&"link cut 1 to 2".to_owned()));
-    assert!(asks("Gk").contains(&"link cut 5 to 2".to_owned()));
-    assert!(asks("G").contains(&"link cut clients to 2".to_owned()));
-    assert!(!asks("h").iter().any(|line| line.starts_with("link cut")), "nobody has a link to itself");
-    let mut console = faults(dark(), 120, 36, "");
+    assert!(submitted_after("").contains(&"link cut 1 to 2".to_owned()));
+    assert!(submitted_after("Gk").contains(&"link cut 5 to 2".to_owned()));
+    assert!(submitted_after("G").contains(&"link cut clients to 2".to_owned()));
+    assert!(!submitted_after("h").iter().any(|line| line.starts_with("link cut")), "nobody has a link to itself");
+    let mut console = faults_console(dark(), 120, 36, "");
     console.keys("X");
     assert!(console.cluster.submitted.contains(&"link cut 1 2".to_owned()), "{:?}", console.cluster.submitted);
     console.keys("x");
     assert!(console.text().contains("kept until released"), "{}", console.text());
     console.press(KeyCode::Esc);
-    assert!(!console.asked.contains(&Cmd::Quit));
+    assert!(!console.terminal_cmds.contains(&Cmd::Quit));
 }
 
 /// A simulated cluster with a load and faults, and its Faults screen.
-fn simulated(brokers: i32, columns: u16, rows: u16, keys: &str) -> String {
-    let mut stage = Stage::new(Run::open(11, brokers), 11);
+fn simulated_screen(brokers: i32, columns: u16, rows: u16, keys: &str) -> String {
+    let mut stage = InteractiveSim::new(SimRun::interactive(11, brokers), 11);
     let copies = brokers.min(3);
-    let mut say = |line: &str| {
+    let mut execute = |line: &str| {
         let reply = stage.execute(parse_line(line).expect("a command"));
         assert!(reply.is_done(), "{line}: {reply:?}");
         for _ in 0..20 {
-            stage.pass(Duration::from_millis(50));
-            while stage.pass(Duration::ZERO) {}
+            stage.advance(Duration::from_millis(50));
+            while stage.advance(Duration::ZERO) {}
         }
     };
-    say(&format!("topic create orders --partitions 6 --replicas {copies}"));
-    say("produce orders --rate 50/s");
-    say("disk slow 1 200ms");
-    say("link lose clients to 1 5%");
+    execute(&format!("topic create orders --partitions 6 --replicas {copies}"));
+    execute("produce orders --rate 50/s");
+    execute("disk slow 1 200ms");
+    execute("link lose clients to 1 5%");
     if brokers > 1 {
-        say("link cut 1 to 2");
-        say("link delay 2 3 120ms --jitter 40ms");
+        execute("link cut 1 to 2");
+        execute("link delay 2 3 120ms --jitter 40ms");
     }
-    let palette = Arc::from(commands::palette(stage.commands()));
+    let palette = Arc::from(commands::palette_commands(stage.commands()));
     let mut model = Model::new(dark(), palette, ratatui::layout::Rect::new(0, 0, columns, rows));
-    let mut look = |model: &mut Model| {
+    let mut refresh = |model: &mut Model| {
         for _ in 0..3 {
             let view = stage.view(&model.view_request());
             update(model, Msg::View(view));
         }
     };
-    look(&mut model);
+    refresh(&mut model);
     for key in std::iter::once('7').chain(keys.chars()) {
         update(&mut model, Msg::Key(KeyEvent::new(KeyCode::Char(key), KeyModifiers::NONE)));
-        look(&mut model);
+        refresh(&mut model);
     }
     let mut buffer = ratatui::buffer::Buffer::empty(model.area);
     draw(&model, &model.view, &model.theme, model.area, &mut buffer);
-    let steps = kafkarium::tui::numbers::count(model.view.host.world.map_or(0, |world| world.steps));
-    screenshot::text(&buffer)
+    let steps = kafkarium::tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
+    screenshot::to_text(&buffer)
         .replace(&format!("step {steps} "), &format!("step {} ", "n".repeat(steps.chars().count())))
 }
 
 #[test]
 fn one_three_and_nine_brokers_with_faults() {
     for (columns, rows) in [(160, 45), (120, 36), (80, 24)] {
-        let pictures = [1, 3, 9].map(|brokers| simulated(brokers, columns, rows, ""));
-        insta::assert_snapshot!(format!("faults_simulated_{columns}x{rows}"), pictures.join("\n"));
+        let screens = [1, 3, 9].map(|brokers| simulated_screen(brokers, columns, rows, ""));
+        insta::assert_snapshot!(format!("faults_simulated_{columns}x{rows}"), screens.join("\n"));
     }
 }
 
 #[test]
-fn what_is_not_known_does_not_look_harmless() {
-    let mut console = faults(dark(), 120, 36, "jjjj");
-    for is_told in [true, false] {
-        if !is_told {
+fn an_unknown_effect_is_shown_as_a_warning() {
+    let mut console = faults_console(dark(), 120, 36, "jjjj");
+    for is_known in [true, false] {
+        if !is_known {
             Arc::make_mut(&mut console.model.view).link_faults = None;
         }
         let buffer = console.buffer();
-        let text = screenshot::text(&buffer);
+        let text = screenshot::to_text(&buffer);
         let y = text.lines().position(|line| line.contains("not known")).expect("it says so");
         let line: Vec<char> = text.lines().nth(y).expect("a line").chars().collect();
         let x = line.windows(9).position(|window| window.iter().collect::<String>() == "not known").expect("there");
         let style = buffer[(u16::try_from(x).expect("a column"), u16::try_from(y).expect("a row"))].style();
-        assert_eq!(style.fg, dark().fg(Role::Lag).fg, "told: {is_told}\n{text}");
+        assert_eq!(style.fg, dark().fg(ColorRole::Lag).fg, "told: {is_known}\n{text}");
     }
 }
 
 #[test]
 fn a_link_is_set_by_a_form_that_sends_what_was_changed_only() {
     let typed = |keys: &str, typed: &[(usize, &str)]| {
-        let mut console = faults(dark(), 120, 36, keys);
+        let mut console = faults_console(dark(), 120, 36, keys);
         console.press(KeyCode::Enter);
         let mut at = 1;
-        for (place, text) in typed {
-            for _ in at..*place {
+        for (index, text) in typed {
+            for _ in at..*index {
                 console.press(KeyCode::Tab);
             }
-            at = *place;
+            at = *index;
             console.keys(text);
         }
         let shown = console.text();
@@ -187,9 +187,9 @@ fn a_link_is_set_by_a_form_that_sends_what_was_changed_only() {
 }
 
 #[test]
-fn disks_and_clocks_are_set_by_forms_and_a_full_disk_is_told_first() {
-    let mut console = faults(dark(), 120, 36, "");
-    let mut does = |keys: &str, enter: bool| {
+fn disks_and_clocks_are_set_by_forms_and_a_full_disk_is_previewed() {
+    let mut console = faults_console(dark(), 120, 36, "");
+    let mut submit = |keys: &str, enter: bool| {
         console.cluster.submitted.clear();
         console.keys(keys);
         if enter {
@@ -197,17 +197,17 @@ fn disks_and_clocks_are_set_by_forms_and_a_full_disk_is_told_first() {
         }
         std::mem::take(&mut console.cluster.submitted)
     };
-    assert_eq!(does("W", true), ["disk slow 1 200ms"]);
-    assert_eq!(does("T", true), ["clock skew 1 +5s"]);
-    assert_eq!(does("C", true), ["disk corrupt 1"]);
-    assert_eq!(does("F", false), ["disk full 1"], "nothing severe is known of it");
+    assert_eq!(submit("W", true), ["disk slow 1 200ms"]);
+    assert_eq!(submit("T", true), ["clock skew 1 +5s"]);
+    assert_eq!(submit("C", true), ["disk corrupt 1"]);
+    assert_eq!(submit("F", false), ["disk full 1"], "nothing severe is known of it");
 }
 
 /// A key has the same meaning in the list of actions and outside it.
 #[test]
 fn one_letter_has_one_meaning() {
     for (key, line) in [('W', "disk slow 1 200ms"), ('T', "clock skew 1 +5s"), ('F', "disk full 1")] {
-        let mut console = faults(dark(), 160, 45, "");
+        let mut console = faults_console(dark(), 160, 45, "");
         console.press(KeyCode::Tab);
         console.keys("x");
         console.cluster.submitted.clear();
@@ -218,7 +218,7 @@ fn one_letter_has_one_meaning() {
 
 #[test]
 fn one_fault_of_the_list_is_undone_alone() {
-    let mut console = faults(dark(), 160, 45, "");
+    let mut console = faults_console(dark(), 160, 45, "");
     console.press(KeyCode::BackTab);
     console.cluster.submitted.clear();
     console.keys("jj");
@@ -237,16 +237,16 @@ fn one_fault_of_the_list_is_undone_alone() {
 
 #[test]
 fn the_mouse_selects_a_link_edits_it_and_scrolls_the_list() {
-    let mut console = faults(dark(), 160, 45, "");
-    let find = |console: &Console, wanted: &str| {
+    let mut console = faults_console(dark(), 160, 45, "");
+    let find = |console: &FakeConsole, needle: &str| {
         let text = console.text();
-        let y = text.lines().position(|line| line.contains(wanted)).expect("it is there");
+        let y = text.lines().position(|line| line.contains(needle)).expect("it is there");
         let line = text.lines().nth(y).expect("a line");
-        let x = line[..line.find(wanted).expect("there")].chars().count();
+        let x = line[..line.find(needle).expect("there")].chars().count();
         (u16::try_from(x).expect("a column"), u16::try_from(y).expect("a row"))
     };
-    let mouse = |console: &mut Console, kind, (column, row)| {
-        console.give(Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE }));
+    let mouse = |console: &mut FakeConsole, kind, (column, row)| {
+        console.send(Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE }));
     };
     let cut = find(&console, "✕ cut");
     mouse(&mut console, MouseEventKind::Down(MouseButton::Left), cut);
@@ -267,7 +267,7 @@ fn the_mouse_selects_a_link_edits_it_and_scrolls_the_list() {
 
 #[test]
 fn a_name_is_asked_for_and_judged_before_it_is_saved() {
-    let mut console = faults(dark(), 120, 36, "");
+    let mut console = faults_console(dark(), 120, 36, "");
     console.press(KeyCode::BackTab);
     console.keys("xs");
     for _ in 0..6 {
@@ -276,11 +276,19 @@ fn a_name_is_asked_for_and_judged_before_it_is_saved() {
     console.keys("a/b");
     console.press(KeyCode::Enter);
     insta::assert_snapshot!("faults_save_120x36", console.text());
-    assert!(console.asked.iter().all(|cmd| !matches!(cmd, Cmd::SaveDemo { .. })), "{:?}", console.asked);
+    assert!(
+        console.terminal_cmds.iter().all(|cmd| !matches!(cmd, Cmd::SaveLesson { .. })),
+        "{:?}",
+        console.terminal_cmds
+    );
     console.press(KeyCode::Backspace);
     console.press(KeyCode::Backspace);
     console.press(KeyCode::Tab);
     console.keys("w");
     console.press(KeyCode::Enter);
-    assert!(console.asked.contains(&Cmd::SaveDemo { name: "a".into(), overwrite: true }), "{:?}", console.asked);
+    assert!(
+        console.terminal_cmds.contains(&Cmd::SaveLesson { name: "a".into(), overwrite: true }),
+        "{:?}",
+        console.terminal_cmds
+    );
 }

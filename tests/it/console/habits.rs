@@ -1,27 +1,27 @@
 //! Expectations of any console: no active control is hidden, everything that looks like a button is one, and input can be left.
 
-use super::fake::Scene;
-use super::{Console, theme};
+use super::fake::Scenario;
+use super::{FakeConsole, theme};
 use crossterm::event::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::common::picture::view::{ActiveFault, ClusterView, FaultKind, HostFacts, WorldFacts};
+use kafkarium::common::picture::view::{ActiveFault, ClusterView, FaultKind, HostInfo, SimulationInfo};
 use kafkarium::tui::headline;
 use kafkarium::tui::model::Screen;
 use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::overlays::{Overlay, TYPED_MAX};
-use kafkarium::tui::theme::{Depth, ThemeName};
+use kafkarium::tui::overlays::{INPUT_CHARS_MAX, Overlay};
+use kafkarium::tui::theme::{ColorDepth, ThemeName};
 use std::sync::Arc;
 
-fn with_view(console: &mut Console, change: impl FnOnce(&mut ClusterView)) {
+fn patch_view(console: &mut FakeConsole, change: impl FnOnce(&mut ClusterView)) {
     let mut view = ClusterView::clone(&console.model.view);
     change(&mut view);
     console.model.view = Arc::new(view);
 }
 
 #[test]
-fn faults_are_told_at_every_width_however_many() {
+fn the_fault_count_is_shown_at_every_width() {
     for columns in 60..=200 {
         for count in [1, 2, 12] {
-            let mut console = Console::dark(Scene::Healthy, columns, 30);
+            let mut console = FakeConsole::dark(Scenario::Healthy, columns, 30);
             let fault = ActiveFault {
                 kind: FaultKind::Clock,
                 text: "clock of 2 +5 s".into(),
@@ -29,7 +29,7 @@ fn faults_are_told_at_every_width_however_many() {
                 undo: "clock skew 2 +0s".into(),
                 links: Vec::new(),
             };
-            with_view(&mut console, |view| {
+            patch_view(&mut console, |view| {
                 view.faults = vec![fault; count];
                 view.host.notice = Some("machine stalled 1.2 s".into());
             });
@@ -42,22 +42,22 @@ fn faults_are_told_at_every_width_however_many() {
 }
 
 #[test]
-fn a_small_terminal_says_where_the_lessons_are() {
-    let text = Console::dark(Scene::Healthy, 80, 24).text();
+fn a_small_terminal_shows_the_key_for_lessons() {
+    let text = FakeConsole::dark(Scenario::Healthy, 80, 24).text();
     assert!(text.lines().last().is_some_and(|hints| hints.contains("9 lessons")), "{text}");
 }
 
 #[test]
 fn a_click_on_a_tab_opens_it() {
     for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
-        let mut console = Console::dark(Scene::Healthy, columns, rows);
+        let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
         for screen in Screen::ALL {
             let text = console.text();
             let header = text.lines().next().expect("a header");
             let before = header.split(&format!(" {} ", screen.digit())).next().expect("the tab");
             let column = before.chars().count() as u16 + 1;
             let kind = MouseEventKind::Down(MouseButton::Left);
-            console.give(Msg::Mouse(MouseEvent { kind, column, row: 0, modifiers: KeyModifiers::NONE }));
+            console.send(Msg::Mouse(MouseEvent { kind, column, row: 0, modifiers: KeyModifiers::NONE }));
             console.refresh();
             assert_eq!(console.model.screen, screen, "{columns}x{rows}");
         }
@@ -65,31 +65,31 @@ fn a_click_on_a_tab_opens_it() {
 }
 
 #[test]
-fn what_is_typed_or_pasted_has_a_limit_and_that_is_told() {
+fn typed_and_pasted_text_has_a_limit_that_is_reported() {
     let long = "x".repeat(100_000);
     for keys in [":", "/", "p", "5/", "4/", "3/"] {
-        let mut console = Console::dark(Scene::Healthy, 80, 24);
+        let mut console = FakeConsole::dark(Scenario::Healthy, 80, 24);
         console.keys(keys);
-        console.give(Msg::Paste(long.clone()));
+        console.send(Msg::Paste(long.clone()));
         assert!(console.model.toasts.iter().any(|toast| toast.title.contains("8,192 characters")), "{keys}");
-        console.give(Msg::Paste(long.clone()));
+        console.send(Msg::Paste(long.clone()));
         console.keys("yz");
-        let typed = match (console.model.overlays.last(), &console.model.cluster.list.typed) {
+        let typed = match (console.model.overlays.last(), &console.model.cluster.list.filter_input) {
             (Some(Overlay::Palette(palette)), _) => palette.line().chars().count(),
             (None, Some(input)) => input.value().chars().count(),
-            _ => TYPED_MAX,
+            _ => INPUT_CHARS_MAX,
         };
-        assert_eq!(typed, TYPED_MAX, "{keys}");
+        assert_eq!(typed, INPUT_CHARS_MAX, "{keys}");
     }
 }
 
 #[test]
-fn a_question_of_one_screen_does_not_hide_the_keys_of_another() {
-    let mut console = Console::dark(Scene::Healthy, 80, 24);
+fn a_preview_of_one_screen_does_not_hide_the_keys_of_another() {
+    let mut console = FakeConsole::dark(Scenario::Healthy, 80, 24);
     console.cluster.link_faults = true;
     console.keys("17l");
     console.keys("9");
-    assert!(console.model.armed.is_none());
+    assert!(console.model.pending_confirm.is_none());
     let text = console.text();
     assert!(text.lines().last().is_some_and(|hints| hints.contains("read it")), "{text}");
 }
@@ -97,9 +97,9 @@ fn a_question_of_one_screen_does_not_hide_the_keys_of_another() {
 #[test]
 fn a_message_covers_neither_the_newest_part_of_the_timeline_nor_any_keys() {
     for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
-        let mut console = Console::dark(Scene::Failover, columns, rows);
+        let mut console = FakeConsole::dark(Scenario::Failover, columns, rows);
         let (frame, before) = (console.model.frame().expect("large enough"), console.text());
-        console.give(Msg::Notice { good: false, text: "Something did not work out".into() });
+        console.send(Msg::Notice { is_ok: false, text: "Something did not work out".into() });
         let after = console.text();
         let below = usize::from(frame.timeline.y);
         assert!(after.contains("did not work out"), "{after}");
@@ -115,35 +115,38 @@ fn a_message_covers_neither_the_newest_part_of_the_timeline_nor_any_keys() {
 }
 
 #[test]
-fn w_explains_what_the_headline_says_on_every_screen() {
-    for scene in [Scene::Failover, Scene::BeforeTheFence, Scene::NoController, Scene::CatchingUp, Scene::Healthy] {
+fn w_explains_the_headline_on_every_screen() {
+    for scene in
+        [Scenario::Failover, Scenario::BeforeFencing, Scenario::NoController, Scenario::CatchingUp, Scenario::Healthy]
+    {
         for screen in Screen::ALL {
-            let mut console = Console::dark(scene, 120, 36);
+            let mut console = FakeConsole::dark(scene, 120, 36);
             console.keys(screen.digit());
-            let about = headline::of(&console.model.view).about;
+            let about = headline::cluster_headline(&console.model.view).about;
             console.keys("w");
-            let asked = console.model.view_request().why;
-            assert_eq!(asked, Some(about), "{}", screen.name());
+            let requested = console.model.view_request().explain;
+            assert_eq!(requested, Some(about), "{}", screen.name());
         }
     }
 }
 
 #[test]
-fn a_theme_is_one_in_sixteen_colours_too_and_says_if_it_is_there_already() {
-    let mut console = Console::new(Scene::Healthy, theme(ThemeName::Dark).with_depth(Depth::Sixteen), 80, 24);
+fn a_theme_applies_in_sixteen_colours_and_reports_if_it_is_active_already() {
+    let mut console =
+        FakeConsole::new(Scenario::Healthy, theme(ThemeName::Dark).with_depth(ColorDepth::Ansi16), 80, 24);
     let before = console.buffer();
-    super::run(&mut console, "theme light");
+    super::run_in_palette(&mut console, "theme light");
     assert_ne!(before.content[0].bg, console.buffer().content[0].bg);
-    super::run(&mut console, "theme light");
+    super::run_in_palette(&mut console, "theme light");
     assert!(console.text().contains("light already"), "{}", console.text());
 }
 
 #[test]
 fn where_there_is_no_address_the_clipboard_is_left_alone() {
-    let mut console = Console::dark(Scene::Healthy, 80, 24);
-    with_view(&mut console, |view| {
-        let world = Some(WorldFacts { seed: 1, branch: 1, steps: 0, is_past: false });
-        view.host = HostFacts { bootstrap_servers: String::new(), world, ..view.host.clone() };
+    let mut console = FakeConsole::dark(Scenario::Healthy, 80, 24);
+    patch_view(&mut console, |view| {
+        let world = Some(SimulationInfo { seed: 1, branch: 1, steps: 0, is_past: false });
+        view.host = HostInfo { bootstrap_servers: String::new(), world, ..view.host.clone() };
     });
     let action = kafkarium::tui::update::update(&mut console.model, Msg::Key(KeyCode::Char('y').into()));
     assert!(!action.iter().any(|cmd| matches!(cmd, Cmd::Copy(_))), "{action:?}");
@@ -151,10 +154,10 @@ fn where_there_is_no_address_the_clipboard_is_left_alone() {
 }
 
 #[test]
-fn programs_find_their_address_beside_that_of_clients_where_there_is_room() {
+fn a_wide_header_shows_the_http_address_beside_the_bootstrap_servers() {
     for (columns, rows, shown) in [(180, 45, "HTTP :9308"), (240, 60, "http://127.0.0.1:9308")] {
-        let mut console = Console::dark(Scene::Healthy, columns, rows);
-        with_view(&mut console, |view| view.host.http = Some("http://127.0.0.1:9308".to_owned()));
+        let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
+        patch_view(&mut console, |view| view.host.http = Some("http://127.0.0.1:9308".to_owned()));
         let text = console.text();
         let header = text.lines().next().expect("a header");
         assert!(header.contains(shown) && header.contains("9092"), "{header}");
@@ -163,10 +166,10 @@ fn programs_find_their_address_beside_that_of_clients_where_there_is_room() {
 
 /// Other viewers, also of a recording, only see that there is a password.
 #[test]
-fn a_password_is_not_seen_while_it_is_typed() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
+fn a_password_is_masked_while_it_is_typed() {
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys(":");
-    console.give(Msg::Paste("config alter broker 1 --set ssl.key.password=hunter".into()));
+    console.send(Msg::Paste("config alter broker 1 --set ssl.key.password=hunter".into()));
     console.keys("2");
     let text = console.text();
     assert!(text.contains("ssl.key.password=•••••••") && !text.contains("hunter"), "{text}");
@@ -182,10 +185,10 @@ fn a_password_is_not_seen_while_it_is_typed() {
 fn every_screen_has_a_picture_at_the_smallest_and_the_usual_size() {
     for screen in Screen::ALL {
         for (columns, rows) in [(80, 24), (120, 36)] {
-            let mut console = Console::dark(Scene::Healthy, columns, rows);
+            let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
             console.keys(screen.digit());
             let name = format!("every_{}_{columns}x{rows}", screen.name().to_lowercase());
-            insta::assert_snapshot!(name, format!("{}\n{}", console.text(), super::looks(&console.buffer())));
+            insta::assert_snapshot!(name, format!("{}\n{}", console.text(), super::style_grid(&console.buffer())));
         }
     }
 }

@@ -1,19 +1,19 @@
 //! Lessons in the console: the screen at each size, and a complete lesson played by keys in a pseudo-terminal.
 
-use super::{looks, terminal::Terminal};
+use super::{style_grid, terminal::PtyTerminal};
 use crate::support::on_all_cores;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::cluster::hosts::sim::run::Run;
-use kafkarium::cluster::hosts::sim::stage::Stage;
-use kafkarium::cluster::player::{LessonPort, staged};
+use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
+use kafkarium::cluster::hosts::sim::run::SimRun;
+use kafkarium::cluster::player::{LessonBackend, interactive_sim};
 use kafkarium::common::lessons::lessons;
-use kafkarium::common::picture::story::{Part, Passage};
-use kafkarium::common::picture::view::{ClusterPort, LessonState, LessonView, Page, Turn};
+use kafkarium::common::picture::lesson_model::{ScenePart, ShownPart};
+use kafkarium::common::picture::view::{ConsoleBackend, LessonAction, LessonPage, LessonState, LessonView};
 use kafkarium::tui::draw::draw;
 use kafkarium::tui::model::{Model, Screen};
 use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::run::{Answer, ask};
-use kafkarium::tui::screens::learn::text::Text;
+use kafkarium::tui::run::{BackendResult, execute_on_backend};
+use kafkarium::tui::screens::learn::text::LessonText;
 use kafkarium::tui::screens::learn::votes::Votes;
 use kafkarium::tui::theme::{Theme, ThemeName};
 use kafkarium::tui::update::update;
@@ -25,24 +25,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A reader of a lesson. The test steps its cluster, so that every picture is the same on every machine.
-struct Reader {
+struct LessonConsole {
     model: Model,
-    stage: Stage,
+    stage: InteractiveSim,
 }
 
-impl Reader {
-    fn new(name: &str, theme: ThemeName, columns: u16, rows: u16) -> Reader {
-        let demo = kafkarium::common::lessons::lessons().iter().find(|demo| demo.name == name).expect("it ships");
-        let stage = staged(Arc::clone(demo));
-        let palette = Arc::from(commands::palette(stage.commands()));
+impl LessonConsole {
+    fn new(name: &str, theme: ThemeName, columns: u16, rows: u16) -> LessonConsole {
+        let lesson = kafkarium::common::lessons::lessons().iter().find(|lesson| lesson.name == name).expect("it ships");
+        let stage = interactive_sim(Arc::clone(lesson));
+        let palette = Arc::from(commands::palette_commands(stage.commands()));
         let mut model = Model::new(Theme::new(theme), palette, Rect::new(0, 0, columns, rows));
         model.screen = Screen::Learn;
-        let mut reader = Reader { model, stage };
-        reader.look();
+        let mut reader = LessonConsole { model, stage };
+        reader.refresh();
         reader
     }
 
-    fn look(&mut self) {
+    fn refresh(&mut self) {
         for _ in 0..3 {
             let view = self.stage.view(&self.model.view_request());
             update(&mut self.model, Msg::View(view));
@@ -50,20 +50,20 @@ impl Reader {
     }
 
     /// Runs a message's commands for the cluster; returns those for the terminal.
-    fn take(&mut self, msg: Msg) -> Vec<Cmd> {
+    fn send(&mut self, msg: Msg) -> Vec<Cmd> {
         let mut others = Vec::new();
         for cmd in update(&mut self.model, msg) {
-            match ask(&mut self.stage, cmd) {
-                Answer::Said(said) => drop(said.map(|said| update(&mut self.model, said))),
-                Answer::NotMine(cmd) => others.push(cmd),
+            match execute_on_backend(&mut self.stage, cmd) {
+                BackendResult::Handled(response) => drop(response.map(|response| update(&mut self.model, response))),
+                BackendResult::Unhandled(cmd) => others.push(cmd),
             }
         }
-        self.look();
+        self.refresh();
         others
     }
 
-    fn key(&mut self, code: KeyCode) {
-        self.take(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
+    fn press(&mut self, code: KeyCode) {
+        self.send(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
     }
 
     fn state(&self) -> LessonState {
@@ -71,166 +71,166 @@ impl Reader {
     }
 
     /// Real time passes until the lesson waits again.
-    fn watch(&mut self) {
-        while matches!(self.state(), LessonState::Runs(_)) {
-            self.stage.pass(Duration::from_millis(50));
-            self.look();
+    fn wait_for_step(&mut self) {
+        while matches!(self.state(), LessonState::Running(_)) {
+            self.stage.advance(Duration::from_millis(50));
+            self.refresh();
         }
     }
 
     /// Reads on until the lesson has a certain state.
-    fn until(&mut self, is_wanted: impl Fn(&LessonState) -> bool) {
+    fn advance_until(&mut self, is_wanted: impl Fn(&LessonState) -> bool) {
         for _ in 0..100 {
             if is_wanted(&self.state()) {
                 return;
             }
-            self.key(KeyCode::Enter);
-            self.watch();
+            self.press(KeyCode::Enter);
+            self.wait_for_step();
         }
-        panic!("{:?}:\n{}", self.state(), self.picture());
+        panic!("{:?}:\n{}", self.state(), self.snapshot());
     }
 
     fn buffer(&mut self) -> Buffer {
-        self.look();
+        self.refresh();
         let mut buffer = Buffer::empty(self.model.area);
         draw(&self.model, &self.model.view, &self.model.theme, self.model.area, &mut buffer);
         buffer
     }
 
-    fn picture(&mut self) -> String {
+    fn snapshot(&mut self) -> String {
         let buffer = self.buffer();
-        format!("{}\n{}", screenshot::text(&buffer), looks(&buffer))
+        format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer))
     }
 }
 
 /// A question of a lesson: the README shows it.
-pub fn a_question() -> Buffer {
-    let mut reader = Reader::new("leader-failover", ThemeName::Dark, 160, 45);
-    reader.until(|state| *state == LessonState::Asks);
-    reader.key(KeyCode::Enter);
-    reader.until(|state| *state == LessonState::Asks);
-    reader.key(KeyCode::Char('c'));
+pub fn question_screenshot() -> Buffer {
+    let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 160, 45);
+    reader.advance_until(|state| *state == LessonState::Asking);
+    reader.press(KeyCode::Enter);
+    reader.advance_until(|state| *state == LessonState::Asking);
+    reader.press(KeyCode::Char('c'));
     reader.buffer()
 }
 
 /// The data flow in the simulated cluster of a lesson, and the last records: for the page about pipelines.
-pub fn where_data_flow() -> Buffer {
-    let mut reader = Reader::new("slow-not-dead", ThemeName::Dark, 120, 36);
-    reader.until(|state| *state == LessonState::Asks);
-    reader.key(KeyCode::Char('8'));
-    reader.key(KeyCode::Char('l'));
-    reader.key(KeyCode::Char('l'));
-    reader.key(KeyCode::Char('t'));
-    let (line, records) = reader.stage.tapped().expect("a world answers at once");
-    reader.take(Msg::Tapped(line, records));
+pub fn pipelines_screenshot() -> Buffer {
+    let mut reader = LessonConsole::new("slow-not-dead", ThemeName::Dark, 120, 36);
+    reader.advance_until(|state| *state == LessonState::Asking);
+    reader.press(KeyCode::Char('8'));
+    reader.press(KeyCode::Char('l'));
+    reader.press(KeyCode::Char('l'));
+    reader.press(KeyCode::Char('t'));
+    let (line, records) = reader.stage.poll_query().expect("a world answers at once");
+    reader.send(Msg::QueryReply(line, records));
     reader.buffer()
 }
 
 #[test]
 fn a_question_at_every_size() {
     for (columns, rows) in [(80, 24), (120, 36), (160, 45), (200, 60)] {
-        let mut reader = Reader::new("acks-all-is-not-enough", ThemeName::Dark, columns, rows);
-        reader.until(|state| *state == LessonState::Asks);
-        reader.key(KeyCode::Char('b'));
-        insta::assert_snapshot!(format!("learn_asks_{columns}x{rows}"), reader.picture());
+        let mut reader = LessonConsole::new("acks-all-is-not-enough", ThemeName::Dark, columns, rows);
+        reader.advance_until(|state| *state == LessonState::Asking);
+        reader.press(KeyCode::Char('b'));
+        insta::assert_snapshot!(format!("learn_asks_{columns}x{rows}"), reader.snapshot());
     }
 }
 
 #[test]
 fn an_answer_in_every_theme() {
     for theme in [ThemeName::Light, ThemeName::HighContrast, ThemeName::Mono] {
-        let mut reader = Reader::new("leader-failover", theme, 120, 36);
+        let mut reader = LessonConsole::new("leader-failover", theme, 120, 36);
         reader.model.theme.ascii = theme == ThemeName::Mono;
-        reader.until(|state| *state == LessonState::Asks);
-        reader.key(KeyCode::Char('a'));
-        reader.key(KeyCode::Enter);
-        assert_eq!(reader.state(), LessonState::Waits);
-        insta::assert_snapshot!(format!("learn_shows_{}", theme.name()), reader.picture());
+        reader.advance_until(|state| *state == LessonState::Asking);
+        reader.press(KeyCode::Char('a'));
+        reader.press(KeyCode::Enter);
+        assert_eq!(reader.state(), LessonState::Waiting);
+        insta::assert_snapshot!(format!("learn_shows_{}", theme.name()), reader.snapshot());
     }
 }
 
 #[test]
 fn other_pictures_than_a_partition_and_large_letters() {
-    let mut reader = Reader::new("one-to-four-consumers", ThemeName::Dark, 160, 45);
-    reader.until(|state| *state == LessonState::Asks);
-    insta::assert_snapshot!("learn_group_160x45", reader.picture());
-    reader.key(KeyCode::Char('P'));
-    insta::assert_snapshot!("learn_presenter_160x45", reader.picture());
-    let mut reader = Reader::new("split-vote", ThemeName::Dark, 160, 45);
-    reader.until(|state| *state == LessonState::Asks);
-    insta::assert_snapshot!("learn_quorum_160x45", reader.picture());
+    let mut reader = LessonConsole::new("one-to-four-consumers", ThemeName::Dark, 160, 45);
+    reader.advance_until(|state| *state == LessonState::Asking);
+    insta::assert_snapshot!("learn_group_160x45", reader.snapshot());
+    reader.press(KeyCode::Char('P'));
+    insta::assert_snapshot!("learn_presenter_160x45", reader.snapshot());
+    let mut reader = LessonConsole::new("split-vote", ThemeName::Dark, 160, 45);
+    reader.advance_until(|state| *state == LessonState::Asking);
+    insta::assert_snapshot!("learn_quorum_160x45", reader.snapshot());
 }
 
 #[test]
 fn the_copies_beside_a_lesson_are_large_and_say_what_they_have() {
-    let mut reader = Reader::new("wiped-disk", ThemeName::Dark, 160, 45);
+    let mut reader = LessonConsole::new("wiped-disk", ThemeName::Dark, 160, 45);
     while reader.model.view.lesson.as_ref().expect("a lesson").scene < 2 {
-        reader.key(KeyCode::Enter);
-        reader.watch();
+        reader.press(KeyCode::Enter);
+        reader.wait_for_step();
     }
-    insta::assert_snapshot!("learn_copies_160x45", reader.picture());
-    reader.key(KeyCode::Char('P'));
-    insta::assert_snapshot!("learn_copies_presenter_160x45", reader.picture());
+    insta::assert_snapshot!("learn_copies_160x45", reader.snapshot());
+    reader.press(KeyCode::Char('P'));
+    insta::assert_snapshot!("learn_copies_presenter_160x45", reader.snapshot());
 }
 
 #[test]
 fn a_leader_that_comes_back_cuts_off_what_nobody_copied() {
-    let mut reader = Reader::new("leader-failover", ThemeName::Dark, 160, 45);
+    let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 160, 45);
     for scene in [5, 6] {
         while reader.model.view.lesson.as_ref().expect("a lesson").scene < scene {
-            reader.key(KeyCode::Enter);
-            reader.watch();
+            reader.press(KeyCode::Enter);
+            reader.wait_for_step();
         }
-        reader.key(KeyCode::Enter);
-        reader.watch();
-        insta::assert_snapshot!(format!("learn_failover_{scene}_160x45"), reader.picture());
+        reader.press(KeyCode::Enter);
+        reader.wait_for_step();
+        insta::assert_snapshot!(format!("learn_failover_{scene}_160x45"), reader.snapshot());
     }
 }
 
 #[test]
-fn the_picture_follows_to_a_partition_that_is_made_later() {
-    let mut reader = Reader::new("leader-epochs", ThemeName::Dark, 160, 45);
-    let shown = |reader: &Reader| reader.model.view.xray.as_ref().map(|xray| xray.name.to_string());
-    reader.until(|state| *state == LessonState::Asks);
+fn the_view_follows_to_a_partition_that_is_created_later() {
+    let mut reader = LessonConsole::new("leader-epochs", ThemeName::Dark, 160, 45);
+    let shown = |reader: &LessonConsole| reader.model.view.partition_detail.as_ref().map(|xray| xray.name.to_string());
+    reader.advance_until(|state| *state == LessonState::Asking);
     assert_eq!(shown(&reader).as_deref(), Some("orders-0"));
-    reader.until(|state| *state == LessonState::Over);
-    reader.look();
+    reader.advance_until(|state| *state == LessonState::Finished);
+    reader.refresh();
     assert_eq!(shown(&reader).as_deref(), Some("old-0"));
 }
 
 #[test]
 fn a_class_raises_its_hands() {
-    let mut reader = Reader::new("one-to-four-consumers", ThemeName::Dark, 160, 45);
-    reader.until(|state| *state == LessonState::Asks);
-    reader.key(KeyCode::Char('#'));
+    let mut reader = LessonConsole::new("one-to-four-consumers", ThemeName::Dark, 160, 45);
+    reader.advance_until(|state| *state == LessonState::Asking);
+    reader.press(KeyCode::Char('#'));
     assert_eq!(reader.model.learn.votes, Votes::default(), "only a presenter counts");
-    reader.key(KeyCode::Char('P'));
+    reader.press(KeyCode::Char('P'));
     // The first is counted wrong, and again.
     for key in "#4\n18\n0\n".chars().chain("#12\n17\n3\n".chars()) {
-        reader.key(if key == '\n' { KeyCode::Enter } else { KeyCode::Char(key) });
+        reader.press(if key == '\n' { KeyCode::Enter } else { KeyCode::Char(key) });
     }
     assert_eq!(reader.model.screen, Screen::Learn, "digits are counts");
     let lesson = Arc::clone(&reader.model.view).lesson.clone().expect("a lesson");
-    assert_eq!(reader.model.learn.votes.hands(&lesson), Some(&[12, 17, 3][..]));
-    assert_eq!(lesson.told.last().and_then(|page| page.chosen), Some(1), "the answer of most");
-    reader.key(KeyCode::Enter);
-    insta::assert_snapshot!("learn_votes_160x45", reader.picture());
+    assert_eq!(reader.model.learn.votes.counts(&lesson), Some(&[12, 17, 3][..]));
+    assert_eq!(lesson.pages.last().and_then(|page| page.chosen), Some(1), "the answer of most");
+    reader.press(KeyCode::Enter);
+    insta::assert_snapshot!("learn_votes_160x45", reader.snapshot());
 }
 
 #[test]
 fn the_list_of_lessons_and_what_was_read_of_it() {
-    let mut reader = Reader::new("leader-failover", ThemeName::Dark, 120, 36);
-    reader.until(|state| *state == LessonState::Over);
-    assert!(reader.picture().contains("The end"));
-    let home = Stage::new(Run::open(1, 3), 1);
-    let mut school = LessonPort::beside(home);
-    let view = school.view(&reader.model.view_request());
+    let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 120, 36);
+    reader.advance_until(|state| *state == LessonState::Finished);
+    assert!(reader.snapshot().contains("The end"));
+    let home = InteractiveSim::new(SimRun::interactive(1, 3), 1);
+    let mut backend = LessonBackend::new(home);
+    let view = backend.view(&reader.model.view_request());
     update(&mut reader.model, Msg::View(view));
     let mut buffer = Buffer::empty(reader.model.area);
     draw(&reader.model, &reader.model.view, &reader.model.theme, reader.model.area, &mut buffer);
-    insta::assert_snapshot!("learn_list_120x36", format!("{}\n{}", screenshot::text(&buffer), looks(&buffer)));
+    insta::assert_snapshot!("learn_list_120x36", format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
     // A double click opens what is under it.
-    let row = screenshot::text(&buffer).lines().position(|line| line.contains("The leader dies")).expect("a row");
+    let row = screenshot::to_text(&buffer).lines().position(|line| line.contains("The leader dies")).expect("a row");
     let press = MouseEvent {
         kind: MouseEventKind::Down(MouseButton::Left),
         column: 12,
@@ -239,32 +239,32 @@ fn the_list_of_lessons_and_what_was_read_of_it() {
     };
     update(&mut reader.model, Msg::Mouse(press));
     let cmds = update(&mut reader.model, Msg::Mouse(press));
-    assert_eq!(cmds, [Cmd::Turn(Turn::Open("leader-failover".into()))]);
+    assert_eq!(cmds, [Cmd::Lesson(LessonAction::Open("leader-failover".into()))]);
 }
 
 #[test]
 fn the_last_page_is_in_view_before_the_next_lesson_opens() {
-    let mut reader = Reader::new("kill-the-controller", ThemeName::Dark, 80, 24);
-    reader.until(|state| *state == LessonState::Over);
-    let mut pages = vec![reader.picture()];
+    let mut reader = LessonConsole::new("kill-the-controller", ThemeName::Dark, 80, 24);
+    reader.advance_until(|state| *state == LessonState::Finished);
+    let mut pages = vec![reader.snapshot()];
     while !pages.last().expect("a page").contains("Next: Lose the quorum") && pages.len() < 10 {
-        reader.key(KeyCode::Enter);
-        pages.push(reader.picture());
+        reader.press(KeyCode::Enter);
+        pages.push(reader.snapshot());
     }
     assert!(pages.len() < 10 && pages.iter().any(|page| page.contains("Remember: ")), "{}", pages.join("\n"));
 }
 
 /// The texts of a scene, and those in view while the lesson waited.
 #[derive(Default)]
-struct Scene {
-    told: Vec<String>,
-    seen: Vec<String>,
+struct SceneText {
+    written: Vec<String>,
+    visible: Vec<String>,
 }
 
 /// The rows of a lesson's text, without its current state.
-fn rows_of(lesson: &LessonView) -> Vec<String> {
-    let lesson = LessonView { state: LessonState::Waits, ..lesson.clone() };
-    let rows = Text::of(&lesson, &Theme::new(ThemeName::Dark), 78).rows;
+fn text_rows(lesson: &LessonView) -> Vec<String> {
+    let lesson = LessonView { state: LessonState::Waiting, ..lesson.clone() };
+    let rows = LessonText::new(&lesson, &Theme::new(ThemeName::Dark), 78).rows;
     let texts = rows.iter().map(|row| row.iter().map(|(text, _)| &**text).collect::<String>().trim().to_owned());
     texts.filter(|text| !text.is_empty()).collect()
 }
@@ -272,40 +272,40 @@ fn rows_of(lesson: &LessonView) -> Vec<String> {
 /// On a small terminal, a reader who only presses `↵` sees every line of a lesson.
 #[test]
 fn no_line_of_a_lesson_goes_by_unseen_on_a_small_terminal() {
-    on_all_cores(lessons(), |demo| {
+    on_all_cores(lessons(), |definition| {
         let mut unseen = Vec::new();
-        let mut reader = Reader::new(&demo.name, ThemeName::Dark, 80, 24);
-        let mut scenes: Vec<Scene> = demo.scenes.iter().map(|_| Scene::default()).collect();
+        let mut reader = LessonConsole::new(&definition.name, ThemeName::Dark, 80, 24);
+        let mut scenes: Vec<SceneText> = definition.scenes.iter().map(|_| SceneText::default()).collect();
         for _ in 0..400 {
-            while matches!(reader.state(), LessonState::Runs(_)) {
-                reader.stage.pass(Duration::from_millis(400));
-                reader.look();
+            while matches!(reader.state(), LessonState::Running(_)) {
+                reader.stage.advance(Duration::from_millis(400));
+                reader.refresh();
             }
             let lesson = reader.model.view.lesson.clone().expect("a lesson");
             let scene = &mut scenes[lesson.scene];
-            scene.told = rows_of(&lesson);
-            scene.seen.extend(screenshot::text(&reader.buffer()).lines().map(|line| line.trim().to_owned()));
+            scene.written = text_rows(&lesson);
+            scene.visible.extend(screenshot::to_text(&reader.buffer()).lines().map(|line| line.trim().to_owned()));
             let is_read =
-                scene.told.last().is_none_or(|last| scene.seen.iter().any(|line| line.contains(last.as_str())));
-            if lesson.state == LessonState::Over && is_read {
+                scene.written.last().is_none_or(|last| scene.visible.iter().any(|line| line.contains(last.as_str())));
+            if lesson.state == LessonState::Finished && is_read {
                 break;
             }
-            reader.key(KeyCode::Enter);
+            reader.press(KeyCode::Enter);
         }
-        assert_eq!(reader.state(), LessonState::Over, "{}", demo.name);
-        for (scene, Scene { told, seen }) in demo.scenes.iter().zip(scenes) {
+        assert_eq!(reader.state(), LessonState::Finished, "{}", definition.name);
+        for (scene, SceneText { written, visible }) in definition.scenes.iter().zip(scenes) {
             // Includes texts that were replaced at once.
             let paragraphs = scene.parts.iter().filter_map(|part| match part {
-                Part::Told(paragraph) => {
-                    Some(Page { told: Passage::Text(paragraph.clone()), chosen: None, is_revealed: false })
+                ScenePart::Text(paragraph) => {
+                    Some(LessonPage { part: ShownPart::Text(paragraph.clone()), chosen: None, is_revealed: false })
                 }
                 _ => None,
             });
             let lesson = reader.model.view.lesson.clone().expect("a lesson");
-            let whole = rows_of(&LessonView { told: paragraphs.collect(), ..lesson });
-            for line in told.iter().chain(&whole) {
-                if !seen.iter().any(|row| row.contains(line.as_str())) {
-                    unseen.push(format!("{}, {}: {line}", demo.name, scene.title));
+            let all_rows = text_rows(&LessonView { pages: paragraphs.collect(), ..lesson });
+            for line in written.iter().chain(&all_rows) {
+                if !visible.iter().any(|row| row.contains(line.as_str())) {
+                    unseen.push(format!("{}, {}: {line}", definition.name, scene.title));
                 }
             }
         }
@@ -314,29 +314,29 @@ fn no_line_of_a_lesson_goes_by_unseen_on_a_small_terminal() {
 }
 
 #[test]
-fn what_is_tried_out_needs_to_be_asked_for() {
-    let mut reader = Reader::new("leader-failover", ThemeName::Dark, 120, 36);
-    reader.until(|state| *state == LessonState::Asks);
-    let line = |reader: &mut Reader, line: &str| {
+fn commands_change_a_lesson_cluster_only_after_try_out() {
+    let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 120, 36);
+    reader.advance_until(|state| *state == LessonState::Asking);
+    let line = |reader: &mut LessonConsole, line: &str| {
         for _ in 0..2 {
             for cmd in update(&mut reader.model, Msg::Key(KeyEvent::new(KeyCode::Esc, KeyModifiers::NONE))) {
-                ask(&mut reader.stage, cmd);
+                execute_on_backend(&mut reader.stage, cmd);
             }
         }
-        ask(&mut reader.stage, Cmd::Submit(line.to_owned()));
-        reader.look();
+        execute_on_backend(&mut reader.stage, Cmd::Submit(line.to_owned()));
+        reader.refresh();
     };
-    let living = |reader: &Reader| reader.model.view.brokers.iter().filter(|card| !card.state.is_dead()).count();
+    let living = |reader: &LessonConsole| reader.model.view.brokers.iter().filter(|card| !card.state.is_dead()).count();
     line(&mut reader, "kill 2");
     assert_eq!(living(&reader), 3, "the world is the lesson's");
     reader.model.overlays.clear();
-    reader.key(KeyCode::Char('t'));
+    reader.press(KeyCode::Char('t'));
     line(&mut reader, "kill 2");
     assert_eq!(living(&reader), 2);
-    assert!(reader.picture().contains("returns to the lesson"));
+    assert!(reader.snapshot().contains("returns to the lesson"));
     reader.model.overlays.clear();
-    reader.key(KeyCode::Enter);
-    assert_eq!((living(&reader), reader.state()), (3, LessonState::Asks));
+    reader.press(KeyCode::Enter);
+    assert_eq!((living(&reader), reader.state()), (3, LessonState::Asking));
 }
 
 /// The program, a complete lesson by keys.
@@ -344,39 +344,39 @@ fn what_is_tried_out_needs_to_be_asked_for() {
 fn a_whole_lesson_by_keys_in_a_terminal() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
     command.args(["play", "leader-failover"]);
-    let mut terminal = Terminal::start(command, 160, 45);
-    terminal.shows("Every partition has one leader");
-    terminal.shows("WAITS FOR YOU");
+    let mut terminal = PtyTerminal::start(command, 160, 45);
+    terminal.wait_for_text("Every partition has one leader");
+    terminal.wait_for_text("WAITS FOR YOU");
     terminal.keys("\r");
-    terminal.shows("All three replicas are");
+    terminal.wait_for_text("All three replicas are");
     terminal.keys("\r");
-    terminal.shows("From which brokers");
+    terminal.wait_for_text("From which brokers");
     // A wrong guess first; then back, and the right one.
     terminal.keys("c\r");
-    terminal.shows("0 of 1 predicted");
+    terminal.wait_for_text("0 of 1 predicted");
     terminal.keys("\x1b[D");
-    terminal.until("the question again", |terminal| !terminal.text().contains("predicted"));
+    terminal.wait_until("the question again", |terminal| !terminal.text().contains("predicted"));
     terminal.keys("b\r");
-    terminal.shows("1 of 1 predicted");
+    terminal.wait_for_text("1 of 1 predicted");
     // Look around, go back in time, and return to where the lesson was.
     terminal.keys("1");
-    terminal.shows("PARTITION");
+    terminal.wait_for_text("PARTITION");
     terminal.keys("[");
-    terminal.shows("REWOUND");
+    terminal.wait_for_text("REWOUND");
     terminal.keys("9");
-    terminal.shows("You are elsewhere.");
+    terminal.wait_for_text("You are elsewhere.");
     terminal.keys("\r");
-    terminal.shows("WAITS FOR YOU");
+    terminal.wait_for_text("WAITS FOR YOU");
     for _ in 0..40 {
         if terminal.text().contains("The end") {
             break;
         }
         let before = terminal.text();
         terminal.keys("\r");
-        terminal.until("the lesson goes on", |terminal| terminal.text() != before);
+        terminal.wait_until("the lesson goes on", |terminal| terminal.text() != before);
     }
-    terminal.shows("The end");
+    terminal.wait_for_text("The end");
     terminal.keys("q");
-    assert_eq!(terminal.ends(), 0);
-    terminal.is_clean();
+    assert_eq!(terminal.wait_exit(), 0);
+    terminal.assert_restored();
 }

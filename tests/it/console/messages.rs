@@ -1,20 +1,20 @@
 //! The messages screen on a simulated cluster: conditions, offsets, times, following; records that are sent, and resent.
 
 use super::theme;
-use super::topics::Simulated;
+use super::topics::SimulatedConsole;
 use crossterm::event::KeyCode;
 use kafkarium::common::language::ProduceDraft;
-use kafkarium::common::picture::view::TailFrom;
+use kafkarium::common::picture::view::TailStart;
 use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::theme::{Depth, Theme, ThemeName};
+use kafkarium::tui::theme::{ColorDepth, Theme, ThemeName};
 
 fn dark() -> Theme {
     theme(ThemeName::Dark)
 }
 
 /// The records of `customers`, twelve of them written by hand, one a tombstone.
-fn messages(theme: Theme, columns: u16, rows: u16) -> Simulated {
-    let mut world = Simulated::new(theme, columns, rows);
+fn records_console(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
+    let mut world = SimulatedConsole::new(theme, columns, rows);
     for id in 0..12 {
         let value = format!(
             "{{\"id\":{},\"total\":{}.40,\"items\":[{{\"sku\":\"KB-{id}\",\"qty\":{}}}],\"status\":\"{}\"}}",
@@ -23,7 +23,7 @@ fn messages(theme: Theme, columns: u16, rows: u16) -> Simulated {
             id % 3 + 1,
             if id % 2 == 0 { "paid" } else { "open" }
         );
-        world.send(&ProduceDraft {
+        world.produce(&ProduceDraft {
             topic: "customers".into(),
             key: Some(format!("{}-{}", if id % 4 == 0 { "us" } else { "eu" }, 4_400 + id)),
             value: (id != 5).then_some(value),
@@ -32,68 +32,68 @@ fn messages(theme: Theme, columns: u16, rows: u16) -> Simulated {
             ..ProduceDraft::default()
         });
     }
-    world.pass(1_000);
+    world.advance(1_000);
     world.model.toasts.clear();
-    opened(world)
+    open_records(world)
 }
 
 /// The same records at the same moment on another console.
-fn again(world: Simulated, theme: Theme, columns: u16, rows: u16) -> Simulated {
-    opened(world.again(theme, columns, rows))
+fn reopen(world: SimulatedConsole, theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
+    open_records(world.reopen(theme, columns, rows))
 }
 
-fn opened(mut world: Simulated) -> Simulated {
+fn open_records(mut world: SimulatedConsole) -> SimulatedConsole {
     world.keys("/cust");
     world.press(KeyCode::Enter);
     world.keys("b");
     world
 }
 
-fn offsets(world: &Simulated) -> Vec<(i32, i64)> {
+fn listed_offsets(world: &SimulatedConsole) -> Vec<(i32, i64)> {
     let messages = world.model.messages.as_ref().expect("the screen is open");
-    messages.listed().map(|(_, record)| (record.partition, record.offset)).collect()
+    messages.in_list_order().map(|(_, record)| (record.partition, record.offset)).collect()
 }
 
-macro_rules! picture {
+macro_rules! assert_screen {
     ($name:literal, $world:expr) => {
-        insta::assert_snapshot!($name, $world.picture());
+        insta::assert_snapshot!($name, $world.snapshot());
     };
 }
 
 #[test]
 fn messages_at_every_breakpoint_and_theme() {
-    let world = messages(dark(), 80, 24);
-    picture!("messages_80x24", world);
-    let mut world = again(world, dark(), 120, 36);
+    let world = records_console(dark(), 80, 24);
+    assert_screen!("messages_80x24", world);
+    let mut world = reopen(world, dark(), 120, 36);
     world.keys("jj/");
     world.keys("key ~ eu and value.total");
-    picture!("messages_condition_120x36", world);
-    let mut world = again(world, dark(), 160, 45);
+    assert_screen!("messages_condition_120x36", world);
+    let mut world = reopen(world, dark(), 160, 45);
     world.keys("/");
     world.type_line("key ~ eu and value.total > 100");
     world.keys("j");
-    picture!("messages_160x45", world);
+    assert_screen!("messages_160x45", world);
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
     for (name, theme, columns, rows) in [
         ("messages_200x60", dark(), 200, 60),
         ("messages_light", theme(ThemeName::Light), 120, 36),
         ("messages_high_contrast", theme(ThemeName::HighContrast), 120, 36),
-        ("messages_16_colours", dark().with_depth(Depth::Sixteen), 120, 36),
+        ("messages_16_colours", dark().with_depth(ColorDepth::Ansi16), 120, 36),
         ("messages_no_colour_ascii", ascii, 80, 24),
     ] {
-        world = again(world, theme, columns, rows);
-        insta::assert_snapshot!(name, world.picture());
+        world = reopen(world, theme, columns, rows);
+        insta::assert_snapshot!(name, world.snapshot());
     }
-    let mut world = again(world, dark(), 160, 45);
+    let mut world = reopen(world, dark(), 160, 45);
     world.keys("jr");
-    picture!("messages_again_160x45", world);
+    assert_screen!("messages_again_160x45", world);
 }
 
 #[test]
 fn no_size_is_too_odd_for_messages() {
-    let mut world = messages(dark(), 60, 16);
+    let mut world = records_console(dark(), 60, 16);
     for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
-        world = again(world, dark(), columns, rows);
+        world = reopen(world, dark(), columns, rows);
         for keys in ["", "G", "v"] {
             world.keys(keys);
             assert!(world.text().contains("OFFSET"), "{columns}x{rows}\n{}", world.text());
@@ -109,13 +109,13 @@ fn no_size_is_too_odd_for_messages() {
 
 #[test]
 fn records_are_read_by_condition_offset_time_and_partition() {
-    let mut world = messages(dark(), 120, 36);
-    assert_eq!(offsets(&world).len(), 12);
+    let mut world = records_console(dark(), 120, 36);
+    assert_eq!(listed_offsets(&world).len(), 12);
     let newest_first = |all: &[(i32, i64)], partition| {
         let of: Vec<i64> = all.iter().filter(|(number, _)| *number == partition).map(|(_, offset)| *offset).collect();
         of.is_sorted_by(|left, right| left > right)
     };
-    assert!((0..3).all(|partition| newest_first(&offsets(&world), partition)));
+    assert!((0..3).all(|partition| newest_first(&listed_offsets(&world), partition)));
     for (condition, count) in [
         ("key ~ us-", 3),
         ("value.total > 100 and value.status = paid", 4),
@@ -131,7 +131,7 @@ fn records_are_read_by_condition_offset_time_and_partition() {
             world.press(KeyCode::Backspace);
         }
         world.type_line(condition);
-        assert_eq!(offsets(&world).len(), count, "{condition}\n{}", world.text());
+        assert_eq!(listed_offsets(&world).len(), count, "{condition}\n{}", world.text());
         let messages = world.model.messages.as_ref().expect("it is open");
         assert_eq!((messages.read, messages.matched), (12, count as u64), "{condition}");
     }
@@ -145,31 +145,31 @@ fn records_are_read_by_condition_offset_time_and_partition() {
         world.press(KeyCode::Backspace);
     }
     world.press(KeyCode::Enter);
-    let all = offsets(&world);
+    let all = listed_offsets(&world);
     let (partition, last) = all[0];
     world.keys("o");
     world.type_line(&format!("{partition}:{}", last - 1));
-    assert_eq!(offsets(&world), [(partition, last - 1), (partition, last)], "the oldest first");
+    assert_eq!(listed_offsets(&world), [(partition, last - 1), (partition, last)], "the oldest first");
     world.keys("o");
     world.type_line("start");
-    assert_eq!(offsets(&world), all.iter().rev().copied().collect::<Vec<_>>());
+    assert_eq!(listed_offsets(&world), all.iter().rev().copied().collect::<Vec<_>>());
     for time in ["1h", "T 0s", "T 6.000s"] {
         world.keys("t");
         world.type_line(time);
-        assert_eq!(offsets(&world).len(), 12, "{time}\n{}", world.text());
+        assert_eq!(listed_offsets(&world).len(), 12, "{time}\n{}", world.text());
     }
     world.keys("t");
     world.type_line("1ms");
-    assert_eq!(offsets(&world).len(), 0, "all were a second ago");
+    assert_eq!(listed_offsets(&world).len(), 0, "all were a second ago");
     world.keys("f");
-    assert_eq!(offsets(&world), all);
-    assert!(world.model.messages.as_ref().is_some_and(|messages| matches!(messages.request.from, TailFrom::Last(_))));
+    assert_eq!(listed_offsets(&world), all);
+    assert!(world.model.messages.as_ref().is_some_and(|messages| matches!(messages.request.from, TailStart::Last(_))));
 }
 
 #[test]
 fn a_record_is_sent_and_sent_again_on_the_same_screen() {
-    let mut world = messages(dark(), 160, 45);
-    let before = offsets(&world).len();
+    let mut world = records_console(dark(), 160, 45);
+    let before = listed_offsets(&world).len();
     world.keys("p");
     assert!(world.text().contains("PART") && world.text().contains("Produce"), "both are seen\n{}", world.text());
     world.keys("eu-9");
@@ -179,91 +179,93 @@ fn a_record_is_sent_and_sent_again_on_the_same_screen() {
     world.keys("}");
     world.press(KeyCode::Enter);
     world.press(KeyCode::Esc);
-    world.pass(500);
-    assert_eq!(offsets(&world).len(), before + 1);
-    let newest = |world: &Simulated| world.model.messages.as_ref().and_then(|messages| messages.record().cloned());
+    world.advance(500);
+    assert_eq!(listed_offsets(&world).len(), before + 1);
+    let newest = |world: &SimulatedConsole| {
+        world.model.messages.as_ref().and_then(|messages| messages.current_record().cloned())
+    };
     let sent = newest(&world).expect("it came");
     assert_eq!((sent.key.as_deref(), sent.value.as_deref()), (Some("eu-9"), Some("{\"total\":1}")));
     world.keys("r");
     world.press(KeyCode::Enter);
     assert!(world.model.overlays.is_empty(), "it is sent: the next keys are the list's");
-    world.pass(500);
-    let again = newest(&world).expect("it came");
-    assert_eq!((again.partition, again.offset), (sent.partition, sent.offset + 1));
-    assert_eq!((again.key, again.value, again.headers), (sent.key, sent.value, sent.headers));
+    world.advance(500);
+    let resent = newest(&world).expect("it came");
+    assert_eq!((resent.partition, resent.offset), (sent.partition, sent.offset + 1));
+    assert_eq!((resent.key, resent.value, resent.headers), (sent.key, sent.value, sent.headers));
     world.keys("y");
-    assert_eq!(world.asked.pop(), Some(Cmd::Copy("{\"total\":1}".into())));
+    assert_eq!(world.terminal_cmds.pop(), Some(Cmd::Copy("{\"total\":1}".into())));
 }
 
 #[test]
-fn going_back_in_time_forgets_what_was_not_written_then() {
-    let mut world = messages(dark(), 120, 36);
-    assert_eq!(offsets(&world).len(), 12);
-    world.say("rewind 5s");
-    world.look();
-    assert_eq!(offsets(&world).len(), 0, "{}", world.text());
-    world.say("rewind --end");
-    world.look();
-    assert_eq!(offsets(&world).len(), 12);
+fn rewinding_drops_records_that_were_written_later() {
+    let mut world = records_console(dark(), 120, 36);
+    assert_eq!(listed_offsets(&world).len(), 12);
+    world.execute("rewind 5s");
+    world.refresh();
+    assert_eq!(listed_offsets(&world).len(), 0, "{}", world.text());
+    world.execute("rewind --end");
+    world.refresh();
+    assert_eq!(listed_offsets(&world).len(), 12);
     world.press(KeyCode::Esc);
     assert!(world.model.messages.is_none() && world.text().contains("REPLICAS"), "{}", world.text());
 }
 
 #[test]
 fn end_returns_from_the_past_of_a_world_before_it_follows() {
-    let mut world = messages(dark(), 120, 36);
-    world.say("rewind 5s");
-    world.look();
+    let mut world = records_console(dark(), 120, 36);
+    world.execute("rewind 5s");
+    world.refresh();
     assert!(world.model.view.is_past());
     world.press(KeyCode::End);
     assert!(!world.model.view.is_past(), "{}", world.text());
-    assert_eq!(offsets(&world).len(), 12);
+    assert_eq!(listed_offsets(&world).len(), 12);
 }
 
 /// With new line breaks in every picture, 300 KB took a third of a core at rest.
 #[test]
-fn a_value_is_broken_into_lines_once_and_not_with_every_picture() {
-    let mut world = messages(dark(), 120, 36);
+fn a_value_is_wrapped_once_and_not_for_every_frame() {
+    let mut world = records_console(dark(), 120, 36);
     let value = format!("a long text {}", "and so on ".repeat(30_000));
     let (topic, key) = ("customers".to_owned(), Some("long".to_owned()));
-    world.send(&ProduceDraft { topic, key, value: Some(value), count: 1, ..ProduceDraft::default() });
-    world.pass(500);
-    let lines = |world: &Simulated| world.model.messages.as_ref().expect("it is open").unfolded.lines.clone();
-    let begin = |world: &Simulated| world.model.messages.as_ref().expect("it is open").unfolded.lines.as_ptr();
+    world.produce(&ProduceDraft { topic, key, value: Some(value), count: 1, ..ProduceDraft::default() });
+    world.advance(500);
+    let lines = |world: &SimulatedConsole| world.model.messages.as_ref().expect("it is open").formatted.lines.clone();
+    let begin = |world: &SimulatedConsole| world.model.messages.as_ref().expect("it is open").formatted.lines.as_ptr();
     assert!(lines(&world).len() > 2_000 && world.text().contains("a long text and so on"), "{}", world.text());
     let before = begin(&world);
-    world.pass(500);
+    world.advance(500);
     assert_eq!(begin(&world), before);
     let broken = lines(&world).len();
-    world.give(Msg::Resize(80, 24));
+    world.send(Msg::Resize(80, 24));
     assert!(lines(&world).len() > broken, "narrower lines are more");
     world.keys("j");
     assert!(lines(&world).len() < 20 && world.text().contains("\"id\": 88211"), "{}", world.text());
 }
 
 #[test]
-fn a_dialog_that_reads_gives_the_reading_back() {
-    let mut world = messages(dark(), 120, 36);
+fn records_and_selection_stay_when_the_user_returns_to_the_screen() {
+    let mut world = records_console(dark(), 120, 36);
     world.keys("1");
     assert!(!world.text().contains("OFFSET") || world.text().contains("PARTITION"), "{}", world.text());
     world.keys("5");
     assert!(world.text().contains("customers-"), "it is open still\n{}", world.text());
     world.keys("jj");
     let selected = world.model.messages.as_ref().and_then(|messages| messages.list.selected);
-    world.pass(500);
+    world.advance(500);
     assert!(selected.is_some());
     assert_eq!(world.model.messages.as_ref().and_then(|messages| messages.list.selected), selected);
 }
 
 #[test]
 fn a_dead_letter_goes_back_to_where_it_came_from() {
-    let mut world = messages(dark(), 120, 36);
+    let mut world = records_console(dark(), 120, 36);
     world.keys("b");
     assert!(world.text().contains("This record does not say where it came"), "{}", world.text());
     assert!(world.model.overlays.is_empty());
     let headers =
         [("source", "web"), ("kafka_dlt-original-topic", "orders"), ("kafka_dlt-original-partition", "\0\0\0\u{2}")];
-    world.send(&ProduceDraft {
+    world.produce(&ProduceDraft {
         topic: "customers".into(),
         key: Some("eu-1".into()),
         value: Some("not yet".into()),
@@ -271,7 +273,7 @@ fn a_dead_letter_goes_back_to_where_it_came_from() {
         count: 1,
         ..ProduceDraft::default()
     });
-    world.pass(1_000);
+    world.advance(1_000);
     world.keys("b");
     let text = world.text();
     assert!(text.contains("not yet") && text.contains("source=web") && !text.contains("kafka_dlt"), "{text}");

@@ -25,16 +25,16 @@ mod topics;
 mod wire;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use fake::{FakeCluster, Scene};
-use kafkarium::common::picture::view::{ClusterPort, PartitionName, WhyAbout};
+use fake::{FakeCluster, Scenario};
+use kafkarium::common::picture::view::{ConsoleBackend, ExplainSubject, PartitionName};
 use kafkarium::sorted::LargeMap;
 use kafkarium::tui::draw::draw;
-use kafkarium::tui::headline::Mood;
+use kafkarium::tui::headline::HeadlineLevel;
 use kafkarium::tui::model::{Model, Screen};
 use kafkarium::tui::msg::{Cmd, Msg};
 use kafkarium::tui::overlays::{Overlay, toast::Toast};
-use kafkarium::tui::run::{Answer, ask};
-use kafkarium::tui::theme::{Depth, Theme, ThemeName};
+use kafkarium::tui::run::{BackendResult, execute_on_backend};
+use kafkarium::tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium::tui::update::update;
 use kafkarium::tui::{commands, screenshot};
 use ratatui::buffer::Buffer;
@@ -44,52 +44,52 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 /// A console without a terminal.
-struct Console {
+struct FakeConsole {
     model: Model,
     cluster: FakeCluster,
     /// What it asked of the terminal.
-    asked: Vec<Cmd>,
+    terminal_cmds: Vec<Cmd>,
 }
 
-impl Console {
-    fn new(scene: Scene, theme: Theme, columns: u16, rows: u16) -> Console {
+impl FakeConsole {
+    fn new(scene: Scenario, theme: Theme, columns: u16, rows: u16) -> FakeConsole {
         let cluster = FakeCluster::new(scene);
-        let commands = Arc::from(commands::palette(cluster.commands()));
+        let commands = Arc::from(commands::palette_commands(cluster.commands()));
         let model = Model::new(theme, commands, Rect::new(0, 0, columns, rows));
-        let mut console = Console { model, cluster, asked: Vec::new() };
+        let mut console = FakeConsole { model, cluster, terminal_cmds: Vec::new() };
         console.refresh();
         console
     }
 
-    fn dark(scene: Scene, columns: u16, rows: u16) -> Console {
-        Console::new(scene, Theme::new(ThemeName::Dark), columns, rows)
+    fn dark(scene: Scenario, columns: u16, rows: u16) -> FakeConsole {
+        FakeConsole::new(scene, Theme::new(ThemeName::Dark), columns, rows)
     }
 
     /// Asks for pictures until the window is stable.
     fn refresh(&mut self) {
         for _ in 0..3 {
             let view = self.cluster.view(&self.model.view_request());
-            self.give(Msg::View(view));
+            self.send(Msg::View(view));
         }
     }
 
-    fn give(&mut self, msg: Msg) {
+    fn send(&mut self, msg: Msg) {
         let mut queue = vec![msg];
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
-                match ask(&mut self.cluster, cmd) {
-                    Answer::Said(said) => queue.extend(said),
-                    Answer::NotMine(cmd) => self.asked.push(cmd),
+                match execute_on_backend(&mut self.cluster, cmd) {
+                    BackendResult::Handled(response) => queue.extend(response),
+                    BackendResult::Unhandled(cmd) => self.terminal_cmds.push(cmd),
                 }
             }
         }
         for reply in self.cluster.replies() {
-            self.give(Msg::Reply(reply));
+            self.send(Msg::Reply(reply));
         }
     }
 
     fn press(&mut self, code: KeyCode) {
-        self.give(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
+        self.send(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
         self.refresh();
     }
 
@@ -107,19 +107,19 @@ impl Console {
     }
 
     fn text(&self) -> String {
-        screenshot::text(&self.buffer())
+        screenshot::to_text(&self.buffer())
     }
 }
 
 /// Runs a line in the palette.
-fn run(console: &mut Console, line: &str) {
+fn run_in_palette(console: &mut FakeConsole, line: &str) {
     console.keys(":");
-    console.give(Msg::Paste(line.into()));
+    console.send(Msg::Paste(line.into()));
     console.press(KeyCode::Enter);
 }
 
 /// The events of a recording: code and data. Every line is checked by the format's definition (asciicast v3).
-fn read_cast(text: &str) -> Vec<(String, String)> {
+fn parse_asciicast(text: &str) -> Vec<(String, String)> {
     let mut lines = text.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).expect("a line of JSON"));
     let header = lines.next().expect("a header");
     assert_eq!(header["version"], 3);
@@ -134,7 +134,7 @@ fn read_cast(text: &str) -> Vec<(String, String)> {
 }
 
 /// Every cell's style as a grid of letters, with the meaning of each letter. `.` is plain text on the canvas.
-fn looks(buffer: &Buffer) -> String {
+fn style_grid(buffer: &Buffer) -> String {
     let mut letters: LargeMap<String, char> = LargeMap::new();
     let mut order = Vec::new();
     let names = ('a'..='z').chain('A'..='Z').chain('0'..='9').chain('α'..='ω');
@@ -144,14 +144,14 @@ fn looks(buffer: &Buffer) -> String {
         let mut line = String::new();
         for position in row.positions() {
             let cell = &buffer[position];
-            let seen = if cell.symbol() == " " && !cell.modifier.contains(Modifier::REVERSED) {
+            let style = if cell.symbol() == " " && !cell.modifier.contains(Modifier::REVERSED) {
                 format!("on {}", hex(cell.bg))
             } else {
                 format!("{} on {} {:?}", hex(cell.fg), hex(cell.bg), cell.modifier)
             };
-            let letter = *letters.entry(seen.clone()).or_insert_with(|| {
+            let letter = *letters.entry(style.clone()).or_insert_with(|| {
                 let letter = if order.is_empty() { '.' } else { free.next().unwrap_or('?') };
-                order.push((letter, seen));
+                order.push((letter, style));
                 letter
             });
             line.push(letter);
@@ -159,8 +159,8 @@ fn looks(buffer: &Buffer) -> String {
         grid.push_str(line.trim_end_matches('.'));
         grid.push('\n');
     }
-    for (letter, seen) in order {
-        let _ = writeln!(grid, "{letter} {seen}");
+    for (letter, style) in order {
+        let _ = writeln!(grid, "{letter} {style}");
     }
     grid
 }
@@ -172,12 +172,13 @@ fn hex(color: Color) -> String {
     }
 }
 
-macro_rules! picture {
+macro_rules! assert_screen {
     ($name:literal, $console:expr) => {
         let buffer = $console.buffer();
         // The number of commands does not belong to the picture.
-        let text = screenshot::text(&buffer).replace(&format!(" of {} │", $console.model.commands.len()), " of 99 │");
-        insta::assert_snapshot!($name, format!("{text}\n{}", looks(&buffer)));
+        let text =
+            screenshot::to_text(&buffer).replace(&format!(" of {} │", $console.model.commands.len()), " of 99 │");
+        insta::assert_snapshot!($name, format!("{text}\n{}", style_grid(&buffer)));
     };
 }
 
@@ -187,66 +188,69 @@ fn theme(name: ThemeName) -> Theme {
 
 #[test]
 fn a_failover_at_every_breakpoint() {
-    picture!("failover_80x24", Console::dark(Scene::Failover, 80, 24));
-    picture!("failover_120x36", Console::dark(Scene::Failover, 120, 36));
-    picture!("failover_160x45", Console::dark(Scene::Failover, 160, 45));
-    picture!("failover_200x60", Console::dark(Scene::Failover, 200, 60));
+    assert_screen!("failover_80x24", FakeConsole::dark(Scenario::Failover, 80, 24));
+    assert_screen!("failover_120x36", FakeConsole::dark(Scenario::Failover, 120, 36));
+    assert_screen!("failover_160x45", FakeConsole::dark(Scenario::Failover, 160, 45));
+    assert_screen!("failover_200x60", FakeConsole::dark(Scenario::Failover, 200, 60));
 }
 
 #[test]
 fn a_failover_in_every_theme() {
-    picture!("failover_light", Console::new(Scene::Failover, theme(ThemeName::Light), 160, 45));
-    picture!("failover_high_contrast", Console::new(Scene::Failover, theme(ThemeName::HighContrast), 160, 45));
-    let sixteen = theme(ThemeName::Dark).with_depth(Depth::Sixteen);
-    picture!("failover_16_colours", Console::new(Scene::Failover, sixteen, 160, 45));
+    assert_screen!("failover_light", FakeConsole::new(Scenario::Failover, theme(ThemeName::Light), 160, 45));
+    assert_screen!(
+        "failover_high_contrast",
+        FakeConsole::new(Scenario::Failover, theme(ThemeName::HighContrast), 160, 45)
+    );
+    let sixteen = theme(ThemeName::Dark).with_depth(ColorDepth::Ansi16);
+    assert_screen!("failover_16_colours", FakeConsole::new(Scenario::Failover, sixteen, 160, 45));
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
-    picture!("failover_no_colour_ascii", Console::new(Scene::Failover, ascii, 120, 36));
-    let cube = theme(ThemeName::Dark).with_depth(Depth::Cube);
-    picture!("failover_256_colours", Console::new(Scene::Failover, cube, 80, 24));
+    assert_screen!("failover_no_colour_ascii", FakeConsole::new(Scenario::Failover, ascii, 120, 36));
+    let cube = theme(ThemeName::Dark).with_depth(ColorDepth::Ansi256);
+    assert_screen!("failover_256_colours", FakeConsole::new(Scenario::Failover, cube, 80, 24));
 }
 
 #[test]
 fn other_states() {
-    picture!("healthy_160x45", Console::dark(Scene::Healthy, 160, 45));
-    picture!("before_the_fence_120x36", Console::dark(Scene::BeforeTheFence, 120, 36));
-    picture!("catching_up_120x36", Console::dark(Scene::CatchingUp, 120, 36));
-    picture!("no_broker_120x36", Console::dark(Scene::NoBroker, 120, 36));
-    picture!("no_controller_80x24", Console::dark(Scene::NoController, 80, 24));
-    picture!("starting_80x24", Console::dark(Scene::Starting, 80, 24));
-    picture!("empty_120x36", Console::dark(Scene::Empty, 120, 36));
-    picture!("too_small_52x14", Console::dark(Scene::Healthy, 52, 14));
-    picture!("large_160x45", Console::dark(Scene::Large, 160, 45));
+    assert_screen!("healthy_160x45", FakeConsole::dark(Scenario::Healthy, 160, 45));
+    assert_screen!("before_the_fence_120x36", FakeConsole::dark(Scenario::BeforeFencing, 120, 36));
+    assert_screen!("catching_up_120x36", FakeConsole::dark(Scenario::CatchingUp, 120, 36));
+    assert_screen!("no_broker_120x36", FakeConsole::dark(Scenario::NoBroker, 120, 36));
+    assert_screen!("no_controller_80x24", FakeConsole::dark(Scenario::NoController, 80, 24));
+    assert_screen!("starting_80x24", FakeConsole::dark(Scenario::Starting, 80, 24));
+    assert_screen!("empty_120x36", FakeConsole::dark(Scenario::Empty, 120, 36));
+    assert_screen!("too_small_52x14", FakeConsole::dark(Scenario::Healthy, 52, 14));
+    assert_screen!("large_160x45", FakeConsole::dark(Scenario::Large, 160, 45));
 }
 
 #[test]
 fn dialogs() {
     let with = |columns, rows, keys: &str| {
-        let mut console = Console::dark(Scene::Failover, columns, rows);
+        let mut console = FakeConsole::dark(Scenario::Failover, columns, rows);
         console.keys(keys);
         console
     };
-    picture!("palette_160x45", with(160, 45, ":kill 3"));
-    picture!("palette_80x24", with(80, 24, ":ki"));
-    picture!("help_160x45", with(160, 45, "?"));
-    picture!("why_80x24", with(80, 24, "w"));
-    picture!("actions_80x24", with(80, 24, "x"));
-    picture!("cut_80x24", with(80, 24, "X"));
-    picture!("delete_120x36", with(120, 36, "D"));
-    picture!("new_topic_120x36", with(120, 36, "norders2"));
-    picture!("produce_80x24", with(80, 24, "p"));
+    assert_screen!("palette_160x45", with(160, 45, ":kill 3"));
+    assert_screen!("palette_80x24", with(80, 24, ":ki"));
+    assert_screen!("help_160x45", with(160, 45, "?"));
+    assert_screen!("why_80x24", with(80, 24, "w"));
+    assert_screen!("actions_80x24", with(80, 24, "x"));
+    assert_screen!("cut_80x24", with(80, 24, "X"));
+    assert_screen!("delete_120x36", with(120, 36, "D"));
+    assert_screen!("new_topic_120x36", with(120, 36, "norders2"));
+    assert_screen!("produce_80x24", with(80, 24, "p"));
     let mut console = with(120, 36, "c");
     console.press(KeyCode::Enter);
     let batch = console.cluster.poll_tail(kafkarium::common::picture::view::TailId(1), 100);
-    console.give(Msg::Tail(batch));
+    console.send(Msg::Tail(batch));
     console.press(KeyCode::Down);
-    picture!("tail_120x36", console);
+    assert_screen!("tail_120x36", console);
 }
 
 #[test]
 fn a_port_that_is_taken() {
     use kafkarium::tui::pen::Pen;
-    use kafkarium::tui::screens::start::{PortTaken, port_taken};
-    let page = PortTaken {
+    use kafkarium::tui::screens::error_pages::{PortInUse, draw_port_in_use};
+    let page = PortInUse {
         port: 9092,
         holder: Some("java (pid 4121), probably another Kafka".into()),
         free: Some((19092, 19094)),
@@ -254,8 +258,8 @@ fn a_port_that_is_taken() {
     let area = Rect::new(0, 0, 80, 24);
     let mut buffer = Buffer::empty(area);
     let theme = theme(ThemeName::Dark);
-    port_taken(&mut Pen { buffer: &mut buffer, theme: &theme }, area, &page);
-    let text = screenshot::text(&buffer);
+    draw_port_in_use(&mut Pen { buffer: &mut buffer, theme: &theme }, area, &page);
+    let text = screenshot::to_text(&buffer);
     for part in ["Port 9092 is taken", "java (pid 4121)", "use 19092 to 19094", "kafkarium --port 19092"] {
         assert!(text.contains(part), "{part} is missing in\n{text}");
     }
@@ -263,7 +267,7 @@ fn a_port_that_is_taken() {
         for rows in 1..20 {
             let area = Rect::new(0, 0, columns, rows);
             let mut buffer = Buffer::empty(area);
-            port_taken(&mut Pen { buffer: &mut buffer, theme: &theme }, area, &page);
+            draw_port_in_use(&mut Pen { buffer: &mut buffer, theme: &theme }, area, &page);
         }
     }
 }
@@ -273,18 +277,21 @@ fn a_port_that_is_taken() {
 fn no_size_is_too_odd() {
     const COLUMNS: [u16; 17] = [1, 2, 5, 30, 59, 60, 61, 79, 80, 99, 100, 119, 139, 140, 179, 180, 210];
     const ROWS: [u16; 14] = [1, 2, 5, 15, 16, 17, 23, 24, 29, 30, 39, 40, 60, 70];
-    let mut consoles: Vec<Console> = Scene::ALL.into_iter().map(|scene| Console::dark(scene, 80, 24)).collect();
+    let mut consoles: Vec<FakeConsole> =
+        Scenario::ALL.into_iter().map(|scene| FakeConsole::dark(scene, 80, 24)).collect();
     for keys in [":k", "?", "w", "x", "X", "D", "n", "p", "z", "/or", "c"] {
-        let mut console = Console::dark(Scene::Failover, 80, 24);
+        let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
         console.keys(keys);
-        console
-            .give(Msg::Notice { good: false, text: "It did not work, and this is a rather long reason for it".into() });
+        console.send(Msg::Notice {
+            is_ok: false,
+            text: "It did not work, and this is a rather long reason for it".into(),
+        });
         consoles.push(console);
     }
     for console in &mut consoles {
         for columns in COLUMNS {
             for rows in ROWS {
-                console.give(Msg::Resize(columns, rows));
+                console.send(Msg::Resize(columns, rows));
                 console.buffer();
             }
         }
@@ -294,8 +301,8 @@ fn no_size_is_too_odd() {
 /// The effect of a kill is shown first: a move to a column shows it, and then the key acts at once; without that the
 /// first press shows it.
 #[test]
-fn a_kill_is_told_first() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
+fn a_kill_is_previewed_first() {
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys("K");
     assert!(console.cluster.submitted.is_empty(), "the first press only tells");
     console.keys("K");
@@ -312,7 +319,7 @@ fn a_kill_is_told_first() {
 
 #[test]
 fn what_can_be_undone_acts_at_once() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys("SHu");
     assert_eq!(console.cluster.submitted, ["suspend 1", "heal", "undo"]);
     console.keys("llO");
@@ -322,17 +329,17 @@ fn what_can_be_undone_acts_at_once() {
 }
 
 #[test]
-fn a_told_consequence_does_not_stand_for_ever() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
+fn a_preview_expires() {
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys("K");
-    console.give(Msg::Tick(60_000));
+    console.send(Msg::Tick(60_000));
     console.keys("K");
     assert!(console.cluster.submitted.is_empty());
 }
 
 #[test]
 fn restart_starts_what_is_dead() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.keys("R");
     assert_eq!(console.cluster.submitted, ["restart 1"]);
     console.keys("lR");
@@ -341,7 +348,7 @@ fn restart_starts_what_is_dead() {
 
 #[test]
 fn a_link_is_cut_by_two_keys() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys("X3");
     assert_eq!(console.cluster.submitted, ["link cut 1 3"]);
     assert!(console.model.overlays.is_empty());
@@ -349,7 +356,7 @@ fn a_link_is_cut_by_two_keys() {
 
 #[test]
 fn the_world_is_paused_slowed_and_run() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys("-");
     console.keys(" ");
     assert!(console.text().contains("PAUSED"));
@@ -359,8 +366,8 @@ fn the_world_is_paused_slowed_and_run() {
 }
 
 #[test]
-fn deleting_a_topic_asks_and_keeps_it_by_default() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
+fn deleting_a_topic_needs_confirmation_and_keeps_it_by_default() {
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.keys("jjD");
     let text = console.text();
     assert!(text.contains("Delete topic orders?") && text.contains("610 MB"), "{text}");
@@ -372,7 +379,7 @@ fn deleting_a_topic_asks_and_keeps_it_by_default() {
 }
 
 #[test]
-fn what_destroys_is_asked_for_however_it_is_written() {
+fn a_destructive_command_needs_confirmation_in_every_spelling() {
     for (line, question, meant) in [
         ("topic rm orders", "Delete topic orders?", "topic delete orders"),
         ("topic  delete orders", "Delete topic orders?", "topic delete orders"),
@@ -383,8 +390,8 @@ fn what_destroys_is_asked_for_however_it_is_written() {
             "group reset billing orders --to earliest --execute",
         ),
     ] {
-        let mut console = Console::dark(Scene::Failover, 120, 36);
-        run(&mut console, line);
+        let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
+        run_in_palette(&mut console, line);
         assert!(
             console.cluster.submitted.is_empty() && console.text().contains(question),
             "{line}: {}",
@@ -397,7 +404,7 @@ fn what_destroys_is_asked_for_however_it_is_written() {
 
 #[test]
 fn the_palette_completes_before_it_runs() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.keys(":kil");
     console.press(KeyCode::Enter);
     assert!(console.cluster.submitted.is_empty(), "kill needs to know whom");
@@ -414,8 +421,8 @@ fn the_palette_completes_before_it_runs() {
 
 /// An empty argument must never be filled in and run by one key: the highlighted broker would die.
 #[test]
-fn enter_behind_a_verb_kills_nobody() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
+fn enter_after_a_bare_verb_kills_no_broker() {
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.keys(":kill ");
     console.press(KeyCode::Enter);
     assert!(console.cluster.submitted.is_empty());
@@ -423,7 +430,7 @@ fn enter_behind_a_verb_kills_nobody() {
 
 #[test]
 fn enter_takes_the_highlighted_value_and_then_runs_the_line() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.keys(":kill");
     for key in [KeyCode::Enter, KeyCode::Down, KeyCode::Down, KeyCode::Enter] {
         console.press(key);
@@ -435,7 +442,7 @@ fn enter_takes_the_highlighted_value_and_then_runs_the_line() {
 
 #[test]
 fn every_command_of_the_language_is_in_the_palette() {
-    let console = Console::dark(Scene::Failover, 120, 36);
+    let console = FakeConsole::dark(Scenario::Failover, 120, 36);
     for doc in console.cluster.commands() {
         assert!(console.model.commands.iter().any(|known| known.name == doc.name), "{}", doc.name);
     }
@@ -447,29 +454,33 @@ fn every_command_of_the_language_is_in_the_palette() {
 }
 
 #[test]
-fn the_consoles_own_verbs_change_the_picture() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
-    run(&mut console, "theme light");
+fn console_commands_change_only_the_console() {
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
+    run_in_palette(&mut console, "theme light");
     assert_eq!(console.model.theme.name, ThemeName::Light);
-    run(&mut console, "filter payments");
+    run_in_palette(&mut console, "filter payments");
     assert_eq!(console.model.view.rows.total, 4);
-    run(&mut console, "screenshot here.svg");
-    run(&mut console, "record here.cast");
-    run(&mut console, "record off");
-    let asked = [Cmd::Screenshot("here.svg".into()), Cmd::Record(Some("here.cast".into())), Cmd::Record(None)];
-    assert_eq!(console.asked, asked);
-    console.asked.clear();
-    console.give(Msg::Key(KeyEvent::new(KeyCode::Char('s'), KeyModifiers::CONTROL)));
+    run_in_palette(&mut console, "screenshot here.svg");
+    run_in_palette(&mut console, "record here.cast");
+    run_in_palette(&mut console, "record off");
+    let expected = [Cmd::Screenshot("here.svg".into()), Cmd::Record(Some("here.cast".into())), Cmd::Record(None)];
+    assert_eq!(console.terminal_cmds, expected);
+    console.terminal_cmds.clear();
+    console.send(Msg::Key(KeyEvent::new(KeyCode::Char('s'), KeyModifiers::CONTROL)));
     let named = |path: &std::path::Path| path.to_string_lossy().starts_with("kafkarium-cluster-");
-    assert!(matches!(&console.asked[..], [Cmd::Screenshot(path)] if named(path)), "{:?}", console.asked);
-    run(&mut console, "theme pink");
+    assert!(
+        matches!(&console.terminal_cmds[..], [Cmd::Screenshot(path)] if named(path)),
+        "{:?}",
+        console.terminal_cmds
+    );
+    run_in_palette(&mut console, "theme pink");
     assert!(console.text().contains("There is no theme"), "{}", console.text());
     assert!(console.cluster.submitted.is_empty(), "none of it concerns the cluster");
 }
 
 #[test]
 fn a_filter_narrows_while_it_is_typed_and_escape_clears_it() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.keys("/pay");
     assert_eq!(console.model.view.rows.total, 4);
     console.press(KeyCode::Enter);
@@ -484,7 +495,7 @@ fn a_filter_narrows_while_it_is_typed_and_escape_clears_it() {
 
 #[test]
 fn the_cluster_screen_is_found_as_it_was_left() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.keys("/orders");
     console.press(KeyCode::Enter);
     console.keys("51");
@@ -496,17 +507,17 @@ fn the_cluster_screen_is_found_as_it_was_left() {
 #[test]
 fn a_message_leads_to_its_partition_from_every_screen() {
     for screen in ["1", "2", "4", "5", "7"] {
-        let mut console = Console::dark(Scene::Failover, 120, 36);
+        let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
         console.keys(screen);
         let partition = PartitionName::new("payments", 2);
         console.model.toasts.push(Toast {
-            mood: Mood::Notice,
+            level: HeadlineLevel::Notice,
             title: "payments-2 has no leader".into(),
             body: String::new(),
             partition: Some(partition.clone()),
             broker: None,
             event: None,
-            born_ms: 0,
+            shown_at_ms: 0,
         });
         console.keys("'");
         assert_eq!((console.model.screen, &console.model.cluster.list.selected), (Screen::Cluster, &Some(partition)));
@@ -516,7 +527,7 @@ fn a_message_leads_to_its_partition_from_every_screen() {
 /// The selection is a name: it stays on its partition while rows change places around it.
 #[test]
 fn the_selection_stays_with_its_partition() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.keys("jj");
     let selected = console.model.cluster.list.selected.clone();
     assert_eq!(selected.as_ref().map(ToString::to_string).as_deref(), Some("orders-0"));
@@ -529,26 +540,26 @@ fn the_selection_stays_with_its_partition() {
 /// With 10,000 partitions a key press and a frame cost what is in view.
 #[test]
 fn ten_thousand_partitions_cost_what_is_in_view() {
-    let mut console = Console::dark(Scene::Large, 160, 45);
+    let mut console = FakeConsole::dark(Scenario::Large, 160, 45);
     console.cluster.rows_built = 0;
     console.keys("G");
     assert!(console.text().contains("big-9999"), "{}", console.text());
     console.keys("kkkg");
     assert!(console.text().contains("big-0 "), "{}", console.text());
-    let pictures = 5 * 3;
-    assert!(console.cluster.rows_built <= pictures * 45, "{} rows for {pictures} pictures", console.cluster.rows_built);
+    let frames = 5 * 3;
+    assert!(console.cluster.rows_built <= frames * 45, "{} rows for {frames} pictures", console.cluster.rows_built);
 }
 
 #[test]
-fn errors_stay_until_they_are_dismissed_and_good_news_go() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
+fn errors_stay_until_they_are_dismissed_and_successes_expire() {
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys("S");
     assert!(console.text().contains("suspend 1: done"));
-    console.give(Msg::Tick(7_000));
+    console.send(Msg::Tick(7_000));
     assert!(!console.text().contains("suspend 1: done"));
     console.keys(":start 4");
     console.press(KeyCode::Enter);
-    console.give(Msg::Tick(60_000));
+    console.send(Msg::Tick(60_000));
     assert!(console.text().contains("Broker 4 is up already"), "{}", console.text());
     console.press(KeyCode::Esc);
     assert!(!console.text().contains("Broker 4 is up already"));
@@ -556,7 +567,7 @@ fn errors_stay_until_they_are_dismissed_and_good_news_go() {
 
 #[test]
 fn output_of_a_command_gets_a_page() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys(":topic list");
     console.press(KeyCode::Enter);
     assert!(matches!(console.model.overlays.last(), Some(Overlay::Output(_))), "{}", console.text());
@@ -565,29 +576,29 @@ fn output_of_a_command_gets_a_page() {
 }
 
 #[test]
-fn quitting_asks_only_if_something_would_be_lost() {
-    let mut console = Console::dark(Scene::Healthy, 120, 36);
+fn quitting_needs_confirmation_only_if_data_would_be_lost() {
+    let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys("q");
-    assert_eq!(console.asked, [Cmd::Quit]);
-    let mut console = Console::dark(Scene::Large, 120, 36);
+    assert_eq!(console.terminal_cmds, [Cmd::Quit]);
+    let mut console = FakeConsole::dark(Scenario::Large, 120, 36);
     console.keys("q");
-    assert!(console.asked.is_empty());
+    assert!(console.terminal_cmds.is_empty());
     assert!(console.text().contains("The data of this run is removed."));
     let control_c = KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL);
-    console.give(Msg::Key(control_c));
-    assert_eq!(console.asked, [Cmd::Quit]);
+    console.send(Msg::Key(control_c));
+    assert_eq!(console.terminal_cmds, [Cmd::Quit]);
 }
 
 #[test]
 fn y_copies_the_bootstrap_servers() {
-    let mut console = Console::dark(Scene::Empty, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Empty, 120, 36);
     console.keys("y");
-    assert_eq!(console.asked, [Cmd::Copy("localhost:9092,localhost:9093,localhost:9094".into())]);
+    assert_eq!(console.terminal_cmds, [Cmd::Copy("localhost:9092,localhost:9093,localhost:9094".into())]);
 }
 
 #[test]
 fn a_record_is_produced_by_hand() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.keys("jjpeu-1");
     console.press(KeyCode::Tab);
     console.keys("hello: world?");
@@ -603,26 +614,26 @@ fn a_record_is_produced_by_hand() {
 
 #[test]
 fn the_mouse_selects_opens_and_scrolls() {
-    let mut console = Console::dark(Scene::Failover, 120, 36);
+    let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     let lines: Vec<String> = console.text().lines().map(str::to_string).collect();
     let row = lines.iter().position(|line| line.contains("payments-0")).unwrap() as u16;
     let mouse = |kind, column, row| Msg::Mouse(MouseEvent { kind, column, row, modifiers: KeyModifiers::NONE });
     let press = MouseEventKind::Down(MouseButton::Left);
-    console.give(mouse(press, 60, row));
+    console.send(mouse(press, 60, row));
     assert_eq!(console.model.cluster.list.selected.as_ref().map(ToString::to_string).as_deref(), Some("payments-0"));
     assert_eq!(console.model.cluster.broker.map(|id| id.0), Some(3));
-    console.give(mouse(press, 60, row));
+    console.send(mouse(press, 60, row));
     assert_eq!(console.model.screen, Screen::Partition, "a double click opens");
     console.press(KeyCode::Esc);
-    console.give(mouse(MouseEventKind::ScrollDown, 5, row));
+    console.send(mouse(MouseEventKind::ScrollDown, 5, row));
     assert_eq!(console.model.cluster.list.selected.as_ref().map(ToString::to_string).as_deref(), Some("inventory-1"));
-    console.give(mouse(press, 100, 2));
-    assert!(matches!(console.model.overlays.last(), Some(Overlay::Why(..))), "the headline tells why");
+    console.send(mouse(press, 100, 2));
+    assert!(matches!(console.model.overlays.last(), Some(Overlay::Explain(..))), "the headline tells why");
 }
 
 #[test]
 fn the_events_of_the_timeline_can_be_walked() {
-    let mut console = Console::dark(Scene::Failover, 160, 45);
+    let mut console = FakeConsole::dark(Scenario::Failover, 160, 45);
     console.keys("{{");
     assert!(console.text().contains("fenced 2, 3 leaders  1.2 s ago"), "{}", console.text());
     console.press(KeyCode::End);
@@ -631,33 +642,33 @@ fn the_events_of_the_timeline_can_be_walked() {
 
 /// `w` explains the selection: a fact of the timeline, and after that the selected partition again.
 #[test]
-fn a_fact_is_explained_only_while_it_is_looked_at() {
-    let explained = |console: &mut Console| {
+fn an_event_is_explained_only_while_it_is_selected() {
+    let explained = |console: &mut FakeConsole| {
         console.keys("w");
         match console.model.overlays.pop() {
-            Some(Overlay::Why(WhyAbout::Partition(partition), _)) => partition.to_string(),
+            Some(Overlay::Explain(ExplainSubject::Partition(partition), _)) => partition.to_string(),
             other => panic!("{other:?}"),
         }
     };
-    let look_at_a_fact = || {
-        let mut console = Console::dark(Scene::Failover, 160, 45);
+    let select_event = || {
+        let mut console = FakeConsole::dark(Scenario::Failover, 160, 45);
         console.keys("j{{{{");
         assert_eq!(explained(&mut console), "clicks-1");
         console
     };
-    let mut console = look_at_a_fact();
+    let mut console = select_event();
     console.press(KeyCode::Tab);
     console.press(KeyCode::Tab);
     assert_eq!(explained(&mut console), "payments-2", "Tab leaves the timeline");
-    let mut console = look_at_a_fact();
+    let mut console = select_event();
     console.keys("kj");
     assert_eq!(explained(&mut console), "payments-2", "another row is selected");
-    let mut console = look_at_a_fact();
+    let mut console = select_event();
     let row = console.text().lines().position(|line| line.contains("▲ payments-2")).expect("it is shown") as u16;
     let press = MouseEventKind::Down(MouseButton::Left);
-    console.give(Msg::Mouse(MouseEvent { kind: press, column: 5, row, modifiers: KeyModifiers::NONE }));
+    console.send(Msg::Mouse(MouseEvent { kind: press, column: 5, row, modifiers: KeyModifiers::NONE }));
     assert_eq!(explained(&mut console), "payments-2", "a row is clicked");
-    let mut console = look_at_a_fact();
+    let mut console = select_event();
     console.press(KeyCode::Enter);
     assert_eq!(explained(&mut console), "payments-2", "it is looked into");
 }
@@ -678,12 +689,12 @@ fn no_keys_are_too_odd() {
         state ^= state << 17;
         (state % below as u64) as usize
     };
-    for scene in Scene::ALL {
-        let mut console = Console::dark(scene, 100, 30);
+    for scene in Scenario::ALL {
+        let mut console = FakeConsole::dark(scene, 100, 30);
         for step in 0..400 {
             console.press(keys[next(keys.len())]);
             if step % 40 == 0 {
-                console.give(Msg::Resize(next(220) as u16 + 1, next(70) as u16 + 1));
+                console.send(Msg::Resize(next(220) as u16 + 1, next(70) as u16 + 1));
                 console.refresh();
             }
             if step % 10 == 0 {

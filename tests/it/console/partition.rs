@@ -1,28 +1,28 @@
 //! The Partition screen: on a scripted cluster at every size and theme, by key and by mouse; and on a simulated one, where an isolated
 //! leader truncates its own records.
 
-use super::fake::Scene;
-use super::simulated::Watched;
-use super::{Console, looks, theme};
+use super::fake::Scenario;
+use super::simulated::SimConsoles;
+use super::{FakeConsole, style_grid, theme};
 use crossterm::event::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium::common::picture::view::{PartitionName, TruncationStage};
 use kafkarium::tui::model::Screen;
 use kafkarium::tui::msg::Msg;
 use kafkarium::tui::screenshot;
-use kafkarium::tui::theme::{Depth, Theme, ThemeName};
+use kafkarium::tui::theme::{ColorDepth, Theme, ThemeName};
 
-fn inside(scene: Scene, theme: Theme, columns: u16, rows: u16) -> Console {
-    let mut console = Console::new(scene, theme, columns, rows);
+fn partition_console(scene: Scenario, theme: Theme, columns: u16, rows: u16) -> FakeConsole {
+    let mut console = FakeConsole::new(scene, theme, columns, rows);
     console.model.cluster.list.selected = Some(PartitionName::new("orders", 0));
     console.press(KeyCode::Enter);
     console.refresh();
     console
 }
 
-macro_rules! picture {
+macro_rules! assert_screen {
     ($name:literal, $console:expr) => {
         let buffer = $console.buffer();
-        insta::assert_snapshot!($name, format!("{}\n{}", screenshot::text(&buffer), looks(&buffer)));
+        insta::assert_snapshot!($name, format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
     };
 }
 
@@ -32,24 +32,30 @@ fn dark() -> Theme {
 
 #[test]
 fn a_partition_at_every_breakpoint_and_theme() {
-    picture!("partition_80x24", inside(Scene::CatchingUp, dark(), 80, 24));
-    picture!("partition_120x36", inside(Scene::Failover, dark(), 120, 36));
-    picture!("partition_160x45", inside(Scene::CatchingUp, dark(), 160, 45));
-    picture!("partition_200x60", inside(Scene::Failover, dark(), 200, 60));
-    picture!("partition_light", inside(Scene::Failover, theme(ThemeName::Light), 120, 36));
-    picture!("partition_high_contrast", inside(Scene::Large, theme(ThemeName::HighContrast), 120, 36));
-    picture!("partition_16_colours", inside(Scene::Failover, dark().with_depth(Depth::Sixteen), 120, 36));
+    assert_screen!("partition_80x24", partition_console(Scenario::CatchingUp, dark(), 80, 24));
+    assert_screen!("partition_120x36", partition_console(Scenario::Failover, dark(), 120, 36));
+    assert_screen!("partition_160x45", partition_console(Scenario::CatchingUp, dark(), 160, 45));
+    assert_screen!("partition_200x60", partition_console(Scenario::Failover, dark(), 200, 60));
+    assert_screen!("partition_light", partition_console(Scenario::Failover, theme(ThemeName::Light), 120, 36));
+    assert_screen!(
+        "partition_high_contrast",
+        partition_console(Scenario::Large, theme(ThemeName::HighContrast), 120, 36)
+    );
+    assert_screen!(
+        "partition_16_colours",
+        partition_console(Scenario::Failover, dark().with_depth(ColorDepth::Ansi16), 120, 36)
+    );
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
-    picture!("partition_no_colour_ascii", inside(Scene::Failover, ascii, 80, 24));
-    picture!("partition_healthy", inside(Scene::Healthy, dark(), 160, 45));
+    assert_screen!("partition_no_colour_ascii", partition_console(Scenario::Failover, ascii, 80, 24));
+    assert_screen!("partition_healthy", partition_console(Scenario::Healthy, dark(), 160, 45));
 }
 
 #[test]
 fn no_size_is_too_odd_for_a_partition() {
     for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
-        for scene in Scene::ALL {
-            let mut console = inside(scene, dark(), columns, rows);
-            if console.model.view.xray.is_none() {
+        for scene in Scenario::ALL {
+            let mut console = partition_console(scene, dark(), columns, rows);
+            if console.model.view.partition_detail.is_none() {
                 continue;
             }
             for key in ["", "\t", "t", "z", "z", "g", "G"] {
@@ -62,8 +68,8 @@ fn no_size_is_too_odd_for_a_partition() {
 }
 
 #[test]
-fn keys_go_to_other_partitions_copies_and_offsets_and_back() {
-    let mut console = inside(Scene::Failover, dark(), 160, 45);
+fn keys_go_to_other_partitions_replicas_and_offsets_and_back() {
+    let mut console = partition_console(Scenario::Failover, dark(), 160, 45);
     console.keys("l");
     assert!(console.text().contains("‹ orders-1 ›"), "{}", console.text());
     console.keys("h");
@@ -84,7 +90,7 @@ fn keys_go_to_other_partitions_copies_and_offsets_and_back() {
     assert!(console.text().contains("1 cell = 2 records"));
     console.keys("o");
     assert!(console.text().contains("xray orders-0 --offset"), "{}", console.text());
-    console.give(Msg::Paste("12,604".into()));
+    console.send(Msg::Paste("12,604".into()));
     console.press(KeyCode::Enter);
     assert_eq!(console.model.partition.from, 12_604);
     console.press(KeyCode::Esc);
@@ -94,54 +100,54 @@ fn keys_go_to_other_partitions_copies_and_offsets_and_back() {
 
 #[test]
 fn a_truncation_is_shown_again_frame_by_frame() {
-    let mut console = inside(Scene::CatchingUp, dark(), 160, 45);
-    console.give(Msg::Tick(10_000));
+    let mut console = partition_console(Scenario::CatchingUp, dark(), 160, 45);
+    console.send(Msg::Tick(10_000));
     console.keys("t");
-    let mut seen = Vec::new();
+    let mut steps = Vec::new();
     for step in 0..5 {
-        console.give(Msg::Tick(10_000 + step * 1_500));
-        seen.push(console.model.partition.frame(console.model.now_ms));
+        console.send(Msg::Tick(10_000 + step * 1_500));
+        steps.push(console.model.partition.replay_step(console.model.now_ms));
     }
-    assert_eq!(seen, [Some(1), Some(2), Some(3), Some(4), None]);
-    console.give(Msg::Tick(10_100));
+    assert_eq!(steps, [Some(1), Some(2), Some(3), Some(4), None]);
+    console.send(Msg::Tick(10_100));
     assert!(console.text().contains("14 extra "), "{}", console.text());
 }
 
 #[test]
-fn the_mouse_chooses_copies_scrolls_and_zooms() {
-    let mut console = inside(Scene::Failover, dark(), 160, 45);
+fn the_mouse_selects_replicas_scrolls_and_zooms() {
+    let mut console = partition_console(Scenario::Failover, dark(), 160, 45);
     let from = console.model.partition.from;
     let mouse = |kind, x, y, modifiers| Msg::Mouse(MouseEvent { kind, column: x, row: y, modifiers });
-    console.give(mouse(MouseEventKind::ScrollUp, 60, 12, KeyModifiers::NONE));
+    console.send(mouse(MouseEventKind::ScrollUp, 60, 12, KeyModifiers::NONE));
     assert!(console.model.partition.from < from);
-    console.give(mouse(MouseEventKind::ScrollDown, 60, 12, KeyModifiers::CONTROL));
+    console.send(mouse(MouseEventKind::ScrollDown, 60, 12, KeyModifiers::CONTROL));
     assert_eq!(console.model.partition.per_cell, 2);
     let row = console.text().lines().position(|line| line.contains("● broker 1")).expect("a row") as u16;
-    console.give(mouse(MouseEventKind::Down(MouseButton::Left), 60, row, KeyModifiers::NONE));
+    console.send(mouse(MouseEventKind::Down(MouseButton::Left), 60, row, KeyModifiers::NONE));
     assert_eq!(console.model.cluster.broker.map(|broker| broker.0), Some(1));
 }
 
 /// An isolated leader accepts records that no follower gets, and truncates them when it hears of its successor.
 #[test]
 fn a_zombie_truncates_in_a_simulated_world() {
-    let mut watched = Watched::new(7);
+    let mut watched = SimConsoles::new(7);
     let leader = watched.leader_of("orders", 0);
     watched.open_partition("orders", 0);
     let others = (1..=3).filter(|id| *id != leader).map(|id| id.to_string()).collect::<Vec<_>>().join(",");
-    watched.pass(300);
-    insta::assert_snapshot!("simulated_truncation_0_before", watched.pictures());
-    watched.say(&format!("link cut {leader} {others}"));
-    watched.say("produce orders --partition 0 --value lie --acks 1 --count 14");
-    watched.until_stage(TruncationStage::Extra);
-    insta::assert_snapshot!("simulated_truncation_1_extra", watched.pictures());
-    watched.say(&format!("link heal {leader} {others}"));
-    watched.until_stage(TruncationStage::Cuts);
-    insta::assert_snapshot!("simulated_truncation_3_cut", watched.pictures());
-    watched.until_stage(TruncationStage::Rejoins);
-    watched.pass(3_000);
-    insta::assert_snapshot!("simulated_truncation_4_rejoined", watched.pictures());
+    watched.advance(300);
+    insta::assert_snapshot!("simulated_truncation_0_before", watched.screens());
+    watched.execute(&format!("link cut {leader} {others}"));
+    watched.execute("produce orders --partition 0 --value lie --acks 1 --count 14");
+    watched.advance_to_stage(TruncationStage::Diverged);
+    insta::assert_snapshot!("simulated_truncation_1_extra", watched.screens());
+    watched.execute(&format!("link heal {leader} {others}"));
+    watched.advance_to_stage(TruncationStage::Truncated);
+    insta::assert_snapshot!("simulated_truncation_3_cut", watched.screens());
+    watched.advance_to_stage(TruncationStage::Rejoining);
+    watched.advance(3_000);
+    insta::assert_snapshot!("simulated_truncation_4_rejoined", watched.screens());
     let before = watched.at_ms();
-    watched.say("rewind 6s");
+    watched.execute("rewind 6s");
     assert!(watched.at_ms() < before);
-    insta::assert_snapshot!("simulated_truncation_5_rewound", watched.pictures());
+    insta::assert_snapshot!("simulated_truncation_5_rewound", watched.screens());
 }

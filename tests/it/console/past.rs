@@ -2,24 +2,24 @@
 
 use super::fake::NOW_MS;
 use super::*;
-use kafkarium::common::language::TailRecord;
+use kafkarium::common::language::DisplayRecord;
 use kafkarium::common::picture::view::{ClockMode, TailBatch};
 
 /// A failover that is recorded.
-fn console(columns: u16, rows: u16) -> Console {
-    let mut console = Console::dark(Scene::Failover, columns, rows);
-    console.cluster.recalls = true;
+fn console(columns: u16, rows: u16) -> FakeConsole {
+    let mut console = FakeConsole::dark(Scenario::Failover, columns, rows);
+    console.cluster.has_recording = true;
     console.refresh();
     console
 }
 
-fn picture(console: &Console) -> String {
+fn snapshot(console: &FakeConsole) -> String {
     let buffer = console.buffer();
-    format!("{}\n{}", screenshot::text(&buffer), looks(&buffer))
+    format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer))
 }
 
 /// The distance of the displayed moment from the present; `None`: the present.
-fn behind_ms(console: &Console) -> Option<u64> {
+fn behind_ms(console: &FakeConsole) -> Option<u64> {
     match console.model.view.clock {
         ClockMode::Rewound { behind_ms } => Some(behind_ms),
         _ => None,
@@ -33,14 +33,14 @@ fn a_rewound_picture_at_every_breakpoint() {
     {
         let mut console = console(columns, rows);
         console.keys("{{{");
-        insta::assert_snapshot!(name, picture(&console));
+        insta::assert_snapshot!(name, snapshot(&console));
     }
     let mut before = console(160, 45);
     before.keys("{{{,");
-    insta::assert_snapshot!("past_before_160x45", picture(&before));
+    insta::assert_snapshot!("past_before_160x45", snapshot(&before));
     let mut partition = console(120, 36);
     partition.keys("2[[[");
-    insta::assert_snapshot!("past_partition_not_recorded_120x36", picture(&partition));
+    insta::assert_snapshot!("past_partition_not_recorded_120x36", snapshot(&partition));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn every_screen_shows_the_same_moment_and_the_end_of_the_axis_stays() {
 }
 
 #[test]
-fn the_past_cannot_be_changed_and_says_so() {
+fn changes_in_the_past_are_rejected_with_a_message() {
     for keys in [
         "K",
         "R",
@@ -122,7 +122,7 @@ fn the_past_cannot_be_changed_and_says_so() {
             if key == '\n' { console.press(KeyCode::Enter) } else { console.keys(&key.to_string()) }
         }
         assert!(console.text().contains("Nothing can be changed in the past."), "{keys}: {}", console.text());
-        assert!(console.cluster.submitted.is_empty() && console.model.armed.is_none(), "{keys}");
+        assert!(console.cluster.submitted.is_empty() && console.model.pending_confirm.is_none(), "{keys}");
     }
     let mut console = console(160, 45);
     console.keys("[");
@@ -134,20 +134,20 @@ fn the_past_cannot_be_changed_and_says_so() {
 #[test]
 fn space_plays_what_was_recorded_up_to_the_present() {
     let mut console = console(120, 36);
-    console.give(Msg::Tick(1_000));
+    console.send(Msg::Tick(1_000));
     console.keys("[[ ");
     assert!(console.text().contains("Space stop"));
     for (now_ms, behind) in [(1_050, Some(2_000)), (1_300, Some(1_750)), (1_800, Some(1_200)), (2_700, Some(500))] {
-        console.give(Msg::Tick(now_ms));
+        console.send(Msg::Tick(now_ms));
         console.refresh();
         assert_eq!(behind_ms(&console), behind, "{now_ms}");
     }
     console.keys(" ");
-    console.give(Msg::Tick(9_000));
+    console.send(Msg::Tick(9_000));
     console.refresh();
     assert_eq!(behind_ms(&console), Some(500), "it stopped");
     console.keys(" ");
-    console.give(Msg::Tick(9_500));
+    console.send(Msg::Tick(9_500));
     console.refresh();
     assert_eq!(behind_ms(&console), None, "nothing older than the present is left");
     assert!(console.cluster.submitted.is_empty() && !console.cluster.paused);
@@ -177,35 +177,35 @@ fn the_mouse_seeks_on_every_screen() {
         let mut console = console(160, 45);
         console.keys(&screen.to_string());
         let row = console.model.frame().expect("there is room").timeline.bottom() - 1;
-        console.give(mouse(MouseEventKind::Down(MouseButton::Left), 140, row));
+        console.send(mouse(MouseEventKind::Down(MouseButton::Left), 140, row));
         console.refresh();
         let clicked = behind_ms(&console).expect("the past");
         assert!((3_000..5_000).contains(&clicked), "{screen}: {clicked}");
-        console.give(mouse(MouseEventKind::Drag(MouseButton::Left), 146, row));
+        console.send(mouse(MouseEventKind::Drag(MouseButton::Left), 146, row));
         console.refresh();
         assert!(behind_ms(&console).is_some_and(|behind| behind < clicked), "{screen}");
-        console.give(mouse(MouseEventKind::Drag(MouseButton::Left), 158, row));
+        console.send(mouse(MouseEventKind::Drag(MouseButton::Left), 158, row));
         console.refresh();
         assert_eq!(behind_ms(&console), None, "{screen}: the right end is the present");
     }
 }
 
 #[test]
-fn records_are_those_that_there_were_and_were_read() {
+fn the_past_shows_only_records_that_existed_and_were_read() {
     let mut console = console(120, 36);
-    console.cluster.scene = Scene::Large;
+    console.cluster.scenario = Scenario::Large;
     console.refresh();
     console.keys("5b");
     let wall_ms = console.model.view.wall_ms;
-    let record = |offset: i64, ago: i64| TailRecord {
+    let record = |offset: i64, ago: i64| DisplayRecord {
         offset,
         timestamp_ms: wall_ms - ago,
         value: Some(format!("value-{offset}")),
-        ..TailRecord::default()
+        ..DisplayRecord::default()
     };
     let records = vec![record(1, 3_500), record(2, 1_500), record(3, 100)];
-    console.give(Msg::Tail(TailBatch { records, read: 3, ..TailBatch::default() }));
-    let shown = |console: &Console| [1, 2, 3].map(|offset| console.text().contains(&format!("value-{offset}")));
+    console.send(Msg::Tail(TailBatch { records, read: 3, ..TailBatch::default() }));
+    let shown = |console: &FakeConsole| [1, 2, 3].map(|offset| console.text().contains(&format!("value-{offset}")));
     assert_eq!(shown(&console), [true; 3], "{}", console.text());
     console.keys("[");
     assert_eq!(shown(&console), [true, true, false]);
@@ -219,44 +219,48 @@ fn records_are_those_that_there_were_and_were_read() {
 
 /// Records come from the present cluster, so a condition that is accepted here would only apply later.
 #[test]
-fn no_other_records_are_asked_for_in_the_past() {
+fn no_records_are_requested_in_the_past() {
     let open = || {
         let mut console = console(120, 36);
-        console.cluster.scene = Scene::Large;
+        console.cluster.scenario = Scenario::Large;
         console.refresh();
         console.keys("5b");
-        console.asked.clear();
+        console.terminal_cmds.clear();
         console
     };
     for key in ["/", "o", "t", "f"] {
         let mut console = open();
         console.keys(&format!("[{key}"));
         let messages = console.model.messages.as_ref().expect("it is open");
-        assert!(messages.prompt.is_none() && console.asked.is_empty(), "{key}");
+        assert!(messages.prompt.is_none() && console.terminal_cmds.is_empty(), "{key}");
         assert!(console.text().contains("Records are read in the present only."), "{key}: {}", console.text());
     }
     let mut console = open();
     console.keys("/apple");
     let row = console.model.frame().expect("there is room").timeline.bottom() - 1;
     let press = MouseEventKind::Down(MouseButton::Left);
-    console.give(Msg::Mouse(MouseEvent { kind: press, column: 60, row, modifiers: KeyModifiers::NONE }));
+    console.send(Msg::Mouse(MouseEvent { kind: press, column: 60, row, modifiers: KeyModifiers::NONE }));
     console.refresh();
     assert!(behind_ms(&console).is_some());
     console.press(KeyCode::Enter);
     let messages = console.model.messages.as_ref().expect("it is open");
-    assert!(messages.prompt.is_some() && !messages.is_filtered() && console.asked.is_empty(), "{}", console.text());
+    assert!(
+        messages.prompt.is_some() && !messages.is_filtered() && console.terminal_cmds.is_empty(),
+        "{}",
+        console.text()
+    );
 }
 
 #[test]
-fn whoever_presents_shows_each_key_for_three_seconds() {
+fn presenter_mode_shows_each_key_for_three_seconds() {
     let mut console = console(120, 36);
     console.keys("l");
     assert!(console.model.echo.is_none());
-    console.give(Msg::Tick(1_000));
+    console.send(Msg::Tick(1_000));
     console.keys("P[");
-    let last_row = |console: &Console| console.text().lines().last().unwrap_or_default().to_owned();
+    let last_row = |console: &FakeConsole| console.text().lines().last().unwrap_or_default().to_owned();
     assert!(last_row(&console).contains("   [     a second back"), "{}", last_row(&console));
-    console.give(Msg::Tick(4_000));
+    console.send(Msg::Tick(4_000));
     assert!(last_row(&console).contains("the past: changes are off"), "{}", last_row(&console));
     console.keys("P");
     console.press(KeyCode::End);

@@ -2,43 +2,43 @@
 //!
 //! `KAFKARIUM_WRITE_PICTURE=1` updates them.
 
-use super::attached::attached;
-use super::fake::Scene;
-use super::{Console, faults, learn, pipelines, theme};
+use super::attached::attached_console;
+use super::fake::Scenario;
+use super::{FakeConsole, faults, learn, pipelines, theme};
 use kafkarium::tui::screenshot;
 use kafkarium::tui::theme::ThemeName;
 use ratatui::buffer::Buffer;
 
 /// A file in `docs/`, and what it shows.
-fn pictures() -> [(&'static str, Buffer); 8] {
+fn screenshots() -> [(&'static str, Buffer); 8] {
     let screen = |keys: &str| {
-        let mut console = Console::dark(Scene::Failover, 120, 36);
+        let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
         console.keys(keys);
         console.refresh();
         console.buffer()
     };
     [
-        ("console.svg", Console::dark(Scene::Failover, 160, 45).buffer()),
-        ("attach.svg", attached(Scene::Failover, false, 120, 36).buffer()),
-        ("learn.svg", learn::a_question()),
+        ("console.svg", FakeConsole::dark(Scenario::Failover, 160, 45).buffer()),
+        ("attach.svg", attached_console(Scenario::Failover, false, 120, 36).buffer()),
+        ("learn.svg", learn::question_screenshot()),
         ("groups.svg", screen("4")),
         ("topics.svg", screen("5")),
-        ("pipelines.svg", pipelines::with_records(120, 36).buffer()),
-        ("pipelines-lesson.svg", learn::where_data_flow()),
-        ("faults.svg", faults::faults(theme(ThemeName::Dark), 120, 36, "lll").buffer()),
+        ("pipelines.svg", pipelines::console_with_records(120, 36).buffer()),
+        ("pipelines-lesson.svg", learn::pipelines_screenshot()),
+        ("faults.svg", faults::faults_console(theme(ThemeName::Dark), 120, 36, "lll").buffer()),
     ]
 }
 
 #[test]
-fn the_pictures_in_the_pages_are_not_stale() {
+fn the_screenshots_in_the_pages_are_not_stale() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let page = |name: &str| std::fs::read_to_string(root.join(name)).expect("a page");
     let pages = ["docs/console.md", "docs/attach.md", "docs/pipelines.md"].map(page).concat();
     let readme = page("README.md");
     let mut stale = Vec::new();
-    for (name, buffer) in pictures() {
+    for (name, buffer) in screenshots() {
         let file = root.join("docs").join(name);
-        let drawn = screenshot::svg(&buffer);
+        let drawn = screenshot::to_svg(&buffer);
         if std::env::var_os("KAFKARIUM_WRITE_PICTURE").is_some() {
             std::fs::write(&file, &drawn).expect("written");
         }

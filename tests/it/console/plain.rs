@@ -1,36 +1,36 @@
 //! Plain mode: the lines about a simulated cluster with a kill, and the program in pipes, with commands as lines.
 
-use kafkarium::cluster::hosts::sim::run::Run;
-use kafkarium::cluster::hosts::sim::stage::Stage;
+use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
+use kafkarium::cluster::hosts::sim::run::SimRun;
 use kafkarium::common::language::parse_line;
-use kafkarium::common::picture::story::Demo;
-use kafkarium::common::picture::view::{ClusterPort, ViewRequest};
-use kafkarium::tui::plain::Narrator;
+use kafkarium::common::picture::lesson_model::Lesson;
+use kafkarium::common::picture::view::{ConsoleBackend, ViewRequest};
+use kafkarium::tui::plain::ChangeReporter;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
 /// A cluster in plain mode.
-struct Heard {
-    stage: Stage,
-    narrator: Narrator,
+struct PlainSession {
+    stage: InteractiveSim,
+    narrator: ChangeReporter,
     now_ms: u64,
     lines: Vec<String>,
 }
 
-impl Heard {
-    fn say(&mut self, line: &str) {
+impl PlainSession {
+    fn execute(&mut self, line: &str) {
         let reply = self.stage.execute(parse_line(line).expect("a command"));
         assert!(reply.is_done(), "{line}: {reply:?}");
         self.lines.push(format!("> {line}"));
     }
 
     /// Passes real time, with as many reports as in a session.
-    fn pass(&mut self, milliseconds: u64) {
+    fn advance(&mut self, milliseconds: u64) {
         for _ in 0..milliseconds / 250 {
-            self.stage.pass(Duration::from_millis(250));
-            while self.stage.pass(Duration::ZERO) {}
+            self.stage.advance(Duration::from_millis(250));
+            while self.stage.advance(Duration::ZERO) {}
             self.now_ms += 250;
             let view = self.stage.view(&ViewRequest::default());
             self.lines.extend(self.narrator.changes(&view, self.now_ms));
@@ -40,31 +40,31 @@ impl Heard {
 
 #[test]
 fn a_failover_in_lines() {
-    let stage = Stage::new(Run::open(7, 3), 7);
-    let mut heard = Heard { stage, narrator: Narrator::default(), now_ms: 0, lines: Vec::new() };
-    let view = heard.stage.view(&ViewRequest::default());
-    heard.lines = heard.narrator.opening(&view);
-    heard.say("topic create orders --partitions 3 --replicas 3");
-    heard.say("produce orders --rate 50/s");
-    heard.pass(4_000);
-    heard.say("kill leader of orders-0");
-    heard.pass(3_000);
-    heard.say("restart killed");
-    heard.pass(4_000);
-    let text = heard.lines.join("\n");
+    let stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
+    let mut session = PlainSession { stage, narrator: ChangeReporter::default(), now_ms: 0, lines: Vec::new() };
+    let view = session.stage.view(&ViewRequest::default());
+    session.lines = session.narrator.summary(&view);
+    session.execute("topic create orders --partitions 3 --replicas 3");
+    session.execute("produce orders --rate 50/s");
+    session.advance(4_000);
+    session.execute("kill leader of orders-0");
+    session.advance(3_000);
+    session.execute("restart killed");
+    session.advance(4_000);
+    let text = session.lines.join("\n");
     assert!(text.is_ascii(), "a voice cannot say it all:\n{text}");
     insta::assert_snapshot!("plain_failover", text);
 }
 
 /// The program with these lines at its input, which then ends.
-fn kafkarium(words: &[&str], input: &str) -> Output {
-    kafkarium_in(tempfile::tempdir().expect("a folder").path(), words, input)
+fn run_binary(args: &[&str], input: &str) -> Output {
+    run_binary_in(tempfile::tempdir().expect("a folder").path(), args, input)
 }
 
 /// The same in a folder.
-fn kafkarium_in(home: &Path, words: &[&str], input: &str) -> Output {
+fn run_binary_in(home: &Path, args: &[&str], input: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
-    command.args(words).env_clear().env("HOME", home).current_dir(home);
+    command.args(args).env_clear().env("HOME", home).current_dir(home);
     let mut child =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
     // It may end before it has read everything.
@@ -77,13 +77,13 @@ fn text(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn lines_in_a_pipe_run_in_order_and_are_answered_in_lines() {
+fn piped_commands_run_in_order_and_print_lines() {
     let script = "# what a script says\nhelp kill\ntopic create orders --partitions 1 --replicas 3\n\
                   wait isr orders-0 = 1,2,3 --within 60s\nkill 2\nwait alive = 2 --within 60s\nkil 2\n\
                   partitions orders\ngroups\nbrokers\nwhy broker 2\ntheme light\ntopic delete orders\nno\n\
                   topics  rm orders\nyes\npartitions orders\nstatus\nquit\nkill 1\n";
     let Output { status, stdout, stderr } =
-        kafkarium(&["up", "--sim", "--seed", "7", "--empty", "--speed", "10", "--plain"], script);
+        run_binary(&["up", "--sim", "--seed", "7", "--empty", "--speed", "10", "--plain"], script);
     let (out, err) = (text(&stdout), text(&stderr));
     assert_eq!((status.code(), &err[..]), (Some(1), ""), "one line was misspelt:\n{out}");
     let mut rest = &out[..];
@@ -114,7 +114,7 @@ fn lines_in_a_pipe_run_in_order_and_are_answered_in_lines() {
 
 #[test]
 fn without_a_terminal_the_console_is_plain_and_ends_with_its_input() {
-    let Output { status, stdout, stderr } = kafkarium(&["--port", "0", "--ephemeral", "--empty"], "brokers\n");
+    let Output { status, stdout, stderr } = run_binary(&["--port", "0", "--ephemeral", "--empty"], "brokers\n");
     let out = text(&stdout);
     assert_eq!((status.code(), text(&stderr)), (Some(0), String::new()), "{out}");
     for part in ["Kafkarium: a cluster of 3 brokers.", "Clients connect to 127.0.0.1:", "Broker 3: ", "\nLeft.\n"] {
@@ -127,10 +127,10 @@ fn a_session_can_be_recorded() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("session.cast");
     let record = file.to_string_lossy();
-    let words = ["up", "--sim", "--seed", "7", "--plain", "--record", &record];
-    let output = kafkarium(&words, "pause\nstatus\nquit\n");
+    let args = ["up", "--sim", "--seed", "7", "--plain", "--record", &record];
+    let output = run_binary(&args, "pause\nstatus\nquit\n");
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
-    let events = super::read_cast(&std::fs::read_to_string(&file).expect("a recording"));
+    let events = super::parse_asciicast(&std::fs::read_to_string(&file).expect("a recording"));
     let shown: String = events.iter().filter(|(code, _)| code == "o").map(|(_, data)| &data[..]).collect();
     assert_eq!(shown.replace("\r\n", "\n"), text(&output.stdout), "what was recorded is what was said");
     assert!(events.contains(&("m".into(), "pause".into())), "{events:?}");
@@ -138,12 +138,12 @@ fn a_session_can_be_recorded() {
 }
 
 #[test]
-fn what_was_done_is_saved_as_a_demo_that_passes_its_check() {
+fn a_session_is_saved_as_a_lesson_that_passes_its_check() {
     let folder = tempfile::tempdir().expect("a folder");
     let script = "save early\ntopic create orders --partitions 2 --replicas 3\nwait isr orders-0 = 1,2,3 --within 60s\n\
                   link cut 1 to 2\nkill 3\nwait alive = 2 --within 60s\nsave two words\nsave done\nsave done\nquit\n";
-    let words = ["up", "--sim", "--seed", "7", "--empty", "--speed", "10", "--plain"];
-    let Output { status, stdout, stderr } = kafkarium_in(folder.path(), &words, script);
+    let args = ["up", "--sim", "--seed", "7", "--empty", "--speed", "10", "--plain"];
+    let Output { status, stdout, stderr } = run_binary_in(folder.path(), &args, script);
     let (out, err) = (text(&stdout), text(&stderr));
     assert_eq!((status.code(), &err[..]), (Some(0), ""), "{out}");
     for part in [
@@ -154,20 +154,20 @@ fn what_was_done_is_saved_as_a_demo_that_passes_its_check() {
     ] {
         assert!(out.contains(part), "{part} is missing in\n{out}");
     }
-    let Output { status, stdout, stderr } = kafkarium_in(folder.path(), &["play", "done.md", "--check"], "");
+    let Output { status, stdout, stderr } = run_binary_in(folder.path(), &["play", "done.md", "--check"], "");
     assert_eq!(status.code(), Some(0), "{}{}", text(&stdout), text(&stderr));
     let saved = std::fs::read_to_string(folder.path().join("done.md")).expect("a file");
     assert!(saved.contains("link cut 1 to 2\n----\n") && saved.contains("\nkill 3\n----\n"), "{saved}");
 }
 
 #[test]
-fn what_was_done_to_a_live_cluster_is_saved_as_well() {
+fn a_session_on_a_live_cluster_is_saved_as_well() {
     let folder = tempfile::tempdir().expect("a folder");
     let script = "topic create orders --partitions 1 --replicas 3\nkill 2\nsave live-kill\n";
-    let words = ["--port", "0", "--ephemeral", "--empty"];
-    let Output { status, stdout, stderr } = kafkarium_in(folder.path(), &words, script);
+    let args = ["--port", "0", "--ephemeral", "--empty"];
+    let Output { status, stdout, stderr } = run_binary_in(folder.path(), &args, script);
     assert_eq!((status.code(), text(&stderr)), (Some(0), String::new()), "{}", text(&stdout));
     let saved = std::fs::read_to_string(folder.path().join("live-kill.md")).expect("a file");
     assert!(saved.contains("live: true") && saved.contains("topic create orders") && saved.contains("\nkill 2\n"));
-    Demo::parse("live-kill.md", &saved).unwrap_or_else(|mistake| panic!("{mistake}\n{saved}"));
+    Lesson::parse("live-kill.md", &saved).unwrap_or_else(|error| panic!("{error}\n{saved}"));
 }

@@ -1,16 +1,16 @@
 //! A question in SQL on a scripted cluster: what keys ask, and how answers look.
 
-use super::{Console, looks, screenshot, theme};
+use super::{FakeConsole, screenshot, style_grid, theme};
 use crossterm::event::KeyCode;
-use kafkarium::common::picture::view::{SqlAnswer, SqlCell, SqlState};
+use kafkarium::common::picture::view::{SqlCell, SqlResult, SqlState};
 use kafkarium::tui::msg::Msg;
 use kafkarium::tui::theme::ThemeName;
 use std::sync::Arc;
 
-macro_rules! picture {
+macro_rules! assert_screen {
     ($name:literal, $console:expr) => {
         let buffer = $console.buffer();
-        insta::assert_snapshot!($name, format!("{}\n{}", screenshot::text(&buffer), looks(&buffer)));
+        insta::assert_snapshot!($name, format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
     };
 }
 
@@ -18,45 +18,45 @@ fn cell(text: &str) -> SqlCell {
     SqlCell { text: text.to_owned(), number: text.parse().ok() }
 }
 
-fn answer(rows: &[[&str; 2]]) -> SqlAnswer {
+fn sql_result(rows: &[[&str; 2]]) -> SqlResult {
     let rows = rows.iter().map(|row| row.map(cell).to_vec()).collect();
-    SqlAnswer { columns: vec!["city".to_owned(), "count(*)".to_owned()], rows, ..SqlAnswer::default() }
+    SqlResult { columns: vec!["city".to_owned(), "count(*)".to_owned()], rows, ..SqlResult::default() }
 }
 
 /// A console with a question that was answered.
-fn answered(columns: u16, rows: u16, answer: SqlAnswer) -> Console {
-    let mut console = Console::new(super::Scene::Healthy, theme(ThemeName::Dark), columns, rows);
-    super::run(&mut console, "sql select value->>'city' city, count(*) from orders group by 1");
+fn console_with_result(columns: u16, rows: u16, result: SqlResult) -> FakeConsole {
+    let mut console = FakeConsole::new(super::Scenario::Healthy, theme(ThemeName::Dark), columns, rows);
+    super::run_in_palette(&mut console, "sql select value->>'city' city, count(*) from orders group by 1");
     assert_eq!(
-        console.cluster.asked_sql.as_deref(),
+        console.cluster.sql_query.as_deref(),
         Some("select value->>'city' city, count(*) from orders group by 1")
     );
-    console.give(Msg::Sql(SqlState { answer: Some(Arc::new(answer)), answers: 1, percent: None }));
+    console.send(Msg::Sql(SqlState { result: Some(Arc::new(result)), result_count: 1, percent: None }));
     console
 }
 
 #[test]
 fn an_answer_is_a_table_and_a_chart() {
     let cities = [["Berlin", "34"], ["Bern", "33"], ["Rome", "null"]];
-    let mut console = answered(80, 24, answer(&cities));
-    picture!("query_80x24", console);
+    let mut console = console_with_result(80, 24, sql_result(&cities));
+    assert_screen!("query_80x24", console);
     console.keys("v");
-    picture!("query_chart_80x24", console);
+    assert_screen!("query_chart_80x24", console);
     let problem = "orders: the cluster does not answer".to_owned();
-    picture!("query_problem_160x45", answered(160, 45, SqlAnswer { problem, ..answer(&cities) }));
+    assert_screen!("query_problem_160x45", console_with_result(160, 45, SqlResult { problem, ..sql_result(&cities) }));
 }
 
 #[test]
-fn a_question_is_asked_with_enter_and_not_before() {
-    let mut console = answered(80, 24, answer(&[["Bern", "1"]]));
+fn a_query_runs_on_enter_and_not_before() {
+    let mut console = console_with_result(80, 24, sql_result(&[["Bern", "1"]]));
     console.keys("e limit 3");
     assert!(console.text().contains("group by 1 limit 3"));
-    assert!(!console.cluster.asked_sql.as_deref().is_some_and(|asked| asked.contains("limit")));
+    assert!(!console.cluster.sql_query.as_deref().is_some_and(|sql| sql.contains("limit")));
     console.press(KeyCode::Esc);
     assert!(!console.text().contains("limit 3"), "as it was");
     console.keys("e limit 2");
     console.press(KeyCode::Enter);
-    assert!(console.cluster.asked_sql.as_deref().is_some_and(|asked| asked.ends_with("limit 2")));
+    assert!(console.cluster.sql_query.as_deref().is_some_and(|sql| sql.ends_with("limit 2")));
     console.press(KeyCode::Esc);
-    assert_eq!((console.cluster.asked_sql.as_deref(), console.model.query.is_none()), (None, true));
+    assert_eq!((console.cluster.sql_query.as_deref(), console.model.query.is_none()), (None, true));
 }

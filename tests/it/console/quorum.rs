@@ -1,17 +1,17 @@
 //! The Quorum screen on a simulated cluster: healthy, an isolated controller, a split vote, a lost quorum, and no broker.
 
-use super::{looks, theme};
+use super::{style_grid, theme};
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::cluster::hosts::sim::run::Run;
-use kafkarium::cluster::hosts::sim::stage::Stage;
+use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
+use kafkarium::cluster::hosts::sim::run::SimRun;
 use kafkarium::common::language::parse_line;
 use kafkarium::common::picture::view::{
-    BrokerId, ClusterPort, ClusterView, QuorumStanding, Reach, ViewRequest, Vote, WhyAbout,
+    BrokerId, ClusterView, ConsoleBackend, ExplainSubject, QuorumReach, QuorumState, ViewRequest, VoteState,
 };
 use kafkarium::tui::draw::draw;
 use kafkarium::tui::model::Model;
 use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::theme::{Depth, Theme, ThemeName};
+use kafkarium::tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium::tui::update::update;
 use kafkarium::tui::{commands, screenshot};
 use ratatui::buffer::Buffer;
@@ -20,47 +20,47 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A simulated cluster with a seed, and its Quorum screen.
-struct Watched {
-    stage: Stage,
+struct QuorumFixture {
+    stage: InteractiveSim,
 }
 
-impl Watched {
-    fn new(seed: u64, brokers: i32) -> Watched {
-        let mut watched = Watched { stage: Stage::new(Run::open(seed, brokers), seed) };
-        watched.pass(1_500);
-        watched.say("topic create orders --partitions 2 --replicas 3");
-        watched.pass(2_500);
-        watched
+impl QuorumFixture {
+    fn new(seed: u64, brokers: i32) -> QuorumFixture {
+        let mut fixture = QuorumFixture { stage: InteractiveSim::new(SimRun::interactive(seed, brokers), seed) };
+        fixture.advance(1_500);
+        fixture.execute("topic create orders --partitions 2 --replicas 3");
+        fixture.advance(2_500);
+        fixture
     }
 
-    fn say(&mut self, line: &str) {
+    fn execute(&mut self, line: &str) {
         let reply = self.stage.execute(parse_line(line).expect("a command"));
         assert!(reply.is_done(), "{line}: {reply:?}");
     }
 
-    fn pass(&mut self, milliseconds: u64) {
-        self.stage.pass(Duration::from_millis(milliseconds));
-        while self.stage.pass(Duration::ZERO) {}
+    fn advance(&mut self, milliseconds: u64) {
+        self.stage.advance(Duration::from_millis(milliseconds));
+        while self.stage.advance(Duration::ZERO) {}
     }
 
     /// Steps until a condition holds.
-    fn step_until(&mut self, what: &str, is_so: impl Fn(&ClusterView) -> bool) {
+    fn step_until(&mut self, what: &str, condition: impl Fn(&ClusterView) -> bool) {
         for _ in 0..2_000 {
-            if is_so(&self.view()) {
+            if condition(&self.view()) {
                 return;
             }
-            self.say("step");
+            self.execute("step");
         }
         panic!("{what} did not come about");
     }
 
     /// Passes time until a condition holds, for twenty seconds at most.
-    fn until(&mut self, what: &str, is_so: impl Fn(&ClusterView) -> bool) {
+    fn advance_until(&mut self, what: &str, condition: impl Fn(&ClusterView) -> bool) {
         for _ in 0..2_000 {
-            if is_so(&self.view()) {
+            if condition(&self.view()) {
                 return;
             }
-            self.pass(10);
+            self.advance(10);
         }
         panic!("{what} did not come about");
     }
@@ -71,7 +71,7 @@ impl Watched {
     }
 
     fn model(&mut self, theme: Theme, columns: u16, rows: u16, keys: &str) -> Model {
-        let palette = Arc::from(commands::palette(self.stage.commands()));
+        let palette = Arc::from(commands::palette_commands(self.stage.commands()));
         let mut model = Model::new(theme, palette, Rect::new(0, 0, columns, rows));
         for key in format!("6{keys}").chars() {
             press(&mut model, KeyCode::Char(key));
@@ -82,24 +82,24 @@ impl Watched {
         model
     }
 
-    fn picture(&mut self, theme: Theme, columns: u16, rows: u16, keys: &str) -> String {
+    fn snapshot(&mut self, theme: Theme, columns: u16, rows: u16, keys: &str) -> String {
         let model = self.model(theme, columns, rows, keys);
         let buffer = buffer(&model);
         // The number of events does not belong to the picture.
-        let steps = kafkarium::tui::numbers::count(model.view.host.world.map_or(0, |world| world.steps));
+        let steps = kafkarium::tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
         let step = format!("step {} ", "n".repeat(steps.chars().count()));
-        format!("{}\n{}", screenshot::text(&buffer).replace(&format!("step {steps} "), &step), looks(&buffer))
+        format!("{}\n{}", screenshot::to_text(&buffer).replace(&format!("step {steps} "), &step), style_grid(&buffer))
     }
 
     fn text(&mut self, columns: u16, rows: u16, keys: &str) -> String {
-        screenshot::text(&buffer(&self.model(dark(), columns, rows, keys)))
+        screenshot::to_text(&buffer(&self.model(dark(), columns, rows, keys)))
     }
 
     fn leader(&mut self) -> String {
         let view = self.view();
         let quorum = view.quorum.as_ref().expect("it was asked for");
-        let leads = |standing| standing == QuorumStanding::Leader;
-        quorum.replicas.iter().find(|one| leads(one.standing)).expect("somebody leads").broker.to_string()
+        let leads = |standing| standing == QuorumState::Leader;
+        quorum.replicas.iter().find(|one| leads(one.state)).expect("somebody leads").broker.to_string()
     }
 }
 
@@ -127,47 +127,47 @@ fn ascii() -> Theme {
 }
 
 /// Two candidates in one epoch, each refused by the other.
-fn split_vote() -> Watched {
-    let mut watched = Watched::new(3, 3);
-    let leader = watched.leader();
-    watched.say(&format!("kill {leader}"));
-    watched.say("elect align");
-    watched.step_until("a split vote", |view| {
+fn split_vote() -> QuorumFixture {
+    let mut fixture = QuorumFixture::new(3, 3);
+    let leader = fixture.leader();
+    fixture.execute(&format!("kill {leader}"));
+    fixture.execute("elect align");
+    fixture.step_until("a split vote", |view| {
         let quorum = view.quorum.as_ref().expect("it was asked for");
-        let is_refused = |vote: &(BrokerId, Vote)| matches!(vote.1, Vote::Refused(_));
-        let is_split = view.situation.contest.as_ref().is_some_and(|contest| contest.split.is_some());
+        let is_refused = |vote: &(BrokerId, VoteState)| matches!(vote.1, VoteState::Refused(_));
+        let is_split = view.health.election.as_ref().is_some_and(|contest| contest.split.is_some());
         is_split && quorum.ballots.iter().all(|ballot| ballot.votes.iter().any(is_refused))
     });
-    watched
+    fixture
 }
 
 /// The other voters of the first three.
-fn others(leader: &str) -> String {
+fn other_voters(leader: &str) -> String {
     ["1", "2", "3"].into_iter().filter(|id| *id != leader).collect::<Vec<_>>().join(",")
 }
 
 /// The controller cannot reach the others, and one of them asks for votes.
-fn cut_off() -> Watched {
-    let mut watched = Watched::new(3, 3);
-    let leader = watched.leader();
-    watched.say(&format!("link cut {leader} {}", others(&leader)));
-    watched.step_until("a vote asked for", |view| {
+fn isolated_controller() -> QuorumFixture {
+    let mut fixture = QuorumFixture::new(3, 3);
+    let leader = fixture.leader();
+    fixture.execute(&format!("link cut {leader} {}", other_voters(&leader)));
+    fixture.step_until("a vote asked for", |view| {
         let quorum = view.quorum.as_ref().expect("it was asked for");
-        let asks = |vote: &(BrokerId, Vote)| vote.1 == Vote::Asked;
-        quorum.ballots.iter().any(|ballot| !ballot.is_pre_vote && ballot.votes.iter().any(asks))
+        let is_requested = |vote: &(BrokerId, VoteState)| vote.1 == VoteState::Requested;
+        quorum.ballots.iter().any(|ballot| !ballot.is_pre_vote && ballot.votes.iter().any(is_requested))
     });
-    watched
+    fixture
 }
 
 /// One of three voters runs.
-fn lost() -> Watched {
-    let mut watched = Watched::new(3, 3);
-    watched.say("kill 1 2");
-    watched.pass(3_000);
-    watched
+fn lost_quorum() -> QuorumFixture {
+    let mut fixture = QuorumFixture::new(3, 3);
+    fixture.execute("kill 1 2");
+    fixture.advance(3_000);
+    fixture
 }
 
-macro_rules! picture {
+macro_rules! assert_screen {
     ($name:literal, $picture:expr) => {
         insta::assert_snapshot!($name, $picture);
     };
@@ -175,50 +175,50 @@ macro_rules! picture {
 
 #[test]
 fn a_healthy_quorum_at_every_breakpoint_and_theme() {
-    let mut watched = Watched::new(3, 5);
-    picture!("quorum_80x24", watched.picture(dark(), 80, 24, ""));
-    picture!("quorum_120x36", watched.picture(dark(), 120, 36, ""));
-    picture!("quorum_160x45", watched.picture(dark(), 160, 45, ""));
-    picture!("quorum_200x60", watched.picture(dark(), 200, 60, "l"));
-    picture!("quorum_light", watched.picture(theme(ThemeName::Light), 120, 36, "v"));
-    picture!("quorum_high_contrast", watched.picture(theme(ThemeName::HighContrast), 120, 36, ""));
-    picture!("quorum_why_80x24", watched.picture(dark(), 80, 24, "w"));
+    let mut fixture = QuorumFixture::new(3, 5);
+    assert_screen!("quorum_80x24", fixture.snapshot(dark(), 80, 24, ""));
+    assert_screen!("quorum_120x36", fixture.snapshot(dark(), 120, 36, ""));
+    assert_screen!("quorum_160x45", fixture.snapshot(dark(), 160, 45, ""));
+    assert_screen!("quorum_200x60", fixture.snapshot(dark(), 200, 60, "l"));
+    assert_screen!("quorum_light", fixture.snapshot(theme(ThemeName::Light), 120, 36, "v"));
+    assert_screen!("quorum_high_contrast", fixture.snapshot(theme(ThemeName::HighContrast), 120, 36, ""));
+    assert_screen!("quorum_why_80x24", fixture.snapshot(dark(), 80, 24, "w"));
 }
 
 #[test]
 fn a_split_vote_at_every_breakpoint_and_theme() {
-    let mut watched = split_vote();
-    picture!("quorum_split_80x24", watched.picture(dark(), 80, 24, ""));
-    picture!("quorum_split_120x36", watched.picture(dark(), 120, 36, "v"));
-    picture!("quorum_split_160x45", watched.picture(dark(), 160, 45, ""));
-    picture!("quorum_split_200x60", watched.picture(dark(), 200, 60, ""));
-    picture!("quorum_split_light", watched.picture(theme(ThemeName::Light), 120, 36, ""));
-    picture!("quorum_split_high_contrast", watched.picture(theme(ThemeName::HighContrast), 120, 36, ""));
-    picture!("quorum_split_16_colours", watched.picture(dark().with_depth(Depth::Sixteen), 120, 36, ""));
-    picture!("quorum_split_256_colours", watched.picture(dark().with_depth(Depth::Cube), 120, 36, ""));
-    picture!("quorum_split_no_colour_ascii", watched.picture(ascii(), 80, 24, ""));
-    picture!("quorum_split_why", watched.picture(dark(), 120, 36, "w"));
+    let mut fixture = split_vote();
+    assert_screen!("quorum_split_80x24", fixture.snapshot(dark(), 80, 24, ""));
+    assert_screen!("quorum_split_120x36", fixture.snapshot(dark(), 120, 36, "v"));
+    assert_screen!("quorum_split_160x45", fixture.snapshot(dark(), 160, 45, ""));
+    assert_screen!("quorum_split_200x60", fixture.snapshot(dark(), 200, 60, ""));
+    assert_screen!("quorum_split_light", fixture.snapshot(theme(ThemeName::Light), 120, 36, ""));
+    assert_screen!("quorum_split_high_contrast", fixture.snapshot(theme(ThemeName::HighContrast), 120, 36, ""));
+    assert_screen!("quorum_split_16_colours", fixture.snapshot(dark().with_depth(ColorDepth::Ansi16), 120, 36, ""));
+    assert_screen!("quorum_split_256_colours", fixture.snapshot(dark().with_depth(ColorDepth::Ansi256), 120, 36, ""));
+    assert_screen!("quorum_split_no_colour_ascii", fixture.snapshot(ascii(), 80, 24, ""));
+    assert_screen!("quorum_split_why", fixture.snapshot(dark(), 120, 36, "w"));
 }
 
 #[test]
 fn a_controller_that_is_cut_off_a_lost_quorum_and_no_broker() {
-    let mut watched = cut_off();
-    picture!("quorum_cut_off_160x45", watched.picture(dark(), 160, 45, ""));
-    picture!("quorum_cut_off_why", watched.picture(dark(), 120, 36, "w"));
-    let mut watched = lost();
-    picture!("quorum_lost_80x24", watched.picture(dark(), 80, 24, ""));
-    picture!("quorum_lost_160x45", watched.picture(dark(), 160, 45, "v"));
-    picture!("quorum_lost_why", watched.picture(dark(), 120, 36, "w"));
-    watched.say("kill 3");
-    watched.pass(500);
-    picture!("quorum_nobody_80x24", watched.picture(dark(), 80, 24, ""));
+    let mut fixture = isolated_controller();
+    assert_screen!("quorum_cut_off_160x45", fixture.snapshot(dark(), 160, 45, ""));
+    assert_screen!("quorum_cut_off_why", fixture.snapshot(dark(), 120, 36, "w"));
+    let mut fixture = lost_quorum();
+    assert_screen!("quorum_lost_80x24", fixture.snapshot(dark(), 80, 24, ""));
+    assert_screen!("quorum_lost_160x45", fixture.snapshot(dark(), 160, 45, "v"));
+    assert_screen!("quorum_lost_why", fixture.snapshot(dark(), 120, 36, "w"));
+    fixture.execute("kill 3");
+    fixture.advance(500);
+    assert_screen!("quorum_nobody_80x24", fixture.snapshot(dark(), 80, 24, ""));
 }
 
 #[test]
 fn no_size_is_too_odd_for_the_quorum() {
-    for mut watched in [Watched::new(3, 5), split_vote(), lost()] {
+    for mut fixture in [QuorumFixture::new(3, 5), split_vote(), lost_quorum()] {
         for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
-            let text = watched.text(columns, rows, "");
+            let text = fixture.text(columns, rows, "");
             assert!(text.contains("Metadata log") && text.contains("majority"), "{columns}x{rows}\n{text}");
         }
     }
@@ -226,59 +226,59 @@ fn no_size_is_too_odd_for_the_quorum() {
 
 #[test]
 fn the_tail_of_a_deposed_controller_is_to_be_cut_and_is_no_record() {
-    let mut watched = Watched::new(3, 5);
-    let leader = watched.leader();
+    let mut fixture = QuorumFixture::new(3, 5);
+    let leader = fixture.leader();
     // Broker 5 is about to be fenced: the record of it is written when no other voter can get it.
-    watched.say("kill 5");
-    watched.pass(450);
-    watched.say(&format!("link cut {leader} {}", others(&leader)));
-    watched.until("a second leader beside a longer tail", |view| {
+    fixture.execute("kill 5");
+    fixture.advance(450);
+    fixture.execute(&format!("link cut {leader} {}", other_voters(&leader)));
+    fixture.advance_until("a second leader beside a longer tail", |view| {
         let quorum = view.quorum.as_ref().expect("it was asked for");
         quorum.replicas.iter().any(|one| one.cut_at.is_some_and(|at| at < one.log_end))
     });
-    let view = watched.view();
+    let view = fixture.view();
     let quorum = view.quorum.as_ref().expect("it was asked for");
     let old = quorum.replicas.iter().find(|one| one.broker.to_string() == leader).expect("it is a voter");
     let cut_at = old.cut_at.expect("its log parts from the new leader's");
     assert!(old.high_watermark <= cut_at, "nothing that is committed is cut: {old:?}");
-    assert_eq!(old.reach, Reach::Few);
+    assert_eq!(old.reach, QuorumReach::Minority);
     let offsets: Vec<i64> = quorum.records.iter().map(|line| line.offset).collect();
     assert!(offsets.is_sorted_by(|newer, older| newer > older), "each offset once: {offsets:?}");
-    let text = watched.text(160, 45, "");
+    let text = fixture.text(160, 45, "");
     assert!(text.contains("to cut") && text.contains("╱"), "{text}");
-    watched.say("heal");
-    watched.until("the tail to be cut", |view| {
+    fixture.execute("heal");
+    fixture.advance_until("the tail to be cut", |view| {
         let quorum = view.quorum.as_ref().expect("it was asked for");
         quorum.replicas.iter().filter(|one| one.is_voter).all(|one| one.cut_at.is_none() && one.behind == Some(0))
     });
-    assert_eq!(watched.view().quorum.as_ref().expect("it was asked for").terms.len(), 2);
+    assert_eq!(fixture.view().quorum.as_ref().expect("it was asked for").terms.len(), 2);
 }
 
 #[test]
-fn a_log_that_ends_before_what_is_shown_says_where() {
-    let mut watched = Watched::new(3, 3);
-    watched.say("kill 3");
-    watched.pass(1_000);
-    let quorum = watched.view().quorum.clone().expect("it was asked for");
+fn a_log_that_ends_before_the_axis_shows_its_end_offset() {
+    let mut fixture = QuorumFixture::new(3, 3);
+    fixture.execute("kill 3");
+    fixture.advance(1_000);
+    let quorum = fixture.view().quorum.clone().expect("it was asked for");
     let end = quorum.replicas.iter().find(|one| one.broker == BrokerId(3)).expect("it is a voter").log_end;
-    watched.say("topic create clicks --partitions 40 --replicas 2");
-    watched.pass(500);
+    fixture.execute("topic create clicks --partitions 40 --replicas 2");
+    fixture.advance(500);
     for (columns, rows) in [(80, 24), (160, 45)] {
-        let text = watched.text(columns, rows, "");
+        let text = fixture.text(columns, rows, "");
         assert!(text.contains(&format!("its log ends at {end}")), "{text}");
     }
 }
 
 #[test]
-fn refusals_are_told_with_their_reason() {
-    let mut watched = split_vote();
-    let view = watched.view();
+fn rejected_votes_are_shown_with_their_reason() {
+    let mut fixture = split_vote();
+    let view = fixture.view();
     let quorum = view.quorum.as_ref().expect("it was asked for");
-    let refused: Vec<&str> = quorum.answers.iter().filter_map(|note| note.refusal.as_deref()).collect();
+    let refused: Vec<&str> = quorum.votes.iter().filter_map(|note| note.rejection.as_deref()).collect();
     assert!(refused.contains(&"it chose itself"), "{refused:?}");
     assert!(quorum.ballots.iter().all(|ballot| ballot.granted() == 1 && !ballot.is_won));
-    let why = watched.stage.view(&ViewRequest { why: Some(WhyAbout::Quorum), ..ViewRequest::default() });
-    let why = why.why.as_ref().expect("there is something to ask");
+    let why = fixture.stage.view(&ViewRequest { explain: Some(ExplainSubject::Quorum), ..ViewRequest::default() });
+    let why = why.explanation.as_ref().expect("there is something to ask");
     assert!(why.question.starts_with("Why did no candidate win epoch"), "{why:?}");
     assert!(why.steps.iter().any(|step| step.text.contains("was killed")), "{why:?}");
     assert!(why.steps.last().is_some_and(|step| step.expected), "{why:?}");
@@ -286,24 +286,24 @@ fn refusals_are_told_with_their_reason() {
 
 #[test]
 fn the_past_has_the_quorum_of_the_past() {
-    let mut watched = Watched::new(3, 3);
-    let leader = watched.leader();
-    watched.say(&format!("kill {leader}"));
-    watched.pass(4_000);
-    let after = watched.view().quorum.clone().expect("it was asked for");
+    let mut fixture = QuorumFixture::new(3, 3);
+    let leader = fixture.leader();
+    fixture.execute(&format!("kill {leader}"));
+    fixture.advance(4_000);
+    let after = fixture.view().quorum.clone().expect("it was asked for");
     assert_eq!(after.terms.len(), 2, "{:?}", after.terms);
-    watched.say("rewind 5s");
-    let before = watched.view().quorum.clone().expect("it was asked for");
+    fixture.execute("rewind 5s");
+    let before = fixture.view().quorum.clone().expect("it was asked for");
     assert_eq!((before.terms.len(), before.terms[0].until_ms), (1, None), "{:?}", before.terms);
-    assert!(before.replicas.iter().all(|one| one.reach == Reach::Majority), "{:?}", before.replicas);
-    assert!(watched.text(120, 36, "").contains("REWOUND"));
+    assert!(before.replicas.iter().all(|one| one.reach == QuorumReach::Majority), "{:?}", before.replicas);
+    assert!(fixture.text(120, 36, "").contains("REWOUND"));
 }
 
 #[test]
 fn a_click_chooses_the_voter_whose_card_it_hits_and_nothing_of_other_screens() {
-    let mut watched = Watched::new(3, 3);
+    let mut fixture = QuorumFixture::new(3, 3);
     for (columns, rows) in [(80, 24), (160, 45)] {
-        let mut model = watched.model(dark(), columns, rows, "");
+        let mut model = fixture.model(dark(), columns, rows, "");
         let selected = model.cluster.list.selected.clone();
         let row = if rows == 24 { 3 } else { 6 };
         click(&mut model, columns - 5, row);
@@ -319,12 +319,12 @@ fn a_click_chooses_the_voter_whose_card_it_hits_and_nothing_of_other_screens() {
 
 /// Five brokers, three of them voters: the others have no card to be selected.
 #[test]
-fn no_key_acts_on_a_broker_that_is_not_seen_to_be_selected() {
-    let mut watched = Watched::new(3, 5);
-    let mut model = watched.model(dark(), 120, 36, "");
+fn no_key_acts_on_a_broker_without_a_visible_selection() {
+    let mut fixture = QuorumFixture::new(3, 5);
+    let mut model = fixture.model(dark(), 120, 36, "");
     press(&mut model, KeyCode::Char('1'));
     model.cluster.broker = Some(BrokerId(5));
-    assert_eq!(press(&mut model, KeyCode::Char('6')), [Cmd::AskConsequence("kill 1".to_owned())]);
+    assert_eq!(press(&mut model, KeyCode::Char('6')), [Cmd::RequestForecast("kill 1".to_owned())]);
     assert_eq!(model.cluster.broker, Some(BrokerId(1)));
     press(&mut model, KeyCode::Char('l'));
     press(&mut model, KeyCode::Char('1'));
@@ -334,36 +334,36 @@ fn no_key_acts_on_a_broker_that_is_not_seen_to_be_selected() {
 
 #[test]
 fn keys_choose_a_voter_and_run_lines_of_the_language() {
-    let mut watched = Watched::new(3, 3);
-    let mut model = watched.model(dark(), 120, 36, "");
+    let mut fixture = QuorumFixture::new(3, 3);
+    let mut model = fixture.model(dark(), 120, 36, "");
     assert_eq!(model.cluster.broker, Some(BrokerId(1)));
-    assert_eq!(press(&mut model, KeyCode::Char('l')), [Cmd::AskConsequence("kill 2".to_owned())]);
+    assert_eq!(press(&mut model, KeyCode::Char('l')), [Cmd::RequestForecast("kill 2".to_owned())]);
     press(&mut model, KeyCode::Char('j'));
     press(&mut model, KeyCode::Char('j'));
     assert_eq!(model.cluster.broker, Some(BrokerId(3)), "the last one stays");
     press(&mut model, KeyCode::Enter);
-    let picture = screenshot::text(&buffer(&model));
-    assert!(picture.contains("split the vote") && picture.contains("from all other voters"), "{picture}");
+    let text = screenshot::to_text(&buffer(&model));
+    assert!(text.contains("split the vote") && text.contains("from all other voters"), "{text}");
     assert_eq!(press(&mut model, KeyCode::Char('i')), [Cmd::Submit("link cut 3 1,2".to_owned())]);
     press(&mut model, KeyCode::Char('v'));
-    assert!(screenshot::text(&buffer(&model)).contains("Votes asked for"));
+    assert!(screenshot::to_text(&buffer(&model)).contains("Votes asked for"));
     press(&mut model, KeyCode::Esc);
-    assert!(screenshot::text(&buffer(&model)).contains("PARTITION      "), "Esc leads back to the Cluster screen");
+    assert!(screenshot::to_text(&buffer(&model)).contains("PARTITION      "), "Esc leads back to the Cluster screen");
 }
 
 #[test]
 fn an_observer_needs_to_reach_the_controller_alone() {
-    let mut watched = Watched::new(7, 4);
-    let leader = watched.leader();
-    watched.say(&format!("link cut 4 {}", others(&leader)));
-    watched.pass(2_000);
-    let reach_of_4 = |watched: &mut Watched| {
-        let view = watched.view();
+    let mut fixture = QuorumFixture::new(7, 4);
+    let leader = fixture.leader();
+    fixture.execute(&format!("link cut 4 {}", other_voters(&leader)));
+    fixture.advance(2_000);
+    let reach_of_4 = |fixture: &mut QuorumFixture| {
+        let view = fixture.view();
         let quorum = view.quorum.as_ref().expect("the quorum");
         let observer = quorum.replicas.iter().find(|replica| replica.broker == BrokerId(4)).expect("broker 4");
-        (observer.standing, observer.reach)
+        (observer.state, observer.reach)
     };
-    assert_eq!(reach_of_4(&mut watched), (QuorumStanding::Observer, Reach::Majority));
-    watched.say(&format!("link cut 4 {leader}"));
-    assert_eq!(reach_of_4(&mut watched).1, Reach::Few);
+    assert_eq!(reach_of_4(&mut fixture), (QuorumState::Observer, QuorumReach::Majority));
+    fixture.execute(&format!("link cut 4 {leader}"));
+    assert_eq!(reach_of_4(&mut fixture).1, QuorumReach::Minority);
 }

@@ -4,7 +4,7 @@
 //! a scripted cluster. [`super::end_to_end`] runs the program. Conditions are awaited on the terminal's output; nothing
 //! sleeps.
 
-use super::fake::{FakeCluster, Scene};
+use super::fake::{FakeCluster, Scenario};
 use kafkarium::tui::run::{ConsoleOptions, run};
 use pty_process::Size;
 use pty_process::blocking::{self, Pty};
@@ -17,17 +17,17 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 /// Makes this binary the console. Its value is what the cluster does.
-const BE_THE_CONSOLE: &str = "KAFKARIUM_TEST_CONSOLE";
+const CHILD_MODE_ENV: &str = "KAFKARIUM_TEST_CONSOLE";
 
 /// The marks around each frame: a terminal shows it at once.
-const FRAME_BEGINS: &[u8] = b"\x1b[?2026h";
-const FRAME_ENDS: &[u8] = b"\x1b[?2026l";
+const BEGIN_SYNC_UPDATE: &[u8] = b"\x1b[?2026h";
+const END_SYNC_UPDATE: &[u8] = b"\x1b[?2026l";
 
 /// The timeout on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A terminal with a console in it.
-pub struct Terminal {
+pub struct PtyTerminal {
     screen: vt100::Parser,
     /// The end of what was written: whether a frame is half drawn.
     written: Vec<u8>,
@@ -37,21 +37,21 @@ pub struct Terminal {
     size: (u16, u16),
 }
 
-impl Terminal {
+impl PtyTerminal {
     /// A terminal in which this test binary is the console of a scripted cluster.
-    fn open(what: &str, environment: &[(&str, &str)]) -> Terminal {
+    fn open(what: &str, environment: &[(&str, &str)]) -> PtyTerminal {
         let mut command = Command::new(std::env::current_exe().expect("this binary"));
         command.args(["--exact", "console::terminal::the_terminal_is_given_back", "--nocapture", "--quiet"]);
-        command.env(BE_THE_CONSOLE, what);
+        command.env(CHILD_MODE_ENV, what);
         command.env_remove("NO_COLOR");
         for (name, value) in environment {
             command.env(name, value);
         }
-        Terminal::start(command, 120, 36)
+        PtyTerminal::start(command, 120, 36)
     }
 
     /// A terminal with a program in it.
-    pub fn start(mut command: Command, columns: u16, rows: u16) -> Terminal {
+    pub fn start(mut command: Command, columns: u16, rows: u16) -> PtyTerminal {
         let (pty, inside) = blocking::open().expect("a pseudo-terminal");
         pty.resize(Size::new(rows, columns)).expect("a terminal of this size");
         command.env("TERM", "xterm-256color");
@@ -70,7 +70,7 @@ impl Terminal {
             }
         });
         let screen = vt100::Parser::new(nonzero(rows), nonzero(columns), 0);
-        Terminal { screen, written: Vec::new(), output, child, pty, size: (columns, rows) }
+        PtyTerminal { screen, written: Vec::new(), output, child, pty, size: (columns, rows) }
     }
 
     /// What is on the screen.
@@ -84,30 +84,30 @@ impl Terminal {
         rows.zip(0..).find(|(row, _)| row.contains(text)).map(|(row, number)| (number, row))
     }
 
-    fn take(&mut self, bytes: &[u8]) {
+    fn process(&mut self, bytes: &[u8]) {
         self.screen.process(bytes);
         self.written.extend_from_slice(bytes);
         // From the last frame's beginning on, or what may be a part of it.
-        let last = self.written.windows(FRAME_BEGINS.len()).rposition(|window| window == FRAME_BEGINS);
-        let keep = last.unwrap_or_else(|| self.written.len().saturating_sub(FRAME_BEGINS.len() - 1));
+        let last = self.written.windows(BEGIN_SYNC_UPDATE.len()).rposition(|window| window == BEGIN_SYNC_UPDATE);
+        let keep = last.unwrap_or_else(|| self.written.len().saturating_sub(BEGIN_SYNC_UPDATE.len() - 1));
         self.written.drain(..keep);
     }
 
     /// Whether a frame has begun and not ended: what is on the screen is of two moments.
     fn is_half_drawn(&self) -> bool {
-        self.written.starts_with(FRAME_BEGINS)
-            && !self.written.windows(FRAME_ENDS.len()).any(|window| window == FRAME_ENDS)
+        self.written.starts_with(BEGIN_SYNC_UPDATE)
+            && !self.written.windows(END_SYNC_UPDATE.len()).any(|window| window == END_SYNC_UPDATE)
     }
 
     /// Reads until the condition holds. The console asks where the cursor is: a terminal answers.
-    pub fn until(&mut self, what: &str, mut condition: impl FnMut(&Terminal) -> bool) {
-        let begun = Instant::now();
+    pub fn wait_until(&mut self, what: &str, mut condition: impl FnMut(&PtyTerminal) -> bool) {
+        let started = Instant::now();
         while self.is_half_drawn() || !condition(self) {
-            let left = PATIENCE.checked_sub(begun.elapsed());
+            let left = TIMEOUT.checked_sub(started.elapsed());
             let left = left.unwrap_or_else(|| panic!("{what} did not happen:\n{}", self.text()));
             match self.output.recv_timeout(left) {
                 Ok(bytes) => {
-                    self.take(&bytes);
+                    self.process(&bytes);
                     if bytes.windows(4).any(|window| window == b"\x1b[6n") {
                         self.keys("\x1b[1;2R");
                     }
@@ -117,8 +117,8 @@ impl Terminal {
         }
     }
 
-    pub fn shows(&mut self, text: &str) {
-        self.until(text, |terminal| terminal.text().contains(text));
+    pub fn wait_for_text(&mut self, text: &str) {
+        self.wait_until(text, |terminal| terminal.text().contains(text));
     }
 
     pub fn keys(&mut self, keys: &str) {
@@ -151,15 +151,15 @@ impl Terminal {
     }
 
     /// Waits for the end of the program, reading what it still writes; its exit code.
-    pub fn ends(&mut self) -> i32 {
-        while let Ok(bytes) = self.output.recv_timeout(PATIENCE) {
+    pub fn wait_exit(&mut self) -> i32 {
+        while let Ok(bytes) = self.output.recv_timeout(TIMEOUT) {
             self.screen.process(&bytes);
         }
         self.child.wait().expect("the program ends").code().expect("it was not killed")
     }
 
     /// Nothing of the console is left in the terminal.
-    pub fn is_clean(&self) {
+    pub fn assert_restored(&self) {
         let screen = self.screen.screen();
         assert!(!screen.alternate_screen(), "the alternate screen stayed");
         assert!(!screen.hide_cursor(), "the cursor stayed hidden");
@@ -168,9 +168,9 @@ impl Terminal {
     }
 
     /// Waits for the console's end; then nothing of it is left in the terminal.
-    fn is_given_back(&mut self) {
-        self.shows("LEFT:");
-        self.is_clean();
+    fn wait_restored(&mut self) {
+        self.wait_for_text("LEFT:");
+        self.assert_restored();
     }
 }
 
@@ -179,7 +179,7 @@ fn nonzero(cells: u16) -> std::num::NonZero<u16> {
 }
 
 /// What the child process does instead of the test.
-fn be_the_console(what: &str) {
+fn run_child_console(what: &str) {
     if what == "panic" {
         let outcome = std::panic::catch_unwind(|| {
             // The screen is taken over and drawn; then an assertion of the console fails.
@@ -193,48 +193,48 @@ fn be_the_console(what: &str) {
         // The cursor is in the last row, as it is after a shell's prompt.
         kafkarium::tui::terminal::enter(false).expect("a terminal");
         print!("\x1b[36;1H");
-        let answers = kafkarium::tui::terminal::ask();
-        print!("\x1b[3;1HIt said {:?}", answers.echo_ms.is_some());
+        let probe = kafkarium::tui::terminal::probe();
+        print!("\x1b[3;1HIt said {:?}", probe.echo_ms.is_some());
         std::io::stdout().flush().expect("a terminal");
         let _ = std::io::stdin().read(&mut [0]);
-        kafkarium::tui::terminal::leave();
+        kafkarium::tui::terminal::restore();
         println!("LEFT: asked");
         return;
     }
-    let reason = run(FakeCluster::new(Scene::Failover), ConsoleOptions::default());
+    let reason = run(FakeCluster::new(Scenario::Failover), ConsoleOptions::default());
     println!("LEFT: {reason:?}");
 }
 
 #[test]
 fn the_terminal_is_given_back() {
-    if let Ok(what) = std::env::var(BE_THE_CONSOLE) {
-        return be_the_console(&what);
+    if let Ok(what) = std::env::var(CHILD_MODE_ENV) {
+        return run_child_console(&what);
     }
-    let mut quits = Terminal::open("failover", &[]);
-    quits.shows("Broker 2 died 2.4 s ago");
+    let mut quits = PtyTerminal::open("failover", &[]);
+    quits.wait_for_text("Broker 2 died 2.4 s ago");
     assert!(quits.screen.screen().alternate_screen());
     quits.keys("l");
-    quits.shows("R to start 2");
+    quits.wait_for_text("R to start 2");
     quits.keys("l");
-    quits.shows("Leaves 1 of 3 voters");
+    quits.wait_for_text("Leaves 1 of 3 voters");
     quits.keys("K");
-    quits.shows("kill 3: done");
+    quits.wait_for_text("kill 3: done");
     quits.keys("q");
-    quits.is_given_back();
+    quits.wait_restored();
     assert!(quits.screen.screen().contents().contains("LEFT: Ok(Quit)"));
 
     for (signal, reason) in
         [(rustix::process::Signal::TERM, "Ok(Terminated)"), (rustix::process::Signal::HUP, "Ok(TerminalGone)")]
     {
-        let mut told = Terminal::open("failover", &[]);
-        told.shows("Broker 2 died 2.4 s ago");
-        told.signal(signal);
-        told.is_given_back();
-        assert!(told.screen.screen().contents().contains(reason), "{}", told.screen.screen().contents());
+        let mut signalled = PtyTerminal::open("failover", &[]);
+        signalled.wait_for_text("Broker 2 died 2.4 s ago");
+        signalled.signal(signal);
+        signalled.wait_restored();
+        assert!(signalled.screen.screen().contents().contains(reason), "{}", signalled.screen.screen().contents());
     }
 
-    let mut panics = Terminal::open("panic", &[]);
-    panics.is_given_back();
+    let mut panics = PtyTerminal::open("panic", &[]);
+    panics.wait_restored();
     let contents = panics.screen.screen().contents();
     assert!(contents.contains("the console failed"), "the message is readable: {contents}");
 }
@@ -242,9 +242,9 @@ fn the_terminal_is_given_back() {
 /// `NO_COLOR` takes the colours and nothing else: the selected row is still there, reversed.
 #[test]
 fn no_color_keeps_the_selection() {
-    let mut terminal = Terminal::open("failover", &[("NO_COLOR", "1")]);
-    terminal.shows("clicks-1     1/2");
-    terminal.until("a whole frame", |terminal| terminal.screen.screen().contents().contains("? help"));
+    let mut terminal = PtyTerminal::open("failover", &[("NO_COLOR", "1")]);
+    terminal.wait_for_text("clicks-1     1/2");
+    terminal.wait_until("a whole frame", |terminal| terminal.screen.screen().contents().contains("? help"));
     let screen = terminal.screen.screen();
     let row = (0..36).find(|row| screen.contents_between(*row, 0, *row, 20).contains("clicks-1")).expect("the row");
     let cell = screen.cell(row, 5).expect("a cell");
@@ -253,15 +253,15 @@ fn no_color_keeps_the_selection() {
     let corner = screen.cell(0, 0).expect("a cell").contents();
     assert!(corner.trim().is_empty(), "what the terminal was asked with is still there: {corner}");
     terminal.keys("q");
-    terminal.is_given_back();
+    terminal.wait_restored();
 }
 
 /// The console measures the width of a glyph by printing it: no row of the first picture may contain it.
 #[test]
-fn what_the_terminal_is_asked_with_is_seen_nowhere() {
-    let mut terminal = Terminal::open("ask", &[]);
-    terminal.shows("It said true");
+fn the_terminal_probe_leaves_nothing_on_the_screen() {
+    let mut terminal = PtyTerminal::open("ask", &[]);
+    terminal.wait_for_text("It said true");
     assert_eq!(terminal.text().trim(), "It said true");
     terminal.keys("\r");
-    terminal.is_given_back();
+    terminal.wait_restored();
 }

@@ -1,20 +1,20 @@
 //! The Topics screen on a simulated cluster: topics with settings, a broker that died, forms that change them; and on a scripted
 //! cluster of many topics.
 
-use super::fake::Scene;
-use super::{Console, looks, theme};
+use super::fake::Scenario;
+use super::{FakeConsole, style_grid, theme};
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
-use kafkarium::cluster::hosts::sim::run::Run;
-use kafkarium::cluster::hosts::sim::stage::Stage;
-use kafkarium::common::language::{Outcome, ProduceDraft, parse_line};
-use kafkarium::common::picture::view::{ClusterPort, PartitionSeverity, TailId};
+use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
+use kafkarium::cluster::hosts::sim::run::SimRun;
+use kafkarium::common::language::{CommandOutcome, ProduceDraft, parse_line};
+use kafkarium::common::picture::view::{ConsoleBackend, PartitionSeverity, TailId};
 use kafkarium::tui::draw::draw;
-use kafkarium::tui::headline::Mood;
+use kafkarium::tui::headline::HeadlineLevel;
 use kafkarium::tui::model::Model;
 use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::numbers::count;
-use kafkarium::tui::run::{Answer, ask};
-use kafkarium::tui::theme::{Depth, Theme, ThemeName};
+use kafkarium::tui::numbers::format_count;
+use kafkarium::tui::run::{BackendResult, execute_on_backend};
+use kafkarium::tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium::tui::update::update;
 use kafkarium::tui::{commands, screenshot};
 use ratatui::buffer::Buffer;
@@ -23,92 +23,92 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A console on a simulated cluster.
-pub struct Simulated {
-    pub stage: Stage,
+pub struct SimulatedConsole {
+    pub stage: InteractiveSim,
     pub model: Model,
-    pub asked: Vec<Cmd>,
+    pub terminal_cmds: Vec<Cmd>,
     tail: Option<TailId>,
 }
 
-impl Simulated {
+impl SimulatedConsole {
     /// A simulated cluster with three brokers, four topics and some load, on the Topics screen.
-    pub fn new(theme: Theme, columns: u16, rows: u16) -> Simulated {
-        let stage = Stage::new(Run::open(11, 3), 11);
-        let model = console(&stage, theme, columns, rows);
-        let mut world = Simulated { stage, model, asked: Vec::new(), tail: None };
-        world.say("topic create orders --partitions 6 --replicas 3 --config min.insync.replicas=2 --config retention.ms=3600000");
-        world.say("topic create customers --partitions 3 --replicas 3 --config cleanup.policy=compact");
-        world.say("topic create clicks --partitions 4 --replicas 2 --config min.insync.replicas=1");
-        world.say("topic create audit.log --partitions 1 --replicas 1");
-        world.say("produce orders --rate 60/s");
-        world.say("produce clicks --rate 25/s");
-        world.pass(6_000);
+    pub fn new(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
+        let stage = InteractiveSim::new(SimRun::interactive(11, 3), 11);
+        let model = new_model(&stage, theme, columns, rows);
+        let mut world = SimulatedConsole { stage, model, terminal_cmds: Vec::new(), tail: None };
+        world.execute("topic create orders --partitions 6 --replicas 3 --config min.insync.replicas=2 --config retention.ms=3600000");
+        world.execute("topic create customers --partitions 3 --replicas 3 --config cleanup.policy=compact");
+        world.execute("topic create clicks --partitions 4 --replicas 2 --config min.insync.replicas=1");
+        world.execute("topic create audit.log --partitions 1 --replicas 1");
+        world.execute("produce orders --rate 60/s");
+        world.execute("produce clicks --rate 25/s");
+        world.advance(6_000);
         world.keys("5");
         world
     }
 
     /// Another console on the same cluster at the same moment.
-    pub fn again(self, theme: Theme, columns: u16, rows: u16) -> Simulated {
-        let model = console(&self.stage, theme, columns, rows);
-        let mut world = Simulated { stage: self.stage, model, asked: Vec::new(), tail: None };
-        world.look();
+    pub fn reopen(self, theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
+        let model = new_model(&self.stage, theme, columns, rows);
+        let mut world = SimulatedConsole { stage: self.stage, model, terminal_cmds: Vec::new(), tail: None };
+        world.refresh();
         world.keys("5");
         world.model.toasts.clear();
         world
     }
 
-    pub fn say(&mut self, line: &str) {
+    pub fn execute(&mut self, line: &str) {
         let reply = self.stage.execute(parse_line(line).expect("a command"));
         assert!(reply.is_done(), "{line}: {reply:?}");
     }
 
     /// Sends a record by hand, as a form does.
-    pub fn send(&mut self, draft: &ProduceDraft) {
+    pub fn produce(&mut self, draft: &ProduceDraft) {
         self.stage.produce(draft);
         let replies = self.stage.replies();
-        assert!(replies.iter().all(|reply| matches!(reply.outcome, Outcome::Done { .. })), "{replies:?}");
+        assert!(replies.iter().all(|reply| matches!(reply.outcome, CommandOutcome::Done { .. })), "{replies:?}");
     }
 
-    pub fn pass(&mut self, milliseconds: u64) {
+    pub fn advance(&mut self, milliseconds: u64) {
         for _ in 0..milliseconds / 50 {
-            self.stage.pass(Duration::from_millis(50));
-            while self.stage.pass(Duration::ZERO) {}
+            self.stage.advance(Duration::from_millis(50));
+            while self.stage.advance(Duration::ZERO) {}
         }
-        self.look();
+        self.refresh();
     }
 
     /// Asks for pictures until the window is stable.
-    pub fn look(&mut self) {
+    pub fn refresh(&mut self) {
         for _ in 0..3 {
             let view = self.stage.view(&self.model.view_request());
-            self.give(Msg::View(view));
+            self.send(Msg::View(view));
             if let Some(tail) = self.tail {
-                let batch = self.stage.poll_tail(tail, self.model.tail_room());
-                self.give(Msg::Tail(batch));
+                let batch = self.stage.poll_tail(tail, self.model.tail_capacity());
+                self.send(Msg::Tail(batch));
             }
         }
     }
 
-    pub fn give(&mut self, msg: Msg) {
+    pub fn send(&mut self, msg: Msg) {
         let mut queue = vec![msg];
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
-                match ask(&mut self.stage, cmd) {
-                    Answer::Said(said) => queue.extend(said),
-                    Answer::NotMine(Cmd::Read(want)) => self.tail = Some(self.stage.open_reader(&want)),
-                    Answer::NotMine(Cmd::CloseTail) => self.tail = None,
-                    Answer::NotMine(cmd) => self.asked.push(cmd),
+                match execute_on_backend(&mut self.stage, cmd) {
+                    BackendResult::Handled(response) => queue.extend(response),
+                    BackendResult::Unhandled(Cmd::Read(request)) => self.tail = Some(self.stage.open_reader(&request)),
+                    BackendResult::Unhandled(Cmd::CloseTail) => self.tail = None,
+                    BackendResult::Unhandled(cmd) => self.terminal_cmds.push(cmd),
                 }
             }
         }
         for reply in self.stage.replies() {
-            self.give(Msg::Reply(reply));
+            self.send(Msg::Reply(reply));
         }
     }
 
     pub fn press(&mut self, code: KeyCode) {
-        self.give(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
-        self.look();
+        self.send(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
+        self.refresh();
     }
 
     pub fn keys(&mut self, text: &str) {
@@ -127,21 +127,21 @@ impl Simulated {
     }
 
     /// Text and looks. How many happenings it took is none of the picture's business.
-    pub fn picture(&self) -> String {
+    pub fn snapshot(&self) -> String {
         let buffer = self.buffer();
-        let steps = count(self.model.view.host.world.map_or(0, |world| world.steps));
-        let text = screenshot::text(&buffer);
+        let steps = format_count(self.model.view.host.world.map_or(0, |world| world.steps));
+        let text = screenshot::to_text(&buffer);
         let text = text.replace(&format!("step {steps} "), &format!("step {} ", "n".repeat(steps.chars().count())));
-        format!("{text}\n{}", looks(&buffer))
+        format!("{text}\n{}", style_grid(&buffer))
     }
 
     pub fn text(&self) -> String {
-        screenshot::text(&self.buffer())
+        screenshot::to_text(&self.buffer())
     }
 }
 
-fn console(stage: &Stage, theme: Theme, columns: u16, rows: u16) -> Model {
-    let palette = Arc::from(commands::palette(stage.commands()));
+fn new_model(stage: &InteractiveSim, theme: Theme, columns: u16, rows: u16) -> Model {
+    let palette = Arc::from(commands::palette_commands(stage.commands()));
     Model::new(theme, palette, Rect::new(0, 0, columns, rows))
 }
 
@@ -150,42 +150,42 @@ fn dark() -> Theme {
 }
 
 /// The broker that leads `orders-0` is dead for three seconds.
-fn short(theme: Theme, columns: u16, rows: u16) -> Simulated {
-    let mut world = Simulated::new(theme, columns, rows);
-    world.say("kill leader of orders-0");
-    world.pass(3_000);
+fn after_leader_kill(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
+    let mut world = SimulatedConsole::new(theme, columns, rows);
+    world.execute("kill leader of orders-0");
+    world.advance(3_000);
     world.model.toasts.clear();
     world
 }
 
-macro_rules! picture {
+macro_rules! assert_screen {
     ($name:literal, $world:expr) => {
-        insta::assert_snapshot!($name, $world.picture());
+        insta::assert_snapshot!($name, $world.snapshot());
     };
 }
 
 #[test]
 fn topics_at_every_breakpoint_and_theme() {
-    picture!("topics_200x60", Simulated::new(dark(), 200, 60));
-    let mut world = short(dark(), 80, 24);
-    picture!("topics_80x24", world);
+    assert_screen!("topics_200x60", SimulatedConsole::new(dark(), 200, 60));
+    let mut world = after_leader_kill(dark(), 80, 24);
+    assert_screen!("topics_80x24", world);
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
     for (name, theme, columns, rows) in [
         ("topics_120x36", dark(), 120, 36),
         ("topics_160x45", dark(), 160, 45),
         ("topics_light", theme(ThemeName::Light), 120, 36),
         ("topics_high_contrast", theme(ThemeName::HighContrast), 120, 36),
-        ("topics_16_colours", dark().with_depth(Depth::Sixteen), 120, 36),
+        ("topics_16_colours", dark().with_depth(ColorDepth::Ansi16), 120, 36),
         ("topics_no_colour_ascii", ascii, 80, 24),
     ] {
-        world = world.again(theme, columns, rows);
-        insta::assert_snapshot!(name, world.picture());
+        world = world.reopen(theme, columns, rows);
+        insta::assert_snapshot!(name, world.snapshot());
     }
 }
 
 #[test]
 fn forms_of_topics_judge_and_preview() {
-    let mut world = short(dark(), 160, 45);
+    let mut world = after_leader_kill(dark(), 160, 45);
     world.keys("n");
     world.keys("orders.eu");
     for keys in ["", "", "", "", "90m", "segment.bytes=ten"] {
@@ -194,18 +194,18 @@ fn forms_of_topics_judge_and_preview() {
     }
     let text = world.text();
     assert!(text.contains("create (fix settings)") && text.contains("1 h 30 m"), "{text}");
-    picture!("topics_new_160x45", world);
-    let mut world = Simulated::new(dark(), 80, 24);
+    assert_screen!("topics_new_160x45", world);
+    let mut world = SimulatedConsole::new(dark(), 80, 24);
     world.keys("jj");
     world.keys("e");
     world.press(KeyCode::Backspace);
     world.keys("9");
-    picture!("topics_alter_80x24", world);
+    assert_screen!("topics_alter_80x24", world);
 }
 
 #[test]
 fn a_topic_is_altered_by_the_form_and_the_screen_shows_it() {
-    let mut world = Simulated::new(dark(), 120, 36);
+    let mut world = SimulatedConsole::new(dark(), 120, 36);
     world.keys("gjj");
     let name = world.model.topics.list.selected.clone().expect("a topic is selected");
     assert_eq!(&*name, "customers");
@@ -215,7 +215,7 @@ fn a_topic_is_altered_by_the_form_and_the_screen_shows_it() {
     world.press(KeyCode::Enter);
     assert!(world.text().contains("partitions can't be taken away"), "{}", world.text());
     world.keys("D");
-    world.pass(1_000);
+    world.advance(1_000);
     let detail = world.model.view.topics.as_ref().and_then(|topics| topics.detail.as_ref()).expect("a topic");
     assert_eq!((&detail.row.name, detail.row.partitions), (&name, 5));
     // A setting, from its row.
@@ -227,8 +227,8 @@ fn a_topic_is_altered_by_the_form_and_the_screen_shows_it() {
 
 #[test]
 fn a_setting_whose_field_is_emptied_is_the_clusters_again() {
-    let mut world = Simulated::new(dark(), 120, 36);
-    let own = |world: &Simulated| {
+    let mut world = SimulatedConsole::new(dark(), 120, 36);
+    let own = |world: &SimulatedConsole| {
         let topics = world.model.view.topics.as_ref().expect("topics");
         topics.detail.as_ref().map(|detail| (detail.row.name.to_string(), detail.row.changed))
     };
@@ -243,9 +243,9 @@ fn a_setting_whose_field_is_emptied_is_the_clusters_again() {
         world.press(KeyCode::Enter);
         assert!(world.text().contains("It cannot be undone."), "records may expire: {}", world.text());
         world.keys("D");
-        world.pass(1_000);
+        world.advance(1_000);
         assert!(world.model.overlays.is_empty(), "{}", world.text());
-        assert!(world.model.toasts.iter().all(|toast| toast.mood == Mood::Good), "{:?}", world.model.toasts);
+        assert!(world.model.toasts.iter().all(|toast| toast.level == HeadlineLevel::Good), "{:?}", world.model.toasts);
         assert_eq!(own(&world), Some((name.to_owned(), after)));
         world.press(KeyCode::Esc);
         world.press(KeyCode::Esc);
@@ -254,9 +254,9 @@ fn a_setting_whose_field_is_emptied_is_the_clusters_again() {
 
 #[test]
 fn no_size_is_too_odd_for_topics() {
-    let mut world = Simulated::new(dark(), 60, 16);
+    let mut world = SimulatedConsole::new(dark(), 60, 16);
     for (columns, rows) in [(60, 16), (61, 17), (70, 20), (99, 29), (100, 16), (140, 30), (300, 90)] {
-        world = world.again(dark(), columns, rows);
+        world = world.reopen(dark(), columns, rows);
         for keys in ["", "i", "j", "G"] {
             world.keys(keys);
             assert!(world.text().contains("TOPIC"), "{columns}x{rows}\n{}", world.text());
@@ -270,7 +270,7 @@ fn no_size_is_too_odd_for_topics() {
 
 #[test]
 fn the_worst_topic_is_on_top_and_counts_are_the_metadatas() {
-    let world = short(dark(), 120, 36);
+    let world = after_leader_kill(dark(), 120, 36);
     let topics = world.model.view.topics.as_ref().expect("topics");
     let orders = topics.rows.iter().find(|row| &*row.name == "orders").expect("orders");
     assert_eq!((orders.partitions, orders.replicas, orders.min_isr, orders.changed), (6, 3, 2, 2));
@@ -283,8 +283,8 @@ fn the_worst_topic_is_on_top_and_counts_are_the_metadatas() {
 }
 
 #[test]
-fn keys_of_the_screen_lead_on() {
-    let mut world = Simulated::new(dark(), 120, 36);
+fn keys_of_the_screen_open_partitions_and_dialogs() {
+    let mut world = SimulatedConsole::new(dark(), 120, 36);
     world.keys("/cust");
     assert_eq!(world.model.view.topics.as_ref().map(|topics| topics.total), Some(1));
     world.press(KeyCode::Enter);
@@ -304,11 +304,11 @@ fn keys_of_the_screen_lead_on() {
 #[test]
 fn keys_act_on_what_they_selected() {
     let typed = |keys: &str| {
-        let mut world = Simulated::new(dark(), 120, 36);
+        let mut world = SimulatedConsole::new(dark(), 120, 36);
         for key in keys.chars() {
-            world.give(Msg::Key(KeyEvent::new(KeyCode::Char(key), KeyModifiers::NONE)));
+            world.send(Msg::Key(KeyEvent::new(KeyCode::Char(key), KeyModifiers::NONE)));
         }
-        world.look();
+        world.refresh();
         world
     };
     let world = typed("jb");
@@ -320,7 +320,7 @@ fn keys_act_on_what_they_selected() {
 
 #[test]
 fn the_selection_goes_through_more_topics_than_fit_and_keeps_its_name() {
-    let mut console = Console::new(Scene::Large, dark(), 120, 36);
+    let mut console = FakeConsole::new(Scenario::Large, dark(), 120, 36);
     console.keys("5G");
     console.refresh();
     assert_eq!(console.model.topics.list.selected.as_deref(), Some("team-499"));

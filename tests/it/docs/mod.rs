@@ -7,15 +7,15 @@ mod examples;
 use clap::error::ErrorKind;
 use kafkarium::cli::{self, manual};
 use kafkarium::common::language::parse_line;
-use kafkarium::common::lessons::SHIPPED;
-use kafkarium::common::picture::story::Demo;
+use kafkarium::common::lessons::BUILTIN_LESSONS;
+use kafkarium::common::picture::lesson_model::Lesson;
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Lines of a lesson's block that are about its telling, and not the cluster's.
-const STAGE_DIRECTIONS: [&str; 3] = ["focus", "mark", "pace"];
+const LESSON_DIRECTIVES: [&str; 3] = ["focus", "mark", "pace"];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -34,7 +34,7 @@ fn pages() -> Vec<(PathBuf, String)> {
     paths.into_iter().map(|path| (path.clone(), fs::read_to_string(path).expect("a page"))).collect()
 }
 
-fn name(page: &Path) -> String {
+fn page_name(page: &Path) -> String {
     page.strip_prefix(root()).expect("below the root").display().to_string()
 }
 
@@ -42,7 +42,7 @@ fn name(page: &Path) -> String {
 fn generated_pages_are_fresh() {
     let pages = manual::written(&root().join("docs")).unwrap_or_else(|failure| panic!("{}", failure.reason));
     let is_stale = |(path, text): &(PathBuf, String)| fs::read_to_string(path).ok().as_ref() != Some(text);
-    let stale: Vec<String> = pages.iter().filter(|page| is_stale(page)).map(|(path, _)| name(path)).collect();
+    let stale: Vec<String> = pages.iter().filter(|page| is_stale(page)).map(|(path, _)| page_name(path)).collect();
     assert!(stale.is_empty(), "`cargo run -- man --docs docs` writes them anew: {stale:?}");
 }
 
@@ -69,7 +69,7 @@ fn anchors(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_link_and_picture_leads_somewhere() {
+fn every_link_and_image_has_a_target() {
     let mut dead = Vec::new();
     for (page, text) in pages() {
         for event in Parser::new(&text) {
@@ -83,7 +83,7 @@ fn every_link_and_picture_leads_somewhere() {
             let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
             let has_anchor = || anchors(&fs::read_to_string(&target).unwrap_or_default()).iter().any(|a| a == anchor);
             if !target.exists() || (!anchor.is_empty() && !has_anchor()) {
-                dead.push(format!("{}: {dest_url}", name(&page)));
+                dead.push(format!("{}: {dest_url}", page_name(&page)));
             }
         }
     }
@@ -91,26 +91,29 @@ fn every_link_and_picture_leads_somewhere() {
 }
 
 /// Folders in which a page may name a file, from the root or from `src`.
-const FOLDERS: [&str; 12] =
+const SOURCE_FOLDERS: [&str; 12] =
     ["benches", "demos", "docs", "examples", "src", "tests", "cli", "client", "cluster", "engine", "protocol", "tui"];
 
 #[test]
-fn every_file_that_a_page_names_is_there() {
+fn every_file_that_a_page_names_exists() {
     let is_name = |part: &&str| part.chars().any(|c| c.is_ascii_lowercase()) || !part.chars().any(char::is_alphabetic);
     let mut missing = Vec::new();
     for (page, text) in pages() {
         for event in Parser::new_ext(&text, Options::ENABLE_TABLES) {
             let Event::Code(span) = event else { continue };
             let mut parts = span.split('/');
-            if !span.contains('/') || span.contains(' ') || !parts.next().is_some_and(|top| FOLDERS.contains(&top)) {
+            if !span.contains('/')
+                || span.contains(' ')
+                || !parts.next().is_some_and(|top| SOURCE_FOLDERS.contains(&top))
+            {
                 continue;
             }
             // A name in capitals is a placeholder: its folder has to exist.
-            let stands_for_one = |part: &&str| !is_name(&part.trim_end_matches(".rs").trim_end_matches(".md"));
-            let known: Vec<&str> = span.split('/').take_while(|part| !stands_for_one(part)).collect();
+            let is_placeholder = |part: &&str| !is_name(&part.trim_end_matches(".rs").trim_end_matches(".md"));
+            let known: Vec<&str> = span.split('/').take_while(|part| !is_placeholder(part)).collect();
             let path = known.join("/");
             if ![root().join(&path), root().join("src").join(&path)].iter().any(|path| path.exists()) {
-                missing.push(format!("{}: {span}", name(&page)));
+                missing.push(format!("{}: {span}", page_name(&page)));
             }
         }
     }
@@ -120,81 +123,82 @@ fn every_file_that_a_page_names_is_there() {
 #[test]
 fn every_lesson_that_ships_is_in_the_list() {
     let page = fs::read_to_string(root().join("docs/lessons.md")).expect("a page");
-    let missing = SHIPPED.iter().map(|(name, _)| *name).filter(|name| !page.contains(&format!("(../demos/{name}.md)")));
+    let missing =
+        BUILTIN_LESSONS.iter().map(|(name, _)| *name).filter(|name| !page.contains(&format!("(../demos/{name}.md)")));
     assert_eq!(missing.collect::<Vec<_>>(), Vec::<&str>::new(), "docs/lessons.md lacks lessons");
 }
 
 /// The command lines of the program in a line of shell, each as its words.
-fn commands(line: &str) -> Vec<Vec<String>> {
+fn find_commands(line: &str) -> Vec<Vec<String>> {
     // What a substitution gives is a value like any other.
     let mut plain = line.to_owned();
     while let Some((before, rest)) = plain.split_once("$(") {
         plain = format!("{before}value{}", rest.split_once(')').map_or("", |(_, after)| after));
     }
-    let words = shlex::split(&plain).unwrap_or_default();
+    let args = shlex::split(&plain).unwrap_or_default();
     let is_end = |word: &String| matches!(word.as_str(), "|" | "||" | "&" | "&&" | ";" | ">" | ">>" | "2>" | "<");
-    let ours = |words: &[String]| {
-        let built = words.windows(2).any(|pair| pair == ["cargo", "run"]);
-        if words.iter().any(|word| word == "--example") {
+    let ours = |args: &[String]| {
+        let built = args.windows(2).any(|pair| pair == ["cargo", "run"]);
+        if args.iter().any(|word| word == "--example") {
             return None;
         }
-        let from = words.iter().position(|word| if built { word == "--" } else { word == "kafkarium" })?;
-        Some(std::iter::once("kafkarium".to_owned()).chain(words[from + 1..].iter().cloned()).collect())
+        let from = args.iter().position(|word| if built { word == "--" } else { word == "kafkarium" })?;
+        Some(std::iter::once("kafkarium".to_owned()).chain(args[from + 1..].iter().cloned()).collect())
     };
-    words.split(is_end).filter_map(ours).collect()
+    args.split(is_end).filter_map(ours).collect()
 }
 
 /// Why a command line is none; `None` if it is one. A `mention` may lack arguments, and have names in capitals for them.
-fn mistake(words: &[String], is_mention: bool) -> Option<String> {
-    let stands_for_one = |word: &String| {
+fn command_error(args: &[String], is_mention: bool) -> Option<String> {
+    let is_placeholder = |word: &String| {
         word.contains('…') || word.len() > 1 && word.chars().all(|c| c.is_ascii_uppercase() || matches!(c, '-' | '_'))
     };
-    if is_mention && words.iter().any(|word| stands_for_one(word) || word == "N" || word == "S") {
+    if is_mention && args.iter().any(|word| is_placeholder(word) || word == "N" || word == "S") {
         return None;
     }
-    let error = cli::parse(&words.iter().map(OsString::from).collect::<Vec<_>>()).err()?;
+    let error = cli::parse(&args.iter().map(OsString::from).collect::<Vec<_>>()).err()?;
     let lacks = matches!(
         error.kind(),
         ErrorKind::MissingRequiredArgument
             | ErrorKind::MissingSubcommand
             | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
     );
-    let asks = matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
-    (!(asks || is_mention && lacks)).then(|| format!("{}\n  {error}", words.join(" ")))
+    let is_help = matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
+    (!(is_help || is_mention && lacks)).then(|| format!("{}\n  {error}", args.join(" ")))
 }
 
 /// The mistakes in a block of code.
-fn mistakes_in(block: &str, language: &str) -> Vec<String> {
+fn errors_in_block(block: &str, language: &str) -> Vec<String> {
     match language {
         // A complete lesson, as a user writes it.
         "markdown" if block.starts_with("---") => {
-            Demo::parse("a lesson", block).err().map(|mistake| mistake.to_string()).into_iter().collect()
+            Lesson::parse("a lesson", block).err().map(|error| error.to_string()).into_iter().collect()
         }
         "kafkarium" => {
             let lines = block.lines().take_while(|line| *line != "----").map(|line| line.trim_start_matches("! "));
             let is_command = |line: &&str| {
-                !line.starts_with('#') && !STAGE_DIRECTIONS.iter().any(|word| line.starts_with(&format!("{word} ")))
+                !line.starts_with('#') && !LESSON_DIRECTIVES.iter().any(|word| line.starts_with(&format!("{word} ")))
             };
             lines.filter(is_command).filter_map(|line| Some(format!("{line}: {}", parse_line(line).err()?))).collect()
         }
         "" | "sh" | "yaml" | "console" => {
             let joined = block.replace("\\\n", " ");
             let is_typed = |line: &&str| language != "console" || line.starts_with("$ ");
-            let found = joined.lines().filter(is_typed).flat_map(commands);
-            found.filter_map(|words| mistake(&words, false)).collect()
+            let found = joined.lines().filter(is_typed).flat_map(find_commands);
+            found.filter_map(|args| command_error(&args, false)).collect()
         }
         _ => Vec::new(),
     }
 }
 
 #[test]
-fn every_command_that_a_page_shows_is_one() {
+fn every_command_that_a_page_shows_parses() {
     let mut found = Vec::new();
     let mut count = 0;
     for (page, text) in pages() {
         let mut block: Option<(String, String)> = None;
         for event in Parser::new_ext(&text, Options::ENABLE_TABLES) {
-            let mistakes = match event {
+            let errors = match event {
                 Event::Start(Tag::CodeBlock(kind)) => {
                     let language = if let CodeBlockKind::Fenced(language) = &kind { language.as_ref() } else { "" };
                     block = Some((language.to_owned(), String::new()));
@@ -206,15 +210,15 @@ fn every_command_that_a_page_shows_is_one() {
                 }
                 Event::End(TagEnd::CodeBlock) => {
                     let (language, text) = block.take().expect("it has begun");
-                    mistakes_in(&text, &language)
+                    errors_in_block(&text, &language)
                 }
                 Event::Code(span) if span.starts_with("kafkarium ") || span.starts_with("cargo run ") => {
-                    commands(&span).iter().filter_map(|words| mistake(words, true)).collect()
+                    find_commands(&span).iter().filter_map(|args| command_error(args, true)).collect()
                 }
                 _ => continue,
             };
             count += 1;
-            found.extend(mistakes.into_iter().map(|mistake| format!("{}: {mistake}", name(&page))));
+            found.extend(errors.into_iter().map(|error| format!("{}: {error}", page_name(&page))));
         }
     }
     assert!(count > 50, "only {count} were found");
@@ -227,9 +231,12 @@ fn command_lines_are_found_in_shell() {
         "FOO=1 kafkarium topics -b $(cat ready) list | wc -l && cargo run --release -- sim --seeds 3 > out # done";
     let expected: [&[&str]; 2] =
         [&["kafkarium", "topics", "-b", "value", "list"], &["kafkarium", "sim", "--seeds", "3"]];
-    assert_eq!(commands(line), expected);
-    let words = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
-    assert!(mistake(&words("kafkarium ctl explode 2"), false).is_some(), "an unknown verb is found");
-    assert!(mistake(&words("kafkarium ctl wait nonsense orders-0 = 1"), false).is_some(), "so is a wrong predicate");
-    assert!(mistake(&words("kafkarium ctl kill leader of orders-0"), false).is_none());
+    assert_eq!(find_commands(line), expected);
+    let args = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
+    assert!(command_error(&args("kafkarium ctl explode 2"), false).is_some(), "an unknown verb is found");
+    assert!(
+        command_error(&args("kafkarium ctl wait nonsense orders-0 = 1"), false).is_some(),
+        "so is a wrong predicate"
+    );
+    assert!(command_error(&args("kafkarium ctl kill leader of orders-0"), false).is_none());
 }

@@ -1,8 +1,8 @@
 //! `kafkarium copy` and `kafkarium resend` between clusters of ours, with what an ordinary client reads of the result: librdkafka, which shows no
 //! record of an aborted transaction.
 
-use super::{Read, config, reader};
-use crate::support::{PATIENCE, Server, eventually};
+use super::{ConsumedRecord, client_config, plain_consumer};
+use crate::support::{ServerProcess, TIMEOUT, eventually};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::message::{Header, Message, OwnedHeaders};
@@ -13,40 +13,40 @@ use std::time::Duration;
 
 const PARTITIONS: i32 = 3;
 
-fn command(words: &[&str]) -> Command {
+fn command(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
-    command.args(words).env_remove("KAFKARIUM_BOOTSTRAP").stdin(Stdio::null());
+    command.args(args).env_remove("KAFKARIUM_BOOTSTRAP").stdin(Stdio::null());
     command
 }
 
 /// The output of a command, with this exit code.
-fn run(words: &[&str], code: i32) -> (String, String) {
-    let output = command(words).output().expect("it starts");
+fn run(args: &[&str], code: i32) -> (String, String) {
+    let output = command(args).output().expect("it starts");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let (out, err) = (text(&output.stdout), text(&output.stderr));
-    assert_eq!(output.status.code(), Some(code), "{words:?}\n{out}\n{err}");
+    assert_eq!(output.status.code(), Some(code), "{args:?}\n{out}\n{err}");
     (out, err)
 }
 
 /// A cluster of one broker.
-fn cluster() -> Server {
-    Server::start_on(1, &[], |_| ())
+fn single_broker() -> ServerProcess {
+    ServerProcess::start_on(1, &[], |_| ())
 }
 
 /// Reads what is committed of a partition, from an offset to its end.
-fn read(server: &Server, topic: &str, partition: i32, from: i64) -> Vec<Read> {
-    let mut config = config(server);
+fn read_committed(server: &ServerProcess, topic: &str, partition: i32, from: i64) -> Vec<ConsumedRecord> {
+    let mut config = client_config(server);
     config.set("group.id", "none").set("enable.auto.commit", "false").set("auto.offset.reset", "error");
     config.set("isolation.level", "read_committed").set("enable.partition.eof", "true");
     let reader: BaseConsumer = config.create().expect("a consumer");
-    let mut places = TopicPartitionList::new();
-    places.add_partition_offset(topic, partition, Offset::Offset(from)).expect("an offset");
-    reader.assign(&places).expect("assigned");
+    let mut assignment = TopicPartitionList::new();
+    assignment.add_partition_offset(topic, partition, Offset::Offset(from)).expect("an offset");
+    reader.assign(&assignment).expect("assigned");
     let mut records = Vec::new();
     eventually("the partition's end", || {
         loop {
             match reader.poll(Duration::from_millis(200))? {
-                Ok(record) => records.push(Read {
+                Ok(record) => records.push(ConsumedRecord {
                     offset: record.offset(),
                     key: record.key().map(<[u8]>::to_vec),
                     value: record.payload().unwrap_or_default().to_vec(),
@@ -61,18 +61,18 @@ fn read(server: &Server, topic: &str, partition: i32, from: i64) -> Vec<Read> {
     records
 }
 
-fn plain(records: Vec<Read>) -> Vec<Read> {
-    records.into_iter().map(|record| Read { offset: 0, ..record }).collect()
+fn without_offsets(records: Vec<ConsumedRecord>) -> Vec<ConsumedRecord> {
+    records.into_iter().map(|record| ConsumedRecord { offset: 0, ..record }).collect()
 }
 
 /// What committed readers see of every partition, in its order; each cluster gives offsets of its own.
-fn records(server: &Server, topic: &str) -> Vec<Vec<Read>> {
-    (0..PARTITIONS).map(|partition| plain(read(server, topic, partition, 0))).collect()
+fn all_records(server: &ServerProcess, topic: &str) -> Vec<Vec<ConsumedRecord>> {
+    (0..PARTITIONS).map(|partition| without_offsets(read_committed(server, topic, partition, 0))).collect()
 }
 
 /// Writes records of so many bytes, in turn to every partition, some of them in transactions that are aborted.
-fn write(server: &Server, topic: &str, count: i32, bytes: usize) {
-    let mut config = config(server);
+fn write_transactions(server: &ServerProcess, topic: &str, count: i32, bytes: usize) {
+    let mut config = client_config(server);
     config.set("transactional.id", "writer").set("compression.type", "lz4").set("linger.ms", "5");
     let producer: BaseProducer = config.create().expect("a producer");
     eventually("a producer that is ready", || producer.init_transactions(Duration::from_secs(10)).ok());
@@ -97,25 +97,25 @@ fn write(server: &Server, topic: &str, count: i32, bytes: usize) {
             });
         }
         // Whoever ends a transaction does not look at what was delivered meanwhile.
-        producer.flush(PATIENCE).expect("delivered");
+        producer.flush(TIMEOUT).expect("delivered");
         if part % 4 == 3 {
-            producer.abort_transaction(PATIENCE).expect("aborted");
+            producer.abort_transaction(TIMEOUT).expect("aborted");
         } else {
-            producer.commit_transaction(PATIENCE).expect("committed");
+            producer.commit_transaction(TIMEOUT).expect("committed");
         }
     }
 }
 
-fn end(server: &Server, topic: &str) -> i64 {
-    let reader = reader(server);
+fn total_end_offset(server: &ServerProcess, topic: &str) -> i64 {
+    let reader = plain_consumer(server);
     let of = |partition| reader.fetch_watermarks(topic, partition, Duration::from_secs(5)).map_or(0, |(_, end)| end);
     (0..PARTITIONS).map(of).sum()
 }
 
 /// A process that does not outlive its value.
-struct Running(Child);
+struct ChildGuard(Child);
 
-impl Drop for Running {
+impl Drop for ChildGuard {
     fn drop(&mut self) {
         // It may have ended already.
         let _ = self.0.kill();
@@ -124,42 +124,43 @@ impl Drop for Running {
 }
 
 #[test]
-fn a_copy_that_is_killed_goes_on_and_every_record_is_there_once() {
-    let (prod, local) = (cluster(), cluster());
+fn a_killed_copy_resumes_and_writes_every_record_once() {
+    let (prod, local) = (single_broker(), single_broker());
     prod.ctl("topic create orders --partitions 3 --replicas 1 --config retention.ms=-1 --config message.timestamp.type=CreateTime");
-    write(&prod, "orders", 1_500, 20_000);
-    let words = ["copy", &prod.bootstrap(), &local.bootstrap(), "--topics", "orders"];
-    let original = records(&prod, "orders");
+    write_transactions(&prod, "orders", 1_500, 20_000);
+    let args = ["copy", &prod.bootstrap(), &local.bootstrap(), "--topics", "orders"];
+    let original = all_records(&prod, "orders");
     let all: usize = original.iter().map(Vec::len).sum();
     for _ in 0..2 {
-        let before = end(&local, "orders");
-        let mut copy = Running(command(&words).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts"));
+        let before = total_end_offset(&local, "orders");
+        let mut copy =
+            ChildGuard(command(&args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts"));
         // A fast one may have brought everything before it is noticed.
         eventually("some records arrive", || {
             let has_ended = copy.0.try_wait().expect("its parent asks").is_some();
-            (has_ended || end(&local, "orders") > before).then_some(())
+            (has_ended || total_end_offset(&local, "orders") > before).then_some(())
         });
         copy.0.kill().expect("it runs");
     }
-    let (said, _) = run(&words, 0);
-    assert!(said.contains(&all.to_string()), "{all} records: {said}");
-    assert_eq!(records(&local, "orders"), original);
-    let end_before = end(&local, "orders");
-    run(&words, 0);
-    assert_eq!(end(&local, "orders"), end_before, "nothing is left to be written");
+    let (stdout, _) = run(&args, 0);
+    assert!(stdout.contains(&all.to_string()), "{all} records: {stdout}");
+    assert_eq!(all_records(&local, "orders"), original);
+    let end_before = total_end_offset(&local, "orders");
+    run(&args, 0);
+    assert_eq!(total_end_offset(&local, "orders"), end_before, "nothing is left to be written");
     let settings = local.ctl("config describe topic orders");
     assert!(settings.contains("retention.ms = -1"), "{settings}");
 
     // Later records are added, and no others.
-    write(&prod, "orders", 100, 10);
-    run(&words, 0);
-    assert_eq!(records(&local, "orders"), records(&prod, "orders"));
-    let (_, reason) = run(&[&words[..], &["--where", "key = k7"]].concat(), 1);
+    write_transactions(&prod, "orders", 100, 10);
+    run(&args, 0);
+    assert_eq!(all_records(&local, "orders"), all_records(&prod, "orders"));
+    let (_, reason) = run(&[&args[..], &["--where", "key = k7"]].concat(), 1);
     assert!(reason.contains("--append"), "{reason}");
 }
 
 /// The committed offsets of a group, as `group export` writes them.
-fn stands(server: &Server, group: &str) -> Vec<(i32, i64)> {
+fn committed_offsets(server: &ServerProcess, group: &str) -> Vec<(i32, i64)> {
     let (out, _) = run(&["group", "export", group, "-b", &server.bootstrap()], 0);
     let line = |line: &str| {
         let mut cells = line.split(',').skip(1);
@@ -171,9 +172,9 @@ fn stands(server: &Server, group: &str) -> Vec<(i32, i64)> {
 
 #[test]
 fn a_group_reads_the_same_next_though_records_were_left_out() {
-    let (prod, local) = (cluster(), cluster());
+    let (prod, local) = (single_broker(), single_broker());
     prod.ctl("topic create orders --partitions 3 --replicas 1");
-    write(&prod, "orders", 900, 10);
+    write_transactions(&prod, "orders", 900, 10);
     let offsets: Vec<(i32, i64)> = vec![(0, 100), (1, 7), (2, 300)];
     let file = prod.folder().join("offsets.csv");
     let lines: String = offsets.iter().map(|(part, offset)| format!("orders,{part},{offset}\n")).collect();
@@ -181,9 +182,9 @@ fn a_group_reads_the_same_next_though_records_were_left_out() {
     let restore = ["group", "reset", "billing", "--from-file", file.to_str().expect("a path"), "-b", &prod.bootstrap()];
     assert!(run(&restore, 0).0.contains("Nothing has changed"));
     run(&[&restore[..], &["--execute"]].concat(), 0);
-    assert_eq!(stands(&prod, "billing"), offsets);
+    assert_eq!(committed_offsets(&prod, "billing"), offsets);
 
-    let words = [
+    let args = [
         "copy",
         &prod.bootstrap(),
         &local.bootstrap(),
@@ -196,44 +197,49 @@ fn a_group_reads_the_same_next_though_records_were_left_out() {
         "--groups",
         "billing",
     ];
-    let (plan, _) = run(&[&words[..], &["--dry-run"]].concat(), 0);
+    let (plan, _) = run(&[&args[..], &["--dry-run"]].concat(), 0);
     assert!(plan.contains("test-orders") && local.ctl("topic list").contains("no topics"), "{plan}");
-    run(&words, 0);
-    let is_wanted = |read: &Read| read.key.as_ref().is_some_and(|key| key.contains(&b'5') || key.contains(&b'8'));
-    for ((partition, offset), (_, place)) in offsets.into_iter().zip(stands(&local, "billing")) {
-        let mut next = read(&prod, "orders", partition, offset);
+    run(&args, 0);
+    let is_wanted =
+        |record: &ConsumedRecord| record.key.as_ref().is_some_and(|key| key.contains(&b'5') || key.contains(&b'8'));
+    for ((partition, offset), (_, target_offset)) in offsets.into_iter().zip(committed_offsets(&local, "billing")) {
+        let mut next = read_committed(&prod, "orders", partition, offset);
         next.retain(is_wanted);
-        assert_eq!(plain(read(&local, "test-orders", partition, place)), plain(next), "{partition}");
+        assert_eq!(
+            without_offsets(read_committed(&local, "test-orders", partition, target_offset)),
+            without_offsets(next),
+            "{partition}"
+        );
     }
 }
 
 #[test]
-fn groups_go_on_in_a_copy_that_follows() {
-    let (prod, local) = (cluster(), cluster());
+fn a_following_copy_keeps_group_offsets_in_sync() {
+    let (prod, local) = (single_broker(), single_broker());
     prod.ctl("topic create orders --partitions 3 --replicas 1");
-    write(&prod, "orders", 90, 10);
+    write_transactions(&prod, "orders", 90, 10);
     let read_on =
         |count: &str| run(&["consume", "orders", "-b", &prod.bootstrap(), "--group", "billing", "--max", count], 0);
     read_on("10");
-    let words =
-        ["copy", &prod.bootstrap(), &local.bootstrap(), "--topics", "orders", "--groups", "billing", "--follow"];
-    let _copy = Running(command(&words).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts"));
+    let args = ["copy", &prod.bootstrap(), &local.bootstrap(), "--topics", "orders", "--groups", "billing", "--follow"];
+    let _copy = ChildGuard(command(&args).stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("it starts"));
     // Consumers read the same next record in both clusters, while the copy runs.
-    let next = |server: &Server| -> Option<Vec<Vec<Read>>> {
+    let next = |server: &ServerProcess| -> Option<Vec<Vec<ConsumedRecord>>> {
         let there = server.ctl("group list").contains("billing");
-        let next = |(partition, offset): (i32, i64)| plain(read(server, "orders", partition, offset));
-        there.then(|| stands(server, "billing").into_iter().map(next).collect())
+        let next =
+            |(partition, offset): (i32, i64)| without_offsets(read_committed(server, "orders", partition, offset));
+        there.then(|| committed_offsets(server, "billing").into_iter().map(next).collect())
     };
     for more in ["20", "30"] {
         read_on(more);
-        let wanted = next(&prod).expect("it has read");
-        eventually("the group follows", || next(&local).filter(|found| *found == wanted));
+        let expected = next(&prod).expect("it has read");
+        eventually("the group follows", || next(&local).filter(|found| *found == expected));
     }
 }
 
 #[test]
 fn dead_letters_go_back_once_each() {
-    let server = cluster();
+    let server = single_broker();
     for topic in ["orders", "dead"] {
         server.ctl(&format!("topic create {topic} --partitions 3 --replicas 1"));
     }
@@ -242,16 +248,17 @@ fn dead_letters_go_back_once_each() {
         let error = format!("__connect.errors.exception.message={error}");
         let header =
             ["--header", "__connect.errors.topic=orders", "--header", "__connect.errors.partition=2", "--header"];
-        let words = ["produce", "dead", "-b", &bootstrap, "--count", "20", "--value", "v", "--key", key];
-        run(&[&words[..], &header, &[&error, "--header", "source=web"]].concat(), 0);
+        let args = ["produce", "dead", "-b", &bootstrap, "--count", "20", "--value", "v", "--key", key];
+        run(&[&args[..], &header, &[&error, "--header", "source=web"]].concat(), 0);
     }
     run(&["produce", "dead", "-b", &bootstrap, "--value", "nobody's"], 0);
     let resend = ["resend", "dead", "-b", &bootstrap];
     let timeouts = [&resend[..], &["--where", "header.__connect.errors.exception.message = timeout"]].concat();
-    let (told, _) = run(&[&timeouts[..], &["--dry-run"]].concat(), 0);
-    assert!(told.contains("orders  40") && end(&server, "orders") == 0, "{told}");
+    let (stdout, _) = run(&[&timeouts[..], &["--dry-run"]].concat(), 0);
+    assert!(stdout.contains("orders  40") && total_end_offset(&server, "orders") == 0, "{stdout}");
     run(&timeouts, 0);
-    let keys = || read(&server, "orders", 2, 0).into_iter().filter_map(|read| read.key).collect::<Vec<_>>();
+    let keys =
+        || read_committed(&server, "orders", 2, 0).into_iter().filter_map(|record| record.key).collect::<Vec<_>>();
     assert_eq!(keys().len(), 40);
     run(&timeouts, 0);
     assert_eq!(keys().len(), 40, "none goes twice");
@@ -261,15 +268,15 @@ fn dead_letters_go_back_once_each() {
     all.sort();
     all.dedup();
     assert_eq!((all.len(), keys().len()), (60, 60), "the others follow, and none goes twice");
-    let (told, _) = run(&["consume", "orders", "-b", &bootstrap, "--output", "json"], 0);
-    assert!(told.contains("source") && !told.contains("__connect"), "{told}");
+    let (stdout, _) = run(&["consume", "orders", "-b", &bootstrap, "--output", "json"], 0);
+    assert!(stdout.contains("source") && !stdout.contains("__connect"), "{stdout}");
     run(&[&resend[..], &["--to", "orders"]].concat(), 0);
-    assert_eq!((0..PARTITIONS).map(|part| read(&server, "orders", part, 0).len()).sum::<usize>(), 61);
+    assert_eq!((0..PARTITIONS).map(|part| read_committed(&server, "orders", part, 0).len()).sum::<usize>(), 61);
 }
 
 #[test]
-fn what_would_do_harm_is_refused() {
-    let server = cluster();
+fn a_copy_onto_itself_or_to_a_read_only_cluster_is_rejected() {
+    let server = single_broker();
     server.ctl("topic create orders --partitions 3 --replicas 1");
     let (bootstrap, folder) = (server.bootstrap(), server.folder());
     let file = folder.join("clusters.toml");

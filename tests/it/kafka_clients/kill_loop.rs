@@ -4,8 +4,8 @@
 //! Kafka's contract holds for every fault here, a loss of power included.
 
 use super::load::{Load, PARTITIONS};
-use super::{config, create_topic, replicas};
-use crate::support::{Server, eventually, number};
+use super::{client_config, create_topic, replicas};
+use crate::support::{ServerProcess, env_number, eventually};
 use kafkarium::engine::prng::Prng;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use std::time::{Duration, Instant};
@@ -15,12 +15,12 @@ const TOPIC: &str = "orders";
 const CUT_TIME: Duration = Duration::from_secs(10);
 
 /// So many kinds of faults there are.
-const KINDS: usize = 7;
+const FAULT_KINDS: usize = 7;
 
 /// A fault, and the command that ends it if it does not end by itself. Each kind comes once before any comes again.
-fn pick(random: &mut Prng, left: &mut Vec<usize>) -> (String, Option<String>) {
+fn pick_fault(random: &mut Prng, left: &mut Vec<usize>) -> (String, Option<String>) {
     if left.is_empty() {
-        left.extend(0..KINDS);
+        left.extend(0..FAULT_KINDS);
     }
     let kind = left.swap_remove(usize::try_from(random.below(left.len() as u64)).expect("small"));
     let broker = 1 + random.below(3);
@@ -38,39 +38,43 @@ fn pick(random: &mut Prng, left: &mut Vec<usize>) -> (String, Option<String>) {
 }
 
 /// Whether each partition can do without any one broker: it has two replicas in sync.
-fn any_may_fail(client: &BaseConsumer) -> bool {
+fn tolerates_one_failure(client: &BaseConsumer) -> bool {
     let metadata = eventually("metadata", || client.fetch_metadata(Some(TOPIC), Duration::from_secs(5)).ok());
     metadata.topics()[0].partitions().iter().all(|partition| partition.isr().len() >= 2)
 }
 
 #[test]
 fn nothing_acknowledged_is_lost_while_brokers_and_links_fail() {
-    let events = number("KILL_EVENTS", KINDS as u64);
-    let seed = number("KILL_SEED", 20_251_123);
+    let events = env_number("KILL_EVENTS", FAULT_KINDS as u64);
+    let seed = env_number("KILL_SEED", 20_251_123);
     let mut random = Prng::new(seed);
     // Power takes what only the operating system had: with files, and not synced, there is something to take.
-    let server = Server::start(&["--durability=process"]);
+    let server = ServerProcess::start(&["--durability=process"]);
     create_topic(&server, TOPIC, PARTITIONS);
-    let client: BaseConsumer = config(&server).create().expect("a client");
+    let client: BaseConsumer = client_config(&server).create().expect("a client");
     let mut load = Load::start(&server, TOPIC);
     load.await_progress(&server, "before the first fault");
-    let (begun, mut left) = (Instant::now(), Vec::new());
+    let (started, mut left) = (Instant::now(), Vec::new());
     for event in 0..events {
-        let (fault, end) = pick(&mut random, &mut left);
-        eventually("no broker is the last in-sync replica", || any_may_fail(&client).then_some(()));
-        println!("{:>7.2} s  {:>6} acknowledged  {event}: {fault}", begun.elapsed().as_secs_f64(), load.acknowledged());
+        let (fault, end) = pick_fault(&mut random, &mut left);
+        eventually("no broker is the last in-sync replica", || tolerates_one_failure(&client).then_some(()));
+        println!(
+            "{:>7.2} s  {:>6} acknowledged  {event}: {fault}",
+            started.elapsed().as_secs_f64(),
+            load.acknowledged()
+        );
         // Between two controllers there is none to kill.
         eventually("the fault can be made", || server.try_ctl(&fault).ok());
         // librdkafka repeats requests that time out at an isolated leader, without new metadata: if it has no other leader,
         // it learns of the new ones only when the links are healed.
-        let goes_on = !fault.starts_with("link cut") || load.progress(CUT_TIME).is_ok();
-        if goes_on {
+        let has_progress = !fault.starts_with("link cut") || load.wait_progress(CUT_TIME).is_ok();
+        if has_progress {
             load.await_progress(&server, &format!("seed {seed}, after `{fault}`"));
         }
         if let Some(end) = end {
             server.ctl(&end);
         }
-        if !goes_on {
+        if !has_progress {
             load.await_progress(&server, &format!("seed {seed}, after the end of `{fault}`"));
         }
         // Otherwise the next one comes while followers still catch up after this one.

@@ -3,8 +3,8 @@
 //! Invariants: the records of a partition are numbered from 0 without a gap, so the record at an offset has to be of that number:
 //! lost, twice and out of order all show.
 
-use super::{config, read};
-use crate::support::{PATIENCE, Server};
+use super::{client_config, read_partition};
+use crate::support::{ServerProcess, TIMEOUT};
 use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::message::{DeliveryResult, Message};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer, ProducerContext};
@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 pub const PARTITIONS: usize = 6;
 /// Records a second, over all partitions. A debug build has enough to do with fewer.
 const RATE: u64 = if cfg!(debug_assertions) { 500 } else { 2_000 };
-const WAITING_AT_MOST: i32 = 20_000;
+const MAX_IN_FLIGHT: i32 = 20_000;
 
 /// What became of the records.
 #[derive(Debug, Default)]
@@ -35,15 +35,15 @@ struct Ledger {
 }
 
 #[derive(Default)]
-struct Shared {
+struct LoadState {
     ledger: Mutex<Ledger>,
     changed: Condvar,
-    over: AtomicBool,
+    is_stopped: AtomicBool,
 }
 
-struct Deliveries(Arc<Shared>);
+struct DeliveryContext(Arc<LoadState>);
 
-impl ClientContext for Deliveries {
+impl ClientContext for DeliveryContext {
     fn log(&self, _: rdkafka::config::RDKafkaLogLevel, _: &str, _: &str) {}
 
     fn error(&self, error: KafkaError, reason: &str) {
@@ -54,7 +54,7 @@ impl ClientContext for Deliveries {
     }
 }
 
-impl ProducerContext for Deliveries {
+impl ProducerContext for DeliveryContext {
     type DeliveryOpaque = Box<u64>;
 
     fn delivery(&self, result: &DeliveryResult<'_>, number: Box<u64>) {
@@ -77,22 +77,22 @@ impl ProducerContext for Deliveries {
 /// A load that runs until it is stopped.
 pub struct Load {
     topic: String,
-    shared: Arc<Shared>,
+    shared: Arc<LoadState>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Load {
     /// Begins to write to a topic of [`PARTITIONS`] partitions.
-    pub fn start(server: &Server, topic: &str) -> Load {
-        let shared = Arc::new(Shared::default());
-        let mut config = config(server);
+    pub fn start(server: &ServerProcess, topic: &str) -> Load {
+        let shared = Arc::new(LoadState::default());
+        let mut config = client_config(server);
         config.set("enable.idempotence", "true").set("acks", "all").set("linger.ms", "2");
         config.set("message.timeout.ms", "120000").set("request.timeout.ms", "5000");
         config.set("retry.backoff.ms", "20").set("topic.metadata.refresh.fast.interval.ms", "50");
-        let producer = config.create_with_context(Deliveries(Arc::clone(&shared))).expect("a producer");
+        let producer = config.create_with_context(DeliveryContext(Arc::clone(&shared))).expect("a producer");
         let thread = std::thread::spawn({
             let (shared, topic) = (Arc::clone(&shared), topic.to_owned());
-            move || write(&producer, &shared, &topic)
+            move || produce_loop(&producer, &shared, &topic)
         });
         Load { topic: topic.to_owned(), shared, thread: Some(thread) }
     }
@@ -101,11 +101,11 @@ impl Load {
     ///
     /// # Panics
     /// If there is none, with what the cluster says of itself.
-    pub fn await_progress(&self, server: &Server, what: &str) {
-        if let Err(reason) = self.progress(PATIENCE) {
-            let account = ["quorum describe", "broker list", &format!("topic describe {}", self.topic)]
+    pub fn await_progress(&self, server: &ServerProcess, what: &str) {
+        if let Err(reason) = self.wait_progress(TIMEOUT) {
+            let diagnostics = ["quorum describe", "broker list", &format!("topic describe {}", self.topic)]
                 .map(|line| format!("--- {line}\n{}", server.try_ctl(line).unwrap_or_else(|error| error)));
-            panic!("{what}: {reason}\n{}", account.join("\n"));
+            panic!("{what}: {reason}\n{}", diagnostics.join("\n"));
         }
     }
 
@@ -113,10 +113,10 @@ impl Load {
     ///
     /// # Errors
     /// What failed, or where nothing was acknowledged.
-    pub fn progress(&self, within: Duration) -> Result<(), String> {
+    pub fn wait_progress(&self, within: Duration) -> Result<(), String> {
         let mut ledger = self.shared.ledger.lock().expect("not poisoned");
         let sent = ledger.sent;
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
             if !ledger.failed.is_empty() {
                 return Err(format!("{:?}", ledger.failed));
@@ -127,7 +127,7 @@ impl Load {
             if behind.is_empty() {
                 return Ok(());
             }
-            if begun.elapsed() > within {
+            if started.elapsed() > within {
                 return Err(format!("nothing is acknowledged in partitions {behind:?}"));
             }
             ledger = self.shared.changed.wait_timeout(ledger, Duration::from_millis(100)).expect("not poisoned").0;
@@ -141,7 +141,7 @@ impl Load {
 
     /// Ends it when every record is acknowledged; gives how many, and the longest time without an acknowledgement.
     pub fn stop(&mut self) -> (usize, Duration) {
-        self.shared.over.store(true, Ordering::Relaxed);
+        self.shared.is_stopped.store(true, Ordering::Relaxed);
         self.thread.take().expect("stopped once").join().expect("the load did not panic");
         let ledger = self.shared.ledger.lock().expect("not poisoned");
         assert!(ledger.failed.is_empty(), "{:?}", ledger.failed);
@@ -151,18 +151,18 @@ impl Load {
     }
 
     /// Reads everything back and holds it against the ledger.
-    pub fn verify(&self, server: &Server) {
+    pub fn verify(&self, server: &ServerProcess) {
         let ledger = self.shared.ledger.lock().expect("not poisoned");
         for (partition, acknowledged) in ledger.acknowledged.iter().enumerate() {
-            let place = format!("{}-{partition}", self.topic);
-            let found = read(server, &self.topic, i32::try_from(partition).expect("small"), 0);
+            let name = format!("{}-{partition}", self.topic);
+            let found = read_partition(server, &self.topic, i32::try_from(partition).expect("small"), 0);
             for (number, record) in (0..).zip(&found) {
-                assert_eq!(record.offset, number, "{place}: offsets have no gap");
-                assert_eq!(record.value, number.to_string().as_bytes(), "{place}: the record at offset {number}");
+                assert_eq!(record.offset, number, "{name}: offsets have no gap");
+                assert_eq!(record.value, number.to_string().as_bytes(), "{name}: the record at offset {number}");
             }
-            assert_eq!(found.len() as u64, ledger.sent[partition], "{place}: as many as were sent");
+            assert_eq!(found.len() as u64, ledger.sent[partition], "{name}: as many as were sent");
             for (number, offset) in acknowledged.iter().filter(|(_, offset)| *offset >= 0) {
-                assert_eq!(i64::try_from(*number), Ok(*offset), "{place}: the acknowledged offset");
+                assert_eq!(i64::try_from(*number), Ok(*offset), "{name}: the acknowledged offset");
             }
         }
     }
@@ -171,16 +171,16 @@ impl Load {
 impl Drop for Load {
     fn drop(&mut self) {
         // After a failed test the thread ends by itself, without a check of its records.
-        self.shared.over.store(true, Ordering::Relaxed);
+        self.shared.is_stopped.store(true, Ordering::Relaxed);
     }
 }
 
-fn write(producer: &BaseProducer<Deliveries>, shared: &Shared, topic: &str) {
-    let begun = Instant::now();
+fn produce_loop(producer: &BaseProducer<DeliveryContext>, shared: &LoadState, topic: &str) {
+    let started = Instant::now();
     let mut sent = 0;
-    while !shared.over.load(Ordering::Relaxed) {
-        let due = u64::try_from(begun.elapsed().as_millis()).expect("short") * RATE / 1_000;
-        if sent >= due || producer.in_flight_count() > WAITING_AT_MOST {
+    while !shared.is_stopped.load(Ordering::Relaxed) {
+        let due = u64::try_from(started.elapsed().as_millis()).expect("short") * RATE / 1_000;
+        if sent >= due || producer.in_flight_count() > MAX_IN_FLIGHT {
             producer.poll(Duration::from_millis(2));
             // What could not be sent while everything stood still is not made up for.
             sent = sent.max(due.saturating_sub(RATE));
@@ -192,11 +192,11 @@ fn write(producer: &BaseProducer<Deliveries>, shared: &Shared, topic: &str) {
             ledger.sent[partition] += 1;
             ledger.sent[partition] - 1
         };
-        let (value, place) = (number.to_string(), i32::try_from(partition).expect("small"));
+        let (value, index) = (number.to_string(), i32::try_from(partition).expect("small"));
         let record: BaseRecord<'_, [u8], str, Box<u64>> =
-            BaseRecord::with_opaque_to(topic, Box::new(number)).partition(place).payload(&value);
+            BaseRecord::with_opaque_to(topic, Box::new(number)).partition(index).payload(&value);
         producer.send(record).map_err(|(error, _)| error).expect("room in the queue");
         sent += 1;
     }
-    producer.flush(PATIENCE).expect("everything is sent");
+    producer.flush(TIMEOUT).expect("everything is sent");
 }

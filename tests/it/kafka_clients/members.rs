@@ -1,9 +1,9 @@
 //! `kafkarium consume --group` and the demo's readers as members of groups: they share the work with each other and with librdkafka's
 //! consumers, replace failed members, and survive their coordinator.
 
-use super::groups::group;
-use super::{config, create_topic};
-use crate::support::{PATIENCE, Server, eventually};
+use super::groups::group_command;
+use super::{client_config, create_topic};
+use crate::support::{ServerProcess, TIMEOUT, eventually};
 use kafkarium::sorted::{LargeMap, LargeSet};
 use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, Consumer};
@@ -21,24 +21,24 @@ const PARTITIONS: usize = 6;
 type Records = LargeSet<(i32, i64)>;
 
 /// Writes this many records to each partition.
-fn produce(server: &Server, records: usize) {
-    let producer: BaseProducer = config(server).set("enable.idempotence", "true").create().expect("a producer");
+fn produce(server: &ServerProcess, records: usize) {
+    let producer: BaseProducer = client_config(server).set("enable.idempotence", "true").create().expect("a producer");
     for _ in 0..records {
         for partition in 0..i32::try_from(PARTITIONS).expect("few") {
             let record = BaseRecord::<[u8], str>::to(TOPIC).partition(partition).payload("an order");
             producer.send(record).map_err(|(error, _)| error).expect("room in the queue");
         }
     }
-    producer.flush(PATIENCE).expect("everything is sent");
+    producer.flush(TIMEOUT).expect("everything is sent");
 }
 
 /// `kafkarium consume` as a member, and what it has written so far.
-struct Reader {
+struct ConsumerProcess {
     child: Child,
     lines: Arc<Mutex<Vec<(i32, i64)>>>,
 }
 
-impl Drop for Reader {
+impl Drop for ConsumerProcess {
     fn drop(&mut self) {
         // It may have ended already.
         let _ = self.child.kill();
@@ -46,8 +46,8 @@ impl Drop for Reader {
     }
 }
 
-impl Reader {
-    fn start(server: &Server, more: &[&str]) -> Reader {
+impl ConsumerProcess {
+    fn start(server: &ServerProcess, more: &[&str]) -> ConsumerProcess {
         let mut command = Command::new(env!("CARGO_BIN_EXE_kafkarium"));
         command.args(["consume", TOPIC, "--group", GROUP, "--with", "partition,offset", "--session-timeout", "2s"]);
         command.args(more).args(["--bootstrap-server", &server.bootstrap()]);
@@ -63,10 +63,10 @@ impl Reader {
                 read.lock().expect("no panic").push((i32::try_from(partition).expect("small"), offset));
             }
         });
-        Reader { child, lines }
+        ConsumerProcess { child, lines }
     }
 
-    fn read(&self) -> Vec<(i32, i64)> {
+    fn records(&self) -> Vec<(i32, i64)> {
         self.lines.lock().expect("no panic").clone()
     }
 
@@ -81,13 +81,13 @@ impl Reader {
         let count = Arc::strong_count(&self.lines);
         assert!(count <= 2, "only the thread that reads has it as well");
         eventually("its output is read", || (Arc::strong_count(&self.lines) == 1).then_some(()));
-        (status, self.read())
+        (status, self.records())
     }
 }
 
 /// Everything that they read together; nothing may be there twice.
-fn read_once(readers: &[&Reader]) -> Records {
-    let all: Vec<(i32, i64)> = readers.iter().flat_map(|reader| reader.read()).collect();
+fn distinct_records(readers: &[&ConsumerProcess]) -> Records {
+    let all: Vec<(i32, i64)> = readers.iter().flat_map(|reader| reader.records()).collect();
     let once: Records = all.iter().copied().collect();
     let mut counts: LargeMap<(i32, i64), usize> = LargeMap::new();
     all.iter().for_each(|record| *counts.entry(*record).or_default() += 1);
@@ -96,22 +96,22 @@ fn read_once(readers: &[&Reader]) -> Records {
     once
 }
 
-fn await_records(readers: &[&Reader], each: usize, what: &str) {
-    eventually(what, || (read_once(readers).len() == each * PARTITIONS).then_some(()));
+fn await_records(readers: &[&ConsumerProcess], each: usize, what: &str) {
+    eventually(what, || (distinct_records(readers).len() == each * PARTITIONS).then_some(()));
 }
 
 /// Waits until the group is described with these words.
-fn await_group(server: &Server, words: &[&str]) -> String {
-    eventually(&format!("{GROUP} is {words:?}"), || {
-        let described = group(server, &format!("describe {GROUP}")).ok()?;
-        words.iter().all(|word| described.contains(word)).then_some(described)
+fn await_group(server: &ServerProcess, needles: &[&str]) -> String {
+    eventually(&format!("{GROUP} is {needles:?}"), || {
+        let described = group_command(server, &format!("describe {GROUP}")).ok()?;
+        needles.iter().all(|word| described.contains(word)).then_some(described)
     })
 }
 
 /// Waits until every partition is committed up to an offset.
-fn await_committed(server: &Server, offset: usize) {
+fn await_committed(server: &ServerProcess, offset: usize) {
     eventually(&format!("everything up to {offset} is committed"), || {
-        let described = group(server, &format!("describe {GROUP}")).ok()?;
+        let described = group_command(server, &format!("describe {GROUP}")).ok()?;
         let is_done = |partition: usize| {
             let line = described.lines().find(|line| line.starts_with(&format!("{TOPIC}/{partition} ")))?;
             line.split_whitespace().nth(1)?.parse::<usize>().ok().filter(|committed| *committed == offset)
@@ -121,31 +121,32 @@ fn await_committed(server: &Server, offset: usize) {
 }
 
 #[test]
-fn members_share_a_topic_outlive_their_coordinator_and_take_over_from_who_died() {
-    share_outlive_and_take_over("classic");
+fn members_share_a_topic_outlive_their_coordinator_and_replace_a_dead_member() {
+    check_sharing_and_failover("classic");
 }
 
 #[test]
 fn members_of_the_newer_protocol_do_so_as_well() {
-    share_outlive_and_take_over("consumer");
+    check_sharing_and_failover("consumer");
 }
 
-fn share_outlive_and_take_over(protocol: &str) {
-    let server = Server::start(&["--durability=memory"]);
+fn check_sharing_and_failover(protocol: &str) {
+    let server = ServerProcess::start(&["--durability=memory"]);
     let how = ["--protocol", protocol];
     create_topic(&server, TOPIC, PARTITIONS);
     produce(&server, 20);
-    let first = Reader::start(&server, &[&["--follow"], &how[..]].concat());
+    let first = ConsumerProcess::start(&server, &[&["--follow"], &how[..]].concat());
     await_records(&[&first], 20, "one member reads everything");
-    let second = Reader::start(&server, &[&["--follow"], &how[..]].concat());
+    let second = ConsumerProcess::start(&server, &[&["--follow"], &how[..]].concat());
     let described = await_group(&server, &["Stable", "2 members"]);
     produce(&server, 20);
     await_records(&[&first, &second], 40, "both read, and nothing twice");
-    assert_eq!(second.read().iter().map(|(partition, _)| *partition).collect::<LargeSet<_>>().len(), 3);
+    assert_eq!(second.records().iter().map(|(partition, _)| *partition).collect::<LargeSet<_>>().len(), 3);
     await_committed(&server, 40);
 
     let coordinator = described.split("coordinator ").nth(1).and_then(|rest| rest.split_whitespace().next());
-    let coordinator = coordinator.expect("a coordinator").trim_end_matches(|sign: char| !sign.is_ascii_digit());
+    let coordinator =
+        coordinator.expect("a coordinator").trim_end_matches(|character: char| !character.is_ascii_digit());
     server.ctl(&format!("kill {coordinator}"));
     produce(&server, 20);
     await_records(&[&first, &second], 60, "reading goes on without the coordinator");
@@ -161,9 +162,9 @@ fn share_outlive_and_take_over(protocol: &str) {
     assert!(second.interrupt().success(), "it leaves in order");
     await_group(&server, &["Empty"]);
     produce(&server, 20);
-    let (status, some) = Reader::start(&server, &[&["--max", "25"], &how[..]].concat()).wait();
+    let (status, some) = ConsumerProcess::start(&server, &[&["--max", "25"], &how[..]].concat()).wait();
     assert!(status.success());
-    let (status, rest) = Reader::start(&server, &how).wait();
+    let (status, rest) = ConsumerProcess::start(&server, &how).wait();
     assert!(status.success(), "it ends at the end");
     assert_eq!((some.len(), rest.len()), (25, 20 * PARTITIONS - 25));
     let all: Records = some.into_iter().chain(rest).collect();
@@ -182,11 +183,11 @@ fn a_member_shares_a_group_with_librdkafka_whichever_leads_it() {
         ("uniform", false),
     ] {
         let protocol = if strategy == "uniform" { "consumer" } else { "classic" };
-        let server = Server::start(&["--durability=memory"]);
+        let server = ServerProcess::start(&["--durability=memory"]);
         create_topic(&server, TOPIC, PARTITIONS);
         produce(&server, 10);
         let foreign = || {
-            let mut config = config(&server);
+            let mut config = client_config(&server);
             config.set("group.id", GROUP).set("auto.offset.reset", "earliest").set("group.protocol", protocol);
             config.set("auto.commit.interval.ms", "200").set("fetch.wait.max.ms", "50");
             if protocol == "classic" {
@@ -197,7 +198,7 @@ fn a_member_shares_a_group_with_librdkafka_whichever_leads_it() {
             consumer.subscribe(&[TOPIC]).expect("subscribed");
             consumer
         };
-        let own = || Reader::start(&server, &["--follow", "--protocol", protocol]);
+        let own = || ConsumerProcess::start(&server, &["--follow", "--protocol", protocol]);
         // Whoever is there first leads.
         let (reader, consumer) = if leads {
             let reader = own();
@@ -224,7 +225,7 @@ fn a_member_shares_a_group_with_librdkafka_whichever_leads_it() {
         eventually(&format!("{strategy}: the group is stable"), || {
             // librdkafka reports it only while it is polled.
             step(&|_| {
-                let described = group(&server, &format!("describe {GROUP}")).unwrap_or_default();
+                let described = group_command(&server, &format!("describe {GROUP}")).unwrap_or_default();
                 ["Stable", "2 members", strategy].iter().all(|word| described.contains(word))
             })
         });
@@ -232,51 +233,53 @@ fn a_member_shares_a_group_with_librdkafka_whichever_leads_it() {
         eventually(&format!("{strategy}: both together read everything"), || {
             step(&|found| {
                 let mut all = found.clone();
-                all.extend(reader.read());
+                all.extend(reader.records());
                 all.len() == 20 * PARTITIONS
             })
         });
         let late = |records: Vec<(i32, i64)>| records.into_iter().filter(|(_, offset)| *offset >= 10).count();
-        assert_eq!(late(reader.read()), 10 * PARTITIONS / 2, "{strategy}: each reads its half");
+        assert_eq!(late(reader.records()), 10 * PARTITIONS / 2, "{strategy}: each reads its half");
     }
 }
 
 #[test]
-fn the_demos_readers_are_let_in_with_kafkas_own_timing() {
-    let server = Server::start(&["--durability=memory", "--timing=kafka", "--set=group.initial.rebalance.delay.ms=0"]);
+fn the_demo_consumers_join_with_kafkas_own_timing() {
+    let server =
+        ServerProcess::start(&["--durability=memory", "--timing=kafka", "--set=group.initial.rebalance.delay.ms=0"]);
     server.ctl("demo");
     eventually("two readers share the demo's partitions", || {
-        let described = group(&server, "describe orders-app").ok()?;
+        let described = group_command(&server, "describe orders-app").ok()?;
         (described.contains("Stable") && described.contains("2 members")).then_some(())
     });
 }
 
 #[test]
 fn the_demos_readers_are_a_group_that_outlives_its_coordinator() {
-    let server = Server::start(&["--durability=memory"]);
+    let server = ServerProcess::start(&["--durability=memory"]);
     server.ctl("demo");
     let described = eventually("two readers share the demo's partitions", || {
-        let described = group(&server, "describe orders-app").ok()?;
+        let described = group_command(&server, "describe orders-app").ok()?;
         (described.contains("Stable") && described.contains("2 members")).then_some(described)
     });
     assert!(described.contains("cooperative-sticky"), "{described}");
     server.ctl("wait readable > 500 --within 60s");
     let coordinator = described.split("coordinator ").nth(1).and_then(|rest| rest.split_whitespace().next());
-    let coordinator = coordinator.expect("a coordinator").trim_end_matches(|sign: char| !sign.is_ascii_digit());
+    let coordinator =
+        coordinator.expect("a coordinator").trim_end_matches(|character: char| !character.is_ascii_digit());
     server.ctl(&format!("kill {coordinator}"));
     eventually("another coordinates, with both readers", || {
-        let described = group(&server, "describe orders-app").ok()?;
+        let described = group_command(&server, "describe orders-app").ok()?;
         (described.contains("2 members") && !described.contains(&format!("coordinator {coordinator}"))).then_some(())
     });
     let ledger = |count: &str| {
-        let said = server.try_ctl(&format!("expect {count} = 0"));
-        assert!(said.is_ok(), "{said:?}");
+        let reply = server.try_ctl(&format!("expect {count} = 0"));
+        assert!(reply.is_ok(), "{reply:?}");
     };
     server.ctl("wait readable > 2000 --within 60s");
     server.ctl(&format!("start {coordinator}"));
     ["lost", "duplicated", "reordered"].into_iter().for_each(ledger);
     server.ctl("produce stop demo");
     eventually("the readers leave", || {
-        group(&server, "describe orders-app").ok().filter(|described| described.contains("Empty")).map(drop)
+        group_command(&server, "describe orders-app").ok().filter(|described| described.contains("Empty")).map(drop)
     });
 }

@@ -4,10 +4,10 @@
 //! From the environment: `KILL_EVENTS` (7, one of each kind) faults in the kill loop, `KILL_SEED` which they are, `PROCESS_KILLS` (3) and `SYNC_KILLS`
 //! (3) kill -9 of the program in each mode.
 
+mod basics;
 mod compaction;
 mod consumer_groups;
 mod copies;
-mod every_day;
 mod groups;
 mod kill_loop;
 mod load;
@@ -18,7 +18,7 @@ mod replicas;
 mod timestamps;
 mod transactions;
 
-use crate::support::{PATIENCE, Server, eventually};
+use crate::support::{ServerProcess, TIMEOUT, eventually};
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
@@ -28,7 +28,7 @@ use rdkafka::{Offset, TopicPartitionList};
 use std::future::Future;
 use std::time::Duration;
 
-fn config(server: &Server) -> ClientConfig {
+fn client_config(server: &ServerProcess) -> ClientConfig {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", server.bootstrap());
     // A timeout below the default for a broker that hangs, so that tests do not wait for it.
@@ -36,25 +36,25 @@ fn config(server: &Server) -> ClientConfig {
     config
 }
 
-fn admin(server: &Server) -> AdminClient<DefaultClientContext> {
-    config(server).create().expect("an admin client")
+fn admin(server: &ServerProcess) -> AdminClient<DefaultClientContext> {
+    client_config(server).create().expect("an admin client")
 }
 
 fn admin_options() -> AdminOptions {
-    AdminOptions::new().request_timeout(Some(PATIENCE)).operation_timeout(Some(PATIENCE))
+    AdminOptions::new().request_timeout(Some(TIMEOUT)).operation_timeout(Some(TIMEOUT))
 }
 
 /// Runs what the admin client answers in its own thread.
-fn wait<T>(future: impl Future<Output = T>) -> T {
+fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime").block_on(future)
 }
 
 /// Makes a topic and waits until every partition has a leader, whichever broker is asked.
-fn create_topic(server: &Server, name: &str, partitions: usize) {
+fn create_topic(server: &ServerProcess, name: &str, partitions: usize) {
     let topic = NewTopic::new(name, i32::try_from(partitions).expect("few"), TopicReplication::Fixed(3));
-    let created = wait(admin(server).create_topics([&topic], &admin_options())).expect("an answer");
+    let created = block_on(admin(server).create_topics([&topic], &admin_options())).expect("an answer");
     assert_eq!(created, [Ok(name.to_owned())]);
-    let reader = reader(server);
+    let reader = plain_consumer(server);
     eventually("a leader for each partition", || {
         let metadata = reader.fetch_metadata(Some(name), Duration::from_secs(5)).ok()?;
         let found = metadata.topics().first()?.partitions();
@@ -63,8 +63,8 @@ fn create_topic(server: &Server, name: &str, partitions: usize) {
 }
 
 /// A consumer with assigned positions that commits nothing.
-fn reader(server: &Server) -> BaseConsumer {
-    let mut config = config(server);
+fn plain_consumer(server: &ServerProcess) -> BaseConsumer {
+    let mut config = client_config(server);
     // The library needs a group id to read; without a subscription or a commit no broker gets it.
     config.set("group.id", "none").set("enable.auto.commit", "false").set("auto.offset.reset", "error");
     config.set("fetch.wait.max.ms", "50").set("allow.auto.create.topics", "false");
@@ -73,7 +73,7 @@ fn reader(server: &Server) -> BaseConsumer {
 
 /// One record as it was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Read {
+struct ConsumedRecord {
     offset: i64,
     key: Option<Vec<u8>>,
     value: Vec<u8>,
@@ -81,15 +81,15 @@ struct Read {
 }
 
 /// Reads a partition from an offset to where it ends now.
-fn read(server: &Server, topic: &str, partition: i32, from: i64) -> Vec<Read> {
+fn read_partition(server: &ServerProcess, topic: &str, partition: i32, from: i64) -> Vec<ConsumedRecord> {
     use rdkafka::Message;
-    let reader = reader(server);
+    let reader = plain_consumer(server);
     let (_, end) =
         eventually("the partition's end", || reader.fetch_watermarks(topic, partition, Duration::from_secs(5)).ok());
-    let mut places = TopicPartitionList::new();
-    places.add_partition_offset(topic, partition, Offset::Offset(from)).expect("an offset");
-    reader.assign(&places).expect("assigned");
-    let mut records: Vec<Read> = Vec::new();
+    let mut assignment = TopicPartitionList::new();
+    assignment.add_partition_offset(topic, partition, Offset::Offset(from)).expect("an offset");
+    reader.assign(&assignment).expect("assigned");
+    let mut records: Vec<ConsumedRecord> = Vec::new();
     let mut next = from;
     eventually("every record is read", || {
         while next < end {
@@ -97,7 +97,7 @@ fn read(server: &Server, topic: &str, partition: i32, from: i64) -> Vec<Read> {
                 Ok(record) => {
                     assert!(record.offset() >= next, "offset {} after {next} was expected", record.offset());
                     next = record.offset() + 1;
-                    records.push(Read {
+                    records.push(ConsumedRecord {
                         offset: record.offset(),
                         key: record.key().map(<[u8]>::to_vec),
                         value: record.payload().unwrap_or_default().to_vec(),

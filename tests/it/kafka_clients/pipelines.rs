@@ -1,7 +1,7 @@
 //! The pipelines of librdkafka's clients are found without configuration: their topics, also while a broker fails.
 
-use super::{config, create_topic};
-use crate::support::{PATIENCE, Server};
+use super::{client_config, create_topic};
+use crate::support::{ServerProcess, TIMEOUT};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
@@ -11,10 +11,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// So many records go into one transaction.
-const AT_ONCE: usize = 10;
+const RECORDS_PER_TRANSACTION: usize = 10;
 
 /// Writes orders until `is_over`.
-fn shop(mut client: ClientConfig, is_over: &AtomicBool) {
+fn produce_orders(mut client: ClientConfig, is_over: &AtomicBool) {
     let producer: BaseProducer = client.set("client.id", "shop").create().expect("a producer");
     for number in 0_u64.. {
         if is_over.load(Ordering::Relaxed) {
@@ -27,7 +27,7 @@ fn shop(mut client: ClientConfig, is_over: &AtomicBool) {
     }
 }
 
-fn member(mut client: ClientConfig, group: &str, topic: &str) -> BaseConsumer {
+fn subscribed_consumer(mut client: ClientConfig, group: &str, topic: &str) -> BaseConsumer {
     client.set("group.id", group).set("auto.offset.reset", "earliest").set("enable.auto.commit", "false");
     let consumer: BaseConsumer = client.create().expect("a consumer");
     consumer.subscribe(&[topic]).expect("subscribed");
@@ -35,12 +35,13 @@ fn member(mut client: ClientConfig, group: &str, topic: &str) -> BaseConsumer {
 }
 
 /// Copies orders in transactions, until something fails that only a new producer gets over.
-fn enrich(client: &ClientConfig, is_over: &AtomicBool) -> Result<(), KafkaError> {
-    let source = member(client.clone(), "enrich", "orders");
+fn copy_orders(client: &ClientConfig, is_over: &AtomicBool) -> Result<(), KafkaError> {
+    let source = subscribed_consumer(client.clone(), "enrich", "orders");
     let producer: BaseProducer = client.clone().set("transactional.id", "enrich-1").create()?;
-    producer.init_transactions(PATIENCE)?;
+    producer.init_transactions(TIMEOUT)?;
     while !is_over.load(Ordering::Relaxed) {
-        let given: Vec<_> = (0..AT_ONCE).map_while(|_| source.poll(Duration::from_millis(100))?.ok()).collect();
+        let given: Vec<_> =
+            (0..RECORDS_PER_TRANSACTION).map_while(|_| source.poll(Duration::from_millis(100))?.ok()).collect();
         if given.is_empty() {
             continue;
         }
@@ -51,65 +52,65 @@ fn enrich(client: &ClientConfig, is_over: &AtomicBool) -> Result<(), KafkaError>
         }
         drop(given);
         let group = source.group_metadata().expect("it is in a group");
-        producer.send_offsets_to_transaction(&source.position()?, &group, PATIENCE)?;
-        producer.commit_transaction(PATIENCE)?;
+        producer.send_offsets_to_transaction(&source.position()?, &group, TIMEOUT)?;
+        producer.commit_transaction(TIMEOUT)?;
     }
     Ok(())
 }
 
 /// Runs a client until `is_over`. The test does not wait for its end: a client may take long to leave a stopped cluster.
-fn beside(client: &ClientConfig, is_over: &Arc<AtomicBool>, work: fn(ClientConfig, &AtomicBool)) {
+fn spawn_client(client: &ClientConfig, is_over: &Arc<AtomicBool>, work: fn(ClientConfig, &AtomicBool)) {
     let (client, is_over) = (client.clone(), Arc::clone(is_over));
     std::thread::spawn(move || work(client, &is_over));
 }
 
 #[test]
-fn who_writes_and_reads_is_seen_while_a_broker_dies() {
-    let server = Server::start(&["--durability=memory"]);
+fn producers_and_consumers_are_detected_while_a_broker_dies() {
+    let server = ServerProcess::start(&["--durability=memory"]);
     create_topic(&server, "orders", 6);
     create_topic(&server, "big-orders", 3);
-    let (client, is_over) = (config(&server), Arc::new(AtomicBool::new(false)));
+    let (client, is_over) = (client_config(&server), Arc::new(AtomicBool::new(false)));
     // Whatever fails here ends the others too.
-    let _stop = Stop(Arc::clone(&is_over));
-    beside(&client, &is_over, shop);
-    beside(&client, &is_over, |client, is_over| {
+    let _stop = StopGuard(Arc::clone(&is_over));
+    spawn_client(&client, &is_over, produce_orders);
+    spawn_client(&client, &is_over, |client, is_over| {
         while !is_over.load(Ordering::Relaxed) {
             // Another producer continues after an error.
-            drop(enrich(&client, is_over));
+            drop(copy_orders(&client, is_over));
         }
     });
-    beside(&client, &is_over, |client, is_over| {
-        let mail = member(client, "mail", "big-orders");
+    spawn_client(&client, &is_over, |client, is_over| {
+        let mail = subscribed_consumer(client, "mail", "big-orders");
         while !is_over.load(Ordering::Relaxed) {
             drop(mail.poll(Duration::from_millis(50)));
         }
     });
-    let are_seen = || {
+    let wait_for_edges = || {
         for claim in
             ["writes orders = shop", "reads orders = enrich", "writes big-orders = enrich", "reads big-orders = mail"]
         {
             server.ctl(&format!("wait {claim} --within 60s"));
         }
     };
-    are_seen();
+    wait_for_edges();
     server.ctl("kill 2");
-    are_seen();
+    wait_for_edges();
     server.ctl("start 2");
-    are_seen();
-    let told = server.ctl("pipelines enrich");
+    wait_for_edges();
+    let output = server.ctl("pipelines enrich");
     let process = format!("({})", std::process::id());
     for part in ["group enrich, 1 member", "uses librdkafka", "reads", "writes", process.as_str()] {
-        assert!(told.contains(part), "{part} is missing:\n{told}");
+        assert!(output.contains(part), "{part} is missing:\n{output}");
     }
-    assert!(!told.contains("a guess"), "its transactions commit the group's offsets:\n{told}");
+    assert!(!output.contains("a guess"), "its transactions commit the group's offsets:\n{output}");
     let refused = server.try_ctl("pipelines nobody").expect_err("there is none");
     assert!(refused.contains("enrich") && refused.contains("shop"), "{refused}");
 }
 
 /// Stops all clients, also if a check fails.
-struct Stop(Arc<AtomicBool>);
+struct StopGuard(Arc<AtomicBool>);
 
-impl Drop for Stop {
+impl Drop for StopGuard {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }

@@ -3,10 +3,10 @@
 use super::create_topic;
 use super::load::{Load, PARTITIONS};
 use super::replicas;
-use crate::support::{Server, number};
+use crate::support::{ServerProcess, env_number};
 
-fn kill_again_and_again(mode: &str, kills: u64) {
-    let mut server = Server::start(&[&format!("--durability={mode}")]);
+fn kill_repeatedly(mode: &str, kills: u64) {
+    let mut server = ServerProcess::start(&[&format!("--durability={mode}")]);
     create_topic(&server, "orders", PARTITIONS);
     let mut load = Load::start(&server, "orders");
     let mut opened = Vec::new();
@@ -14,11 +14,11 @@ fn kill_again_and_again(mode: &str, kills: u64) {
         load.await_progress(&server, "between two kills");
         server.kill_process();
         server.start_process();
-        opened.push(server.opened_in);
+        opened.push(server.startup_time);
     }
     load.await_progress(&server, "after the last kill");
     let (acknowledged, gap) = load.stop();
-    assert!(!server.narration().contains("damaged"), "{}", server.narration());
+    assert!(!server.stderr().contains("damaged"), "{}", server.stderr());
     load.verify(&server);
     server.ctl("wait under-replicated = 0 --within 60s");
     replicas::assert_equal(&server, "orders", PARTITIONS);
@@ -32,18 +32,18 @@ fn kill_again_and_again(mode: &str, kills: u64) {
 
 #[test]
 fn nothing_acknowledged_is_lost_when_the_program_is_killed_in_mode_process() {
-    kill_again_and_again("process", number("PROCESS_KILLS", 3));
+    kill_repeatedly("process", env_number("PROCESS_KILLS", 3));
 }
 
 #[test]
 fn nothing_acknowledged_is_lost_when_the_program_is_killed_in_mode_sync() {
-    kill_again_and_again("sync", number("SYNC_KILLS", 3));
+    kill_repeatedly("sync", env_number("SYNC_KILLS", 3));
 }
 
 /// Two of three brokers have everything, and the third fetches it from them.
 #[test]
-fn a_store_that_is_gone_is_filled_anew_by_the_others() {
-    let mut server = Server::start(&["--durability=process"]);
+fn a_lost_store_is_rebuilt_from_the_other_brokers() {
+    let mut server = ServerProcess::start(&["--durability=process"]);
     create_topic(&server, "orders", PARTITIONS);
     server.kill_process();
     server.damage_store(2);

@@ -1,6 +1,6 @@
 //! What each replica of a partition holds, read from the broker itself: since KIP-392 a consumer may ask a follower.
 
-use crate::support::{PATIENCE, Server, eventually};
+use crate::support::{ServerProcess, TIMEOUT, eventually};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{
@@ -11,46 +11,47 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 /// The last version that names topics by name.
-const VERSION: i16 = 12;
+const FETCH_VERSION: i16 = 12;
 
 /// Holds the replicas of all partitions against each other, byte by byte below the high watermark.
 ///
 /// # Panics
 /// If they differ.
-pub fn assert_equal(server: &Server, topic: &str, partitions: usize) {
+pub fn assert_equal(server: &ServerProcess, topic: &str, partitions: usize) {
     for partition in 0..i32::try_from(partitions).expect("few") {
-        let (mark, log) = whole_log(server, 1, topic, partition);
-        assert!(mark > 0, "{topic}-{partition} holds records");
+        let (watermark, log) = read_replica_log(server, 1, topic, partition);
+        assert!(watermark > 0, "{topic}-{partition} holds records");
         for broker in [2, 3] {
-            let (other_mark, other) = whole_log(server, broker, topic, partition);
-            assert_eq!(mark, other_mark, "high watermark of {topic}-{partition} on brokers 1 and {broker}");
+            let (other_watermark, other) = read_replica_log(server, broker, topic, partition);
+            assert_eq!(watermark, other_watermark, "high watermark of {topic}-{partition} on brokers 1 and {broker}");
             assert!(log == other, "the logs of {topic}-{partition} on brokers 1 and {broker} differ");
         }
     }
 }
 
 /// A replica's high watermark and the batches below it, once nothing moves: all replicas have the same mark.
-fn whole_log(server: &Server, broker: u16, topic: &str, partition: i32) -> (i64, Vec<u8>) {
+fn read_replica_log(server: &ServerProcess, broker: u16, topic: &str, partition: i32) -> (i64, Vec<u8>) {
     let mut stream = TcpStream::connect(("127.0.0.1", server.port(broker))).expect("connected");
-    stream.set_read_timeout(Some(PATIENCE)).expect("set");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("set");
     let mut leader = TcpStream::connect(("127.0.0.1", server.port(1))).expect("connected");
-    let mark = eventually("the replica's high watermark is that of broker 1", || {
-        let (mark, _) = fetch(&mut stream, topic, partition, 0)?;
-        (Some(mark) == fetch(&mut leader, topic, partition, 0).map(|(mark, _)| mark)).then_some(mark)
+    let watermark = eventually("the replica's high watermark is that of broker 1", || {
+        let (watermark, _) = fetch(&mut stream, topic, partition, 0)?;
+        (Some(watermark) == fetch(&mut leader, topic, partition, 0).map(|(watermark, _)| watermark))
+            .then_some(watermark)
     });
     let (mut log, mut next) = (Vec::new(), 0);
-    while next < mark {
+    while next < watermark {
         let (_, batches) = fetch(&mut stream, topic, partition, next).expect("no error");
-        assert!(!batches.is_empty(), "nothing at {next} of {topic}-{partition} on broker {broker}, below {mark}");
+        assert!(!batches.is_empty(), "nothing at {next} of {topic}-{partition} on broker {broker}, below {watermark}");
         next = next_offset(&batches);
         log.extend_from_slice(&batches);
     }
-    (mark, log)
+    (watermark, log)
 }
 
 /// The high watermark and complete batches from an offset; `None` while the broker returns an error.
 fn fetch(stream: &mut TcpStream, topic: &str, partition: i32, offset: i64) -> Option<(i64, Bytes)> {
-    let wanted = FetchPartition::default()
+    let fetch_partition = FetchPartition::default()
         .with_partition(partition)
         .with_current_leader_epoch(-1)
         .with_fetch_offset(offset)
@@ -64,20 +65,21 @@ fn fetch(stream: &mut TcpStream, topic: &str, partition: i32, offset: i64) -> Op
         .with_min_bytes(0)
         .with_max_bytes(1 << 20)
         .with_session_epoch(-1)
-        .with_topics(vec![FetchTopic::default().with_topic(name).with_partitions(vec![wanted])]);
-    let header = RequestHeader::default().with_request_api_key(ApiKey::Fetch as i16).with_request_api_version(VERSION);
+        .with_topics(vec![FetchTopic::default().with_topic(name).with_partitions(vec![fetch_partition])]);
+    let header =
+        RequestHeader::default().with_request_api_key(ApiKey::Fetch as i16).with_request_api_version(FETCH_VERSION);
     let mut frame = BytesMut::new();
-    header.encode(&mut frame, ApiKey::Fetch.request_header_version(VERSION)).expect("encoded");
-    request.encode(&mut frame, VERSION).expect("encoded");
+    header.encode(&mut frame, ApiKey::Fetch.request_header_version(FETCH_VERSION)).expect("encoded");
+    request.encode(&mut frame, FETCH_VERSION).expect("encoded");
     stream.write_all(&u32::try_from(frame.len()).expect("small").to_be_bytes()).expect("sent");
     stream.write_all(&frame).expect("sent");
     let mut length = [0; 4];
     stream.read_exact(&mut length).expect("an answer");
-    let mut answer = vec![0; usize::try_from(u32::from_be_bytes(length)).expect("small")];
-    stream.read_exact(&mut answer).expect("a whole answer");
-    let mut answer = Bytes::from(answer);
-    ResponseHeader::decode(&mut answer, ApiKey::Fetch.response_header_version(VERSION)).expect("a header");
-    let response = FetchResponse::decode(&mut answer, VERSION).expect("a response");
+    let mut payload = vec![0; usize::try_from(u32::from_be_bytes(length)).expect("small")];
+    stream.read_exact(&mut payload).expect("a whole answer");
+    let mut payload = Bytes::from(payload);
+    ResponseHeader::decode(&mut payload, ApiKey::Fetch.response_header_version(FETCH_VERSION)).expect("a header");
+    let response = FetchResponse::decode(&mut payload, FETCH_VERSION).expect("a response");
     let found = response.responses.first()?.partitions.first()?;
     (response.error_code == 0 && found.error_code == 0)
         .then(|| (found.high_watermark, found.records.clone().unwrap_or_default()))

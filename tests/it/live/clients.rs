@@ -1,8 +1,8 @@
 //! What clients may use, and what they measure of themselves, with real clients.
 
-use super::{answer, ask, done, produce, run, start};
+use super::{execute, execute_ok, produce, read_correlation_id, send_api_versions, start};
 use crate::support::eventually;
-use kafkarium::cluster::hosts::live::{FactKind, LiveCluster};
+use kafkarium::cluster::hosts::live::{ClusterEventKind, LiveCluster};
 use kafkarium::cluster::hosts::options::Durability;
 use kafkarium::common::language::Reply;
 use kafkarium::engine::observe::EventKind;
@@ -12,8 +12,8 @@ use serde_json::Value;
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-fn data(cluster: &LiveCluster, line: &str) -> Value {
-    match run(cluster, line) {
+fn reply_data(cluster: &LiveCluster, line: &str) -> Value {
+    match execute(cluster, line) {
         Reply::Done { data, .. } => data,
         Reply::Failed { reason, .. } => panic!("`{line}`: {reason}"),
     }
@@ -23,42 +23,43 @@ fn data(cluster: &LiveCluster, line: &str) -> Value {
 fn a_client_beyond_its_quota_is_slowed_and_the_quota_outlives_the_cluster() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    done(&cluster, "topic create orders --partitions 1 --replicas 3");
-    done(&cluster, "quota set producer_byte_rate=50000 --client kafkarium-loud");
-    done(&cluster, "produce orders --rate 200/s --size 20KiB --name loud");
-    let is_it = |kind: &FactKind| matches!(kind, FactKind::Broker(EventKind::ClientThrottled { client_id, .. }) if client_id == "kafkarium-loud");
-    eventually("it is throttled", || cluster.facts_after(0).0.iter().any(|fact| is_it(&fact.kind)).then_some(()));
-    let waits = || data(&cluster, "pipelines")["applications"][0]["throttle_ms"].as_u64().filter(|wait| *wait > 0);
+    execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
+    execute_ok(&cluster, "quota set producer_byte_rate=50000 --client kafkarium-loud");
+    execute_ok(&cluster, "produce orders --rate 200/s --size 20KiB --name loud");
+    let is_it = |kind: &ClusterEventKind| matches!(kind, ClusterEventKind::Broker(EventKind::ClientThrottled { client_id, .. }) if client_id == "kafkarium-loud");
+    eventually("it is throttled", || cluster.events_after(0).0.iter().any(|event| is_it(&event.kind)).then_some(()));
+    let waits =
+        || reply_data(&cluster, "pipelines")["applications"][0]["throttle_ms"].as_u64().filter(|wait| *wait > 0);
     eventually("pipelines tell it", waits);
     // Another client with the same load has no quota.
-    done(&cluster, "topic create others --partitions 1 --replicas 3");
-    done(&cluster, "produce others --rate 200/s --size 20KiB --name calm");
-    done(&cluster, "wait log-end others-0 >= 600 --within 60s");
-    done(&cluster, "expect log-end orders-0 < 300");
-    done(&cluster, "produce stop");
+    execute_ok(&cluster, "topic create others --partitions 1 --replicas 3");
+    execute_ok(&cluster, "produce others --rate 200/s --size 20KiB --name calm");
+    execute_ok(&cluster, "wait log-end others-0 >= 600 --within 60s");
+    execute_ok(&cluster, "expect log-end orders-0 < 300");
+    execute_ok(&cluster, "produce stop");
     cluster.shut_down();
     drop(cluster);
     let cluster = start(folder.path(), Durability::Process);
-    assert_eq!(data(&cluster, "quota list")[0]["value"], 50_000.0);
-    done(&cluster, "quota remove producer_byte_rate --client kafkarium-loud");
-    eventually("it is gone", || (done(&cluster, "quota list") == "no quotas").then_some(()));
+    assert_eq!(reply_data(&cluster, "quota list")[0]["value"], 50_000.0);
+    execute_ok(&cluster, "quota remove producer_byte_rate --client kafkarium-loud");
+    eventually("it is gone", || (execute_ok(&cluster, "quota list") == "no quotas").then_some(()));
 }
 
 /// It does not know that it has to wait: its broker does not read what it sends.
 #[test]
-fn a_client_that_does_not_listen_waits_all_the_same() {
+fn a_client_that_ignores_the_throttle_time_is_delayed_anyway() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
     let address = cluster.bootstrap_servers().split(',').next().expect("a broker").to_owned();
     let mut stream = TcpStream::connect(address).expect("connected");
-    done(&cluster, "quota set request_percentage=0.0001 --user ANONYMOUS");
-    let begun = Instant::now();
+    execute_ok(&cluster, "quota set request_percentage=0.0001 --user ANONYMOUS");
+    let started = Instant::now();
     eventually("it waits", || {
-        ask(&mut stream, 7);
-        assert_eq!(answer(&mut stream, Duration::from_secs(30)), Some(7));
-        (begun.elapsed() > Duration::from_millis(900)).then_some(())
+        send_api_versions(&mut stream, 7);
+        assert_eq!(read_correlation_id(&mut stream, Duration::from_secs(30)), Some(7));
+        (started.elapsed() > Duration::from_millis(900)).then_some(())
     });
-    done(&cluster, "quota remove request_percentage --user ANONYMOUS");
+    execute_ok(&cluster, "quota remove request_percentage --user ANONYMOUS");
 }
 
 #[test]
@@ -66,7 +67,7 @@ fn an_address_that_opens_too_many_connections_is_held() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
     let address = cluster.bootstrap_servers().split(',').next().expect("a broker").to_owned();
-    done(&cluster, "quota set connection_creation_rate=2 --ip 127.0.0.1");
+    execute_ok(&cluster, "quota set connection_creation_rate=2 --ip 127.0.0.1");
     let is_served = || {
         let mut stream = TcpStream::connect(&address).expect("the system accepts it");
         std::io::Write::write_all(&mut stream, &[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 7, 0xFF, 0xFF]).expect("written");
@@ -81,8 +82,8 @@ fn an_address_that_opens_too_many_connections_is_held() {
 fn a_real_client_pushes_what_it_measures() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    done(&cluster, "topic create orders --partitions 1 --replicas 3");
-    done(&cluster, "config alter client-metrics kafkarium --set interval.ms=300");
+    execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
+    execute_ok(&cluster, "config alter client-metrics kafkarium --set interval.ms=300");
     produce(&cluster, "orders", 50);
     let consumer: BaseConsumer = ClientConfig::new()
         .set("bootstrap.servers", cluster.bootstrap_servers())
@@ -100,9 +101,9 @@ fn a_real_client_pushes_what_it_measures() {
         if let Some(message) = &newest {
             consumer.commit_message(message, CommitMode::Async).expect("committed");
         }
-        let told = data(&cluster, "pipelines");
+        let pipelines = reply_data(&cluster, "pipelines");
         let is_it = |one: &&Value| one["name"] == "reports";
-        told["applications"].as_array()?.iter().find(is_it)?["measured"]["commit_latency_us"]
+        pipelines["applications"].as_array()?.iter().find(is_it)?["measured"]["commit_latency_us"]
             .as_u64()
             .filter(|latency| *latency > 0)
     });

@@ -1,25 +1,25 @@
 //! A cluster is killed after each call that changes its data folder. It starts at the first try, reports no damage, and has
 //! every acknowledged record.
 
-use super::{consume, done, produce};
-use crate::crash_points::{is_exhaustive, record, sample};
-use crate::support::{PATIENCE, eventually, on_all_cores};
+use super::{consume, execute_ok, produce};
+use crate::crash_points::{is_exhaustive, record_crash_points, sample_crash_points};
+use crate::support::{TIMEOUT, eventually, on_all_cores};
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
-use kafkarium::client::Target;
+use kafkarium::client::RequestTarget;
 use kafkarium::cluster::hosts::data_dir::{DataDir, DataDirError};
-use kafkarium::cluster::hosts::live::{FactKind, LiveCluster};
-use kafkarium::cluster::hosts::options::{ClusterOptions, DataPlace, ListenerOptions};
-use kafkarium::common::admin::Ask;
-use kafkarium::common::admin::remote::Remote;
+use kafkarium::cluster::hosts::live::{ClusterEventKind, LiveCluster};
+use kafkarium::cluster::hosts::options::{ClusterOptions, DataLocation, ListenerOptions};
+use kafkarium::common::admin::Transport;
+use kafkarium::common::admin::tcp_transport::TcpTransport;
 use kafkarium::engine::observe::EventKind;
 use kafkarium::protocol::codec::Request;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Opens a data folder when the threads of the last cluster have released it. `what` names the crash point.
-fn open(folder: &Path, what: &str) -> DataDir {
-    eventually("the folder's lock", || match DataDir::open(&DataPlace::Folder(folder.to_owned())) {
+fn open_data_dir(folder: &Path, what: &str) -> DataDir {
+    eventually("the folder's lock", || match DataDir::open(&DataLocation::Folder(folder.to_owned())) {
         Err(DataDirError::InUse { .. }) => None,
         opened => Some(opened.unwrap_or_else(|error| panic!("{what}: {error}"))),
     })
@@ -27,16 +27,20 @@ fn open(folder: &Path, what: &str) -> DataDir {
 
 /// Starts a cluster, and waits until it is ready.
 pub fn start(folder: &Path, options: &ClusterOptions, what: &str) -> LiveCluster {
-    let place = DataPlace::Folder(folder.to_owned());
-    let data = open(folder, what);
-    let cluster = LiveCluster::start(ClusterOptions { first_port: 0, place, ..options.clone() }, data);
+    let data_location = DataLocation::Folder(folder.to_owned());
+    let data = open_data_dir(folder, what);
+    let cluster = LiveCluster::start(ClusterOptions { first_port: 0, data_location, ..options.clone() }, data);
     let cluster = cluster.unwrap_or_else(|error| panic!("{what}: {error}"));
-    assert_eq!(cluster.wait_ready(PATIENCE), Ok(()), "{what}");
+    assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()), "{what}");
     cluster
 }
 
 fn has_event(cluster: &LiveCluster, is_wanted: impl Fn(&EventKind) -> bool) -> bool {
-    cluster.facts_after(0).0.iter().any(|fact| matches!(&fact.kind, FactKind::Broker(kind) if is_wanted(kind)))
+    cluster
+        .events_after(0)
+        .0
+        .iter()
+        .any(|event| matches!(&event.kind, ClusterEventKind::Broker(kind) if is_wanted(kind)))
 }
 
 /// Whether a broker has reported damage since the start.
@@ -50,19 +54,19 @@ fn move_replica(cluster: &LiveCluster) {
     let dir = AlterReplicaLogDir::default().with_path("/kafkarium/broker-1/log-dir-2".into()).with_topics(vec![topic]);
     let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
     let servers = cluster.bootstrap_servers();
-    let mut remote = Remote::new(servers.split(',').next().expect("broker 1"), "test").expect("a runtime");
-    remote.ask(Target::Any, Request::AlterReplicaLogDirs(request)).expect("a response");
+    let mut remote = TcpTransport::new(servers.split(',').next().expect("broker 1"), "test").expect("a runtime");
+    remote.send(RequestTarget::Any, Request::AlterReplicaLogDirs(request)).expect("a response");
     eventually("the move", || has_event(cluster, |kind| matches!(kind, EventKind::LogDirChanged { .. })).then_some(()));
 }
 
 /// A first start, a second one with more log directories, a move between them, and a replaced disk if there are other brokers.
-fn run(folder: &Path, options: &ClusterOptions, acknowledged: &AtomicUsize) {
+fn run_workload(folder: &Path, options: &ClusterOptions, acknowledged: &AtomicUsize) {
     let write = |cluster: &LiveCluster| {
         produce(cluster, "orders", 20);
         acknowledged.fetch_add(20, Ordering::SeqCst);
     };
     let cluster = start(folder, options, "the first start");
-    done(&cluster, "topic create orders --partitions 1");
+    execute_ok(&cluster, "topic create orders --partitions 1");
     write(&cluster);
     cluster.shut_down();
     drop(cluster);
@@ -72,7 +76,7 @@ fn run(folder: &Path, options: &ClusterOptions, acknowledged: &AtomicUsize) {
     write(&cluster);
     if options.brokers > 1 {
         for line in ["kill 2", "wipe 2", "start 2", "wait under-replicated = 0 --within 60s"] {
-            done(&cluster, line);
+            execute_ok(&cluster, line);
         }
     }
     cluster.shut_down();
@@ -85,7 +89,10 @@ fn a_cluster_starts_after_a_kill_at_any_change_of_its_folder() {
     for options in [secure].into_iter().chain(is_exhaustive().then(ClusterOptions::default)) {
         let folder = tempfile::tempdir().expect("a folder");
         let folder = folder.path().canonicalize().expect("a path");
-        let points = sample(record(&folder, |acknowledged| run(&folder, &options, acknowledged)), 12);
+        let points = sample_crash_points(
+            record_crash_points(&folder, |acknowledged| run_workload(&folder, &options, acknowledged)),
+            12,
+        );
         on_all_cores(&points, |point| {
             let folder = point.restore();
             let cluster = start(folder.path(), &options, &point.name);
@@ -106,9 +113,9 @@ fn a_reset_deletes_everything_or_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path().canonicalize().expect("a path");
     start(&folder, &ClusterOptions::default(), "the first start").shut_down();
-    for point in record(&folder, |_| open(&folder, "the reset").reset().expect("reset")) {
+    for point in record_crash_points(&folder, |_| open_data_dir(&folder, "the reset").reset().expect("reset")) {
         let folder = point.restore();
-        drop(open(folder.path(), &point.name));
+        drop(open_data_dir(folder.path(), &point.name));
         let left = ["cluster.json", "cluster.json.copy", "broker-1", "broker-2", "broker-3"];
         let left = left.map(|name| folder.path().join(name).exists());
         assert!(left == [true; 5] || left == [false; 5], "{}: {left:?}", point.name);

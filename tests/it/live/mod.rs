@@ -5,15 +5,15 @@ mod console;
 pub mod crash_points;
 mod large;
 
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use kafkarium::cluster::hosts::data_dir::DataDir;
-use kafkarium::cluster::hosts::live::LivePort;
-use kafkarium::cluster::hosts::live::{Ended, FactKind, HostFact, LiveCluster};
-use kafkarium::cluster::hosts::options::{ClusterOptions, DataPlace, Durability};
-use kafkarium::common::language::values::Size;
-use kafkarium::common::language::{Execute, Outcome, Reply, parse_line};
+use kafkarium::cluster::hosts::live::LiveBackend;
+use kafkarium::cluster::hosts::live::{ClusterEventKind, ExitReason, HostEvent, LiveCluster};
+use kafkarium::cluster::hosts::options::{ClusterOptions, DataLocation, Durability};
+use kafkarium::common::language::values::ByteSize;
+use kafkarium::common::language::{CommandExecutor, CommandOutcome, Reply, parse_line};
 use kafkarium::common::picture::view::{
-    BrokerState, ClusterPort, ViewRequest, WireEnd, WireMessage, WireRequest, WireState,
+    BrokerState, ConsoleBackend, ViewRequest, WireEnd, WireMessage, WireRequest, WireState,
 };
 use kafkarium::engine::observe::EventKind;
 use kafkarium::protocol::ids::BrokerId;
@@ -33,28 +33,28 @@ fn start(folder: &Path, durability: Durability) -> LiveCluster {
 }
 
 fn start_with(folder: &Path, durability: Durability, settings: &[&str]) -> LiveCluster {
-    let place = DataPlace::Folder(folder.to_owned());
-    let data = DataDir::open(&place).expect("a data folder");
+    let data_location = DataLocation::Folder(folder.to_owned());
+    let data = DataDir::open(&data_location).expect("a data folder");
     let settings = settings.iter().map(|setting| setting.parse().expect("KEY=VALUE")).collect();
-    let options = ClusterOptions { first_port: 0, durability, place, settings, ..ClusterOptions::default() };
+    let options = ClusterOptions { first_port: 0, durability, data_location, settings, ..ClusterOptions::default() };
     let cluster = LiveCluster::start(options, data).expect("starts");
-    assert_eq!(cluster.wait_ready(PATIENCE), Ok(()), "{:?}", cluster.facts_after(0).0);
+    assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()), "{:?}", cluster.events_after(0).0);
     cluster
 }
 
-fn run(cluster: &LiveCluster, line: &str) -> Reply {
+fn execute(cluster: &LiveCluster, line: &str) -> Reply {
     cluster.execute(parse_line(line).expect("a command"))
 }
 
-fn done(cluster: &LiveCluster, line: &str) -> String {
-    match run(cluster, line) {
+fn execute_ok(cluster: &LiveCluster, line: &str) -> String {
+    match execute(cluster, line) {
         Reply::Done { text, .. } => text,
-        Reply::Failed { reason, .. } => panic!("`{line}`: {reason}\n{:#?}", cluster.facts_after(0).0),
+        Reply::Failed { reason, .. } => panic!("`{line}`: {reason}\n{:#?}", cluster.events_after(0).0),
     }
 }
 
-fn failed(cluster: &LiveCluster, line: &str) -> String {
-    match run(cluster, line) {
+fn execute_err(cluster: &LiveCluster, line: &str) -> String {
+    match execute(cluster, line) {
         Reply::Failed { reason, .. } => reason,
         Reply::Done { text, .. } => panic!("`{line}` was done: {text}"),
     }
@@ -63,19 +63,20 @@ fn failed(cluster: &LiveCluster, line: &str) -> String {
 #[test]
 fn brokers_with_several_log_directories_keep_them() {
     let folder = tempfile::tempdir().expect("a folder");
-    let place = DataPlace::Folder(folder.path().to_owned());
+    let place = DataLocation::Folder(folder.path().to_owned());
     let open = |log_dirs| {
         let data = DataDir::open(&place).expect("a data folder");
-        let options = ClusterOptions { first_port: 0, log_dirs, place: place.clone(), ..ClusterOptions::default() };
+        let options =
+            ClusterOptions { first_port: 0, log_dirs, data_location: place.clone(), ..ClusterOptions::default() };
         LiveCluster::start(options, data)
     };
     let cluster = open(Some(3)).expect("starts");
-    assert_eq!(cluster.wait_ready(PATIENCE), Ok(()));
-    done(&cluster, "topic create orders --partitions 6");
+    assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()));
+    execute_ok(&cluster, "topic create orders --partitions 6");
     produce(&cluster, "orders", 300);
     let before = consume(&cluster, "orders", 6, 300);
-    done(&cluster, "kill 1");
-    done(&cluster, "start 1");
+    execute_ok(&cluster, "kill 1");
+    execute_ok(&cluster, "start 1");
     cluster.shut_down();
     drop(cluster);
     let stores = (2..=3).map(|dir| folder.path().join(format!("broker-1/log-dir-{dir}/store.redb")));
@@ -83,7 +84,7 @@ fn brokers_with_several_log_directories_keep_them() {
     let fewer = open(Some(2)).map(|_| ()).expect_err("two would hide the third");
     assert!(fewer.to_string().contains("3 log directories"), "{fewer}");
     let cluster = open(None).expect("starts with all");
-    assert_eq!(cluster.wait_ready(PATIENCE), Ok(()));
+    assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()));
     let sorted = |mut read: Vec<(i32, i64, u64)>| {
         read.sort_unstable();
         read
@@ -93,11 +94,11 @@ fn brokers_with_several_log_directories_keep_them() {
 
 /// Where every acknowledged record went: number by partition and offset.
 #[derive(Default, Clone)]
-struct Acked(Arc<Mutex<Vec<(i32, i64, u64)>>>, Arc<AtomicU64>);
+struct AckLog(Arc<Mutex<Vec<(i32, i64, u64)>>>, Arc<AtomicU64>);
 
-impl rdkafka::ClientContext for Acked {}
+impl rdkafka::ClientContext for AckLog {}
 
-impl ProducerContext for Acked {
+impl ProducerContext for AckLog {
     type DeliveryOpaque = Box<u64>;
 
     fn delivery(&self, result: &DeliveryResult<'_>, number: Box<u64>) {
@@ -108,7 +109,7 @@ impl ProducerContext for Acked {
     }
 }
 
-fn producer(cluster: &LiveCluster, acked: &Acked) -> ThreadedProducer<Acked> {
+fn producer(cluster: &LiveCluster, acked: &AckLog) -> ThreadedProducer<AckLog> {
     ClientConfig::new()
         .set("bootstrap.servers", cluster.bootstrap_servers())
         .set("acks", "all")
@@ -122,14 +123,14 @@ fn producer(cluster: &LiveCluster, acked: &Acked) -> ThreadedProducer<Acked> {
 }
 
 fn produce(cluster: &LiveCluster, topic: &str, count: u64) {
-    let acked = Acked::default();
+    let acked = AckLog::default();
     let producer = producer(cluster, &acked);
     for n in 0..count {
         let (key, value) = (n.to_string(), n.to_string());
         let record = BaseRecord::with_opaque_to(topic, Box::new(n)).key(&key).payload(&value);
         producer.send(record).map_err(|(error, _)| error).expect("queued");
     }
-    producer.flush(PATIENCE).expect("all acknowledged");
+    producer.flush(TIMEOUT).expect("all acknowledged");
     assert_eq!(acked.0.lock().expect("whole").len() as u64, count);
 }
 
@@ -147,7 +148,7 @@ fn consume(cluster: &LiveCluster, topic: &str, partitions: i32, at_least: usize)
         assignment.add_partition_offset(topic, partition, rdkafka::Offset::Beginning).expect("an offset");
     }
     consumer.assign(&assignment).expect("assigned");
-    let until = Instant::now() + PATIENCE;
+    let until = Instant::now() + TIMEOUT;
     let (mut read, mut ends) = (Vec::new(), kafkarium::sorted::LargeSet::new());
     while (read.len() < at_least || ends.len() < usize::try_from(partitions).expect("few")) && Instant::now() < until {
         match consumer.poll(Duration::from_millis(200)) {
@@ -182,18 +183,19 @@ fn a_real_client_produces_and_consumes_and_the_data_outlive_a_stop() {
     assert!(stopped, "every stop took five seconds");
     let cluster = start(folder.path(), Durability::Process);
     assert_eq!(consume(&cluster, "orders", 1, 1_000), before);
-    let facts = cluster.facts_after(0).0;
-    let clean =
-        facts.iter().filter(|fact| matches!(fact.kind, FactKind::Broker(EventKind::Started { was_clean: true })));
+    let events = cluster.events_after(0).0;
+    let clean = events
+        .iter()
+        .filter(|event| matches!(event.kind, ClusterEventKind::Broker(EventKind::Started { was_clean: true })));
     assert_eq!(clean.count(), 3, "every store was closed cleanly");
 }
 
 /// One thing after another happens to one broker at a time, under load.
-fn ordeal(durability: Durability, deeds: &[&str]) {
+fn run_faults_under_load(durability: Durability, steps: &[&str]) {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), durability);
-    done(&cluster, "topic create ordeal --partitions 3 --replicas 3");
-    let acked = Acked::default();
+    execute_ok(&cluster, "topic create ordeal --partitions 3 --replicas 3");
+    let acked = AckLog::default();
     let (is_over, sent) = (AtomicBool::new(false), AtomicU64::new(0));
     let producer = producer(&cluster, &acked);
     std::thread::scope(|scope| {
@@ -207,22 +209,22 @@ fn ordeal(durability: Durability, deeds: &[&str]) {
                 std::thread::park_timeout(Duration::from_micros(500));
             }
         });
-        for deed in deeds {
+        for step in steps {
             let before = acked.0.lock().expect("whole").len();
-            let until = Instant::now() + PATIENCE;
+            let until = Instant::now() + TIMEOUT;
             // Something has to be at stake.
             while acked.0.lock().expect("whole").len() < before + 100 {
-                assert!(Instant::now() < until, "nothing is acknowledged before {deed}");
+                assert!(Instant::now() < until, "nothing is acknowledged before {step}");
                 std::thread::park_timeout(Duration::from_millis(1));
             }
-            for line in deed.split("; ") {
-                done(&cluster, line);
+            for line in step.split("; ") {
+                execute_ok(&cluster, line);
             }
-            done(&cluster, "wait under-replicated = 0 --within 60s");
+            execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
         }
         is_over.store(true, Ordering::Relaxed);
     });
-    producer.flush(PATIENCE).expect("all ended");
+    producer.flush(TIMEOUT).expect("all ended");
     assert_eq!(acked.1.load(Ordering::Relaxed), 0, "nothing was given up");
     let mut expected = acked.0.lock().expect("whole").clone();
     assert_eq!(expected.len() as u64, sent.load(Ordering::Relaxed));
@@ -242,7 +244,7 @@ fn ordeal(durability: Durability, deeds: &[&str]) {
 
 #[test]
 fn nothing_acknowledged_is_lost_when_brokers_die_and_come_back() {
-    ordeal(
+    run_faults_under_load(
         Durability::Process,
         &[
             "kill leader of ordeal-0; start killed",
@@ -259,72 +261,74 @@ fn nothing_acknowledged_is_lost_when_brokers_die_and_come_back() {
 
 #[test]
 fn nothing_acknowledged_is_lost_in_memory_and_with_every_write_synced() {
-    ordeal(Durability::Memory, &["kill leader of ordeal-1; start killed", "powerloss 2; start 2"]);
-    ordeal(Durability::Sync, &["kill leader of ordeal-1; start killed", "powerloss 2; start 2"]);
+    run_faults_under_load(Durability::Memory, &["kill leader of ordeal-1; start killed", "powerloss 2; start 2"]);
+    run_faults_under_load(Durability::Sync, &["kill leader of ordeal-1; start killed", "powerloss 2; start 2"]);
 }
 
 /// A batch on a broker's disk goes bad: its reader is refused by the CRC, another replica leads, and the damaged one fetches its log again.
 #[test]
-fn a_bad_batch_is_found_when_it_is_read_and_cured_from_a_replica() {
+fn a_corrupt_batch_is_detected_on_read_and_repaired_from_a_replica() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    done(&cluster, "topic create bad --partitions 1 --replicas 3");
+    execute_ok(&cluster, "topic create bad --partitions 1 --replicas 3");
     for number in 0..5 {
-        done(&cluster, &format!("produce bad --value {number}"));
+        execute_ok(&cluster, &format!("produce bad --value {number}"));
     }
     // An orderly stop flushes: what a broker reads then comes from its database.
     for id in 1..=3 {
-        done(&cluster, &format!("restart {id}"));
-        done(&cluster, "wait under-replicated = 0 --within 60s");
+        execute_ok(&cluster, &format!("restart {id}"));
+        execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     }
-    let leads = |id: &i32| run(&cluster, &format!("expect leader bad-0 = {id}")).is_done();
+    let leads = |id: &i32| execute(&cluster, &format!("expect leader bad-0 = {id}")).is_done();
     let leader = (1..=3).find(leads).expect("a leader");
-    done(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 3"));
+    execute_ok(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 3"));
     let read = consume(&cluster, "bad", 1, 5);
     assert_eq!(read.iter().map(|read| read.2).collect::<Vec<_>>(), [0, 1, 2, 3, 4], "another replica has it whole");
-    let told = |is_it: fn(&EventKind) -> bool| {
-        let facts = cluster.facts_after(0).0.into_iter();
-        facts
-            .filter(|fact| matches!(&fact.kind, FactKind::Broker(kind) if is_it(kind)) && fact.id.broker.0 == leader)
+    let count_events = |is_it: fn(&EventKind) -> bool| {
+        let events = cluster.events_after(0).0.into_iter();
+        events
+            .filter(|event| {
+                matches!(&event.kind, ClusterEventKind::Broker(kind) if is_it(kind)) && event.id.broker.0 == leader
+            })
             .count()
     };
-    assert_eq!(told(|kind| matches!(kind, EventKind::LogDamaged { from: 3, until: Some(4), .. })), 1);
-    let deadline = Instant::now() + PATIENCE;
-    while told(|kind| matches!(kind, EventKind::LogWhole { .. })) == 0 {
+    assert_eq!(count_events(|kind| matches!(kind, EventKind::LogDamaged { from: 3, until: Some(4), .. })), 1);
+    let deadline = Instant::now() + TIMEOUT;
+    while count_events(|kind| matches!(kind, EventKind::LogRepaired { .. })) == 0 {
         assert!(Instant::now() < deadline, "it has all of its records again");
-        cluster.wait_change(0, Duration::from_millis(50));
+        cluster.wait_for_change(0, Duration::from_millis(50));
     }
-    done(&cluster, "expect alive = 3");
-    done(&cluster, "wait under-replicated = 0 --within 60s");
+    execute_ok(&cluster, "expect alive = 3");
+    execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     // What is damaged while its broker is down is found as well.
-    done(&cluster, &format!("stop {leader}"));
-    let said = done(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 2"));
-    assert!(said.contains("the batch of bad-0 at offset 2 is damaged"), "{said}");
-    done(&cluster, &format!("start {leader}"));
-    done(&cluster, "wait under-replicated = 0 --within 60s");
+    execute_ok(&cluster, &format!("stop {leader}"));
+    let output = execute_ok(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 2"));
+    assert!(output.contains("the batch of bad-0 at offset 2 is damaged"), "{output}");
+    execute_ok(&cluster, &format!("start {leader}"));
+    execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     let replicas: Vec<String> = (0..3).map(|n| ((leader - 1 + n) % 3 + 1).to_string()).collect();
-    done(&cluster, &format!("reassign start bad-0 --to {}", replicas.join(",")));
-    done(&cluster, "elect preferred bad-0");
-    done(&cluster, &format!("wait leader bad-0 = {leader} --within 60s"));
+    execute_ok(&cluster, &format!("reassign start bad-0 --to {}", replicas.join(",")));
+    execute_ok(&cluster, "elect preferred bad-0");
+    execute_ok(&cluster, &format!("wait leader bad-0 = {leader} --within 60s"));
     assert_eq!(consume(&cluster, "bad", 1, 5).len(), 5);
-    assert_eq!(told(|kind| matches!(kind, EventKind::LogDamaged { from: 2, until: Some(3), .. })), 1);
-    let reason = failed(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 99"));
+    assert_eq!(count_events(|kind| matches!(kind, EventKind::LogDamaged { from: 2, until: Some(3), .. })), 1);
+    let reason = execute_err(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 99"));
     assert!(reason.contains("no such batch"), "{reason}");
-    let reason = failed(&cluster, "disk corrupt 1 --partition bad-9");
+    let reason = execute_err(&cluster, "disk corrupt 1 --partition bad-9");
     assert_eq!(reason, "there is no partition bad-9");
 }
 
 #[test]
-fn reading_where_there_is_nothing_ends_and_says_so() {
+fn reading_missing_partitions_or_offsets_ends_with_a_result() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Memory);
-    done(&cluster, "topic create orders --partitions 2 --replicas 3");
-    done(&cluster, "produce orders --count 10");
-    let reason = failed(&cluster, "consume orders --partition 7");
+    execute_ok(&cluster, "topic create orders --partitions 2 --replicas 3");
+    execute_ok(&cluster, "produce orders --count 10");
+    let reason = execute_err(&cluster, "consume orders --partition 7");
     assert!(reason.contains("orders has 2 partitions: there is no 7"), "{reason}");
-    assert_eq!(done(&cluster, "consume orders --from 1000").lines().filter(|line| line.contains('@')).count(), 0);
-    done(&cluster, "topic delete-records orders-0 --before 2");
-    let read = done(&cluster, "consume orders --partition 0 --from 1 --max 1");
+    assert_eq!(execute_ok(&cluster, "consume orders --from 1000").lines().filter(|line| line.contains('@')).count(), 0);
+    execute_ok(&cluster, "topic delete-records orders-0 --before 2");
+    let read = execute_ok(&cluster, "consume orders --partition 0 --from 1 --max 1");
     assert!(read.starts_with("orders-0@2 "), "what is older than the first record begins with it: {read}");
 }
 
@@ -348,74 +352,75 @@ fn a_cluster_that_takes_free_ports_takes_others_when_its_own_are_taken() {
 fn a_deleted_topic_takes_its_load_with_it_and_loses_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Memory);
-    done(&cluster, "topic create short --partitions 2 --replicas 3");
-    done(&cluster, "produce short --rate 200/s");
-    let port = &mut LivePort::open(&cluster).expect("a port");
-    let acked = |port: &mut LivePort| port.view(&ViewRequest::default()).ledger.map_or(0, |ledger| ledger.acked);
-    let until = Instant::now() + PATIENCE;
-    while acked(port) < 100 {
+    execute_ok(&cluster, "topic create short --partitions 2 --replicas 3");
+    execute_ok(&cluster, "produce short --rate 200/s");
+    let backend = &mut LiveBackend::open(&cluster).expect("a port");
+    let acked =
+        |backend: &mut LiveBackend| backend.view(&ViewRequest::default()).ledger.map_or(0, |ledger| ledger.acked);
+    let until = Instant::now() + TIMEOUT;
+    while acked(backend) < 100 {
         assert!(Instant::now() < until, "nothing is acknowledged");
         std::thread::park_timeout(Duration::from_millis(5));
     }
-    done(&cluster, "topic delete short");
+    execute_ok(&cluster, "topic delete short");
     // Whatever was under way has ended when another load has been read.
-    done(&cluster, "topic create other --partitions 1 --replicas 3");
-    let before = acked(port);
-    done(&cluster, "produce other --rate 200/s");
-    while acked(port) < before + 200 {
+    execute_ok(&cluster, "topic create other --partitions 1 --replicas 3");
+    let before = acked(backend);
+    execute_ok(&cluster, "produce other --rate 200/s");
+    while acked(backend) < before + 200 {
         assert!(Instant::now() < until, "the other load is not acknowledged");
         std::thread::park_timeout(Duration::from_millis(5));
     }
-    assert_eq!(done(&cluster, "expect lost = 0"), "lost is 0.");
-    assert!(!done(&cluster, "topic list").contains("short"));
+    assert_eq!(execute_ok(&cluster, "expect lost = 0"), "lost is 0.");
+    assert!(!execute_ok(&cluster, "topic list").contains("short"));
 }
 
 #[test]
-fn commands_say_what_they_did_and_why_not() {
+fn commands_report_their_effect_or_their_error() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    assert_eq!(done(&cluster, "kill 2"), "Broker 2 is dead.");
-    assert_eq!(failed(&cluster, "kill 2"), "broker 2 does not run");
-    assert_eq!(failed(&cluster, "kill 7"), "there is no broker 7");
-    assert!(done(&cluster, "undo").contains("Broker 2 is up."));
-    assert_eq!(done(&cluster, "wait alive = 3 --within 60s"), "alive is 3.");
-    assert_eq!(failed(&cluster, "undo"), "there is nothing to undo");
-    done(&cluster, "link cut 1 2");
-    done(&cluster, "kill 3");
-    done(&cluster, "start killed");
-    assert!(done(&cluster, "undo").starts_with("`link heal 1 2`"), "the other was taken back by hand");
-    done(&cluster, "link cut 1 2");
-    done(&cluster, "disk slow 3 5ms");
-    done(&cluster, "clock skew 1 +5s");
-    assert_eq!(done(&cluster, "expect faults = 3"), "faults is 3.");
-    done(&cluster, "undo");
-    assert_eq!(done(&cluster, "expect faults = 2"), "faults is 2.");
-    done(&cluster, "heal");
-    assert_eq!(done(&cluster, "expect faults = 0"), "faults is 0.");
-    done(&cluster, "pause");
-    assert!(failed(&cluster, "topic create late").contains("paused"));
-    done(&cluster, "run");
-    done(&cluster, "topic create mine --partitions 2");
-    let said = done(&cluster, "produce mine --value hello --partition 1");
-    assert_eq!(said, "Sent 1 record to mine-1 at offset 0");
-    assert!(done(&cluster, "consume mine").contains("mine-1@0 hello"));
-    assert_eq!(done(&cluster, "broker add"), "Broker 4 is up.");
-    assert!(failed(&cluster, "broker remove 1").contains("votes"));
-    assert_eq!(done(&cluster, "broker remove 4"), "Broker 4 is no longer part of the cluster.");
+    assert_eq!(execute_ok(&cluster, "kill 2"), "Broker 2 is dead.");
+    assert_eq!(execute_err(&cluster, "kill 2"), "broker 2 does not run");
+    assert_eq!(execute_err(&cluster, "kill 7"), "there is no broker 7");
+    assert!(execute_ok(&cluster, "undo").contains("Broker 2 is up."));
+    assert_eq!(execute_ok(&cluster, "wait alive = 3 --within 60s"), "alive is 3.");
+    assert_eq!(execute_err(&cluster, "undo"), "there is nothing to undo");
+    execute_ok(&cluster, "link cut 1 2");
+    execute_ok(&cluster, "kill 3");
+    execute_ok(&cluster, "start killed");
+    assert!(execute_ok(&cluster, "undo").starts_with("`link heal 1 2`"), "the other was taken back by hand");
+    execute_ok(&cluster, "link cut 1 2");
+    execute_ok(&cluster, "disk slow 3 5ms");
+    execute_ok(&cluster, "clock skew 1 +5s");
+    assert_eq!(execute_ok(&cluster, "expect faults = 3"), "faults is 3.");
+    execute_ok(&cluster, "undo");
+    assert_eq!(execute_ok(&cluster, "expect faults = 2"), "faults is 2.");
+    execute_ok(&cluster, "heal");
+    assert_eq!(execute_ok(&cluster, "expect faults = 0"), "faults is 0.");
+    execute_ok(&cluster, "pause");
+    assert!(execute_err(&cluster, "topic create late").contains("paused"));
+    execute_ok(&cluster, "run");
+    execute_ok(&cluster, "topic create mine --partitions 2");
+    let output = execute_ok(&cluster, "produce mine --value hello --partition 1");
+    assert_eq!(output, "Sent 1 record to mine-1 at offset 0");
+    assert!(execute_ok(&cluster, "consume mine").contains("mine-1@0 hello"));
+    assert_eq!(execute_ok(&cluster, "broker add"), "Broker 4 is up.");
+    assert!(execute_err(&cluster, "broker remove 1").contains("votes"));
+    assert_eq!(execute_ok(&cluster, "broker remove 4"), "Broker 4 is no longer part of the cluster.");
     assert_eq!(cluster.bootstrap_servers().split(',').count(), 3);
 }
 
 /// An isolated broker answers clients with old metadata; the host reports the present state.
 #[test]
-fn what_is_told_of_a_topic_is_not_what_a_broker_that_is_cut_off_believes() {
+fn describe_ignores_the_stale_metadata_of_an_isolated_broker() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Memory);
-    done(&cluster, "topic create orders --partitions 1 --replicas 3");
-    done(&cluster, "link cut 1 2,3");
-    done(&cluster, "wait isr orders-0 = 2,3 --within 60s");
-    let told = done(&cluster, "topic describe orders");
-    assert!(told.contains("isr 2,3") || told.contains("isr 3,2"), "{told}");
-    assert!(done(&cluster, "quorum describe").contains("leader"));
+    execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
+    execute_ok(&cluster, "link cut 1 2,3");
+    execute_ok(&cluster, "wait isr orders-0 = 2,3 --within 60s");
+    let output = execute_ok(&cluster, "topic describe orders");
+    assert!(output.contains("isr 2,3") || output.contains("isr 3,2"), "{output}");
+    assert!(execute_ok(&cluster, "quorum describe").contains("leader"));
 }
 
 /// Without a controller, `controller` means the next one.
@@ -423,34 +428,37 @@ fn what_is_told_of_a_topic_is_not_what_a_broker_that_is_cut_off_believes() {
 fn the_next_controller_is_waited_for() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Memory);
-    done(&cluster, "topic create orders --partitions 1 --replicas 3");
+    execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
     for _ in 0..2 {
-        let first = done(&cluster, "kill controller");
-        let second = done(&cluster, "suspend controller");
+        let first = execute_ok(&cluster, "kill controller");
+        let second = execute_ok(&cluster, "suspend controller");
         assert_ne!(first[..8], second[..8], "another one: {first} {second}");
-        done(&cluster, "heal");
-        done(&cluster, "kill leader of orders-0");
-        done(&cluster, "restart leader of orders-0");
-        done(&cluster, "heal");
-        done(&cluster, "wait under-replicated = 0 --within 60s");
+        execute_ok(&cluster, "heal");
+        execute_ok(&cluster, "kill leader of orders-0");
+        execute_ok(&cluster, "restart leader of orders-0");
+        execute_ok(&cluster, "heal");
+        execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     }
-    assert_eq!(failed(&cluster, "kill leader of orders-7"), "there is no partition orders-7");
+    assert_eq!(execute_err(&cluster, "kill leader of orders-7"), "there is no partition orders-7");
 }
 
 #[test]
 fn a_full_disk_takes_its_broker_down_and_no_other() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    done(&cluster, "topic create orders --partitions 3 --replicas 3");
-    done(&cluster, "disk full 2");
+    execute_ok(&cluster, "topic create orders --partitions 3 --replicas 3");
+    execute_ok(&cluster, "disk full 2");
     produce(&cluster, "orders", 50);
-    done(&cluster, "wait alive = 2 --within 60s");
-    let crashed = cluster.facts_after(0).0.into_iter().any(|fact| {
-        matches!(fact.kind, FactKind::Host(HostFact::BrokerEnded { broker: BrokerId(2), how: Ended::Crashed { .. } }))
+    execute_ok(&cluster, "wait alive = 2 --within 60s");
+    let crashed = cluster.events_after(0).0.into_iter().any(|event| {
+        matches!(
+            event.kind,
+            ClusterEventKind::Host(HostEvent::BrokerEnded { broker: BrokerId(2), how: ExitReason::Crashed { .. } })
+        )
     });
     assert!(crashed, "and it says so");
-    done(&cluster, "heal");
-    done(&cluster, "wait alive = 3 --within 60s");
+    execute_ok(&cluster, "heal");
+    execute_ok(&cluster, "wait alive = 3 --within 60s");
     assert_eq!(consume(&cluster, "orders", 3, 50).len(), 50);
 }
 
@@ -458,108 +466,110 @@ fn a_full_disk_takes_its_broker_down_and_no_other() {
 fn a_failing_disk_takes_its_broker_down_until_it_is_healed() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    done(&cluster, "topic create orders --partitions 3 --replicas 3");
+    execute_ok(&cluster, "topic create orders --partitions 3 --replicas 3");
     produce(&cluster, "orders", 20);
-    done(&cluster, "disk fail 3");
-    done(&cluster, "wait alive = 2 --within 60s");
+    execute_ok(&cluster, "disk fail 3");
+    execute_ok(&cluster, "wait alive = 2 --within 60s");
     produce(&cluster, "orders", 30);
-    done(&cluster, "undo");
-    done(&cluster, "start 3");
-    done(&cluster, "wait under-replicated = 0 --within 60s");
+    execute_ok(&cluster, "undo");
+    execute_ok(&cluster, "start 3");
+    execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     assert_eq!(consume(&cluster, "orders", 3, 50).len(), 50);
 }
 
 #[test]
 fn a_memory_limit_lets_the_oldest_records_go_and_the_newest_in() {
     let folder = tempfile::tempdir().expect("a folder");
-    let place = DataPlace::Folder(folder.path().to_owned());
-    let data = DataDir::open(&place).expect("a data folder");
-    let memory_limit = Some(Size(6 << 20));
+    let data_location = DataLocation::Folder(folder.path().to_owned());
+    let data = DataDir::open(&data_location).expect("a data folder");
+    let memory_limit = Some(ByteSize(6 << 20));
     let durability = Durability::Memory;
-    let options = ClusterOptions { first_port: 0, durability, place, memory_limit, ..ClusterOptions::default() };
+    let options =
+        ClusterOptions { first_port: 0, durability, data_location, memory_limit, ..ClusterOptions::default() };
     let cluster = LiveCluster::start(options, data).expect("starts");
-    assert_eq!(cluster.wait_ready(PATIENCE), Ok(()));
-    done(&cluster, "topic create orders --partitions 1 --replicas 3");
+    assert_eq!(cluster.wait_ready(TIMEOUT), Ok(()));
+    execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
     // Four times what each broker may hold.
-    done(&cluster, "produce orders --count 800 --size 10KiB");
-    let first = done(&cluster, "consume orders --max 1");
+    execute_ok(&cluster, "produce orders --count 800 --size 10KiB");
+    let first = execute_ok(&cluster, "consume orders --max 1");
     assert!(!first.starts_with("orders-0@0 "), "the oldest are gone: {}", &first[..20]);
-    assert!(done(&cluster, "consume orders --from -1 --partition 0").starts_with("orders-0@799 "));
+    assert!(execute_ok(&cluster, "consume orders --from -1 --partition 0").starts_with("orders-0@799 "));
 }
 
 #[test]
 fn members_that_stay_are_stopped_killed_paused_and_slowed() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start_with(folder.path(), Durability::Process, &[]);
-    done(&cluster, "topic create orders --partitions 4 --replicas 3");
-    done(&cluster, "produce orders --rate 100/s");
-    done(&cluster, "consume orders --group app --name one --session-timeout 2s");
-    done(&cluster, "consume orders --group app --name two --session-timeout 2s");
-    done(&cluster, "wait members app = 2 --within 60s");
-    done(&cluster, "wait state app = stable --within 60s");
-    done(&cluster, "wait committed app orders-0 > 0 --within 60s");
-    done(&cluster, "consume slow one 1/s");
-    done(&cluster, "wait lag app > 200 --within 60s");
-    done(&cluster, "consume resume one");
-    done(&cluster, "wait lag app < 200 --within 60s");
-    done(&cluster, "consume pause two");
-    done(&cluster, "wait members app = 1 --within 60s");
-    done(&cluster, "consume resume two");
-    done(&cluster, "wait members app = 2 --within 60s");
-    done(&cluster, "consume kill two");
-    done(&cluster, "wait members app = 1 --within 60s");
-    assert_eq!(done(&cluster, "consume stop"), "stopped one");
-    done(&cluster, "wait state app = empty --within 60s");
+    execute_ok(&cluster, "topic create orders --partitions 4 --replicas 3");
+    execute_ok(&cluster, "produce orders --rate 100/s");
+    execute_ok(&cluster, "consume orders --group app --name one --session-timeout 2s");
+    execute_ok(&cluster, "consume orders --group app --name two --session-timeout 2s");
+    execute_ok(&cluster, "wait members app = 2 --within 60s");
+    execute_ok(&cluster, "wait state app = stable --within 60s");
+    execute_ok(&cluster, "wait committed app orders-0 > 0 --within 60s");
+    execute_ok(&cluster, "consume slow one 1/s");
+    execute_ok(&cluster, "wait lag app > 200 --within 60s");
+    execute_ok(&cluster, "consume resume one");
+    execute_ok(&cluster, "wait lag app < 200 --within 60s");
+    execute_ok(&cluster, "consume pause two");
+    execute_ok(&cluster, "wait members app = 1 --within 60s");
+    execute_ok(&cluster, "consume resume two");
+    execute_ok(&cluster, "wait members app = 2 --within 60s");
+    execute_ok(&cluster, "consume kill two");
+    execute_ok(&cluster, "wait members app = 1 --within 60s");
+    assert_eq!(execute_ok(&cluster, "consume stop"), "stopped one");
+    execute_ok(&cluster, "wait state app = empty --within 60s");
 }
 
 #[test]
-fn a_slow_disk_slows_everybody_and_loses_nobody() {
+fn slow_disks_on_all_brokers_do_not_shrink_the_isr() {
     let folder = tempfile::tempdir().expect("a folder");
     // Whether a slow disk counts as a slow follower is the question, and not how busy this machine is.
-    let patient = ["replica.lag.time.max.ms=10000", "broker.session.timeout.ms=9000"];
-    let cluster = start_with(folder.path(), Durability::Process, &patient);
-    done(&cluster, "topic create orders --partitions 3 --replicas 3");
-    done(&cluster, "disk slow 1,2,3 100ms");
-    done(&cluster, "produce orders --count 120 --size 900KiB");
-    done(&cluster, "heal");
-    assert_eq!(done(&cluster, "wait under-replicated = 0 --within 60s"), "under-replicated is 0.");
-    let shrunk = |kind: &FactKind| matches!(kind, FactKind::Broker(EventKind::IsrChanged { shrunk: true, .. }));
-    assert!(!cluster.facts_after(0).0.iter().any(|fact| shrunk(&fact.kind)), "no follower fell behind");
+    let timeouts = ["replica.lag.time.max.ms=10000", "broker.session.timeout.ms=9000"];
+    let cluster = start_with(folder.path(), Durability::Process, &timeouts);
+    execute_ok(&cluster, "topic create orders --partitions 3 --replicas 3");
+    execute_ok(&cluster, "disk slow 1,2,3 100ms");
+    execute_ok(&cluster, "produce orders --count 120 --size 900KiB");
+    execute_ok(&cluster, "heal");
+    assert_eq!(execute_ok(&cluster, "wait under-replicated = 0 --within 60s"), "under-replicated is 0.");
+    let shrunk =
+        |kind: &ClusterEventKind| matches!(kind, ClusterEventKind::Broker(EventKind::IsrChanged { shrunk: true, .. }));
+    assert!(!cluster.events_after(0).0.iter().any(|event| shrunk(&event.kind)), "no follower fell behind");
 }
 
 #[test]
 fn a_replaced_disk_fills_again() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    done(&cluster, "topic create orders --partitions 1 --replicas 3");
+    execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
     produce(&cluster, "orders", 500);
-    done(&cluster, "wipe 3");
-    done(&cluster, "start 3");
-    done(&cluster, "wait isr orders-0 = 1,2,3 --within 60s");
+    execute_ok(&cluster, "wipe 3");
+    execute_ok(&cluster, "start 3");
+    execute_ok(&cluster, "wait isr orders-0 = 1,2,3 --within 60s");
     assert_eq!(consume(&cluster, "orders", 1, 500).len(), 500);
-    let reason = failed(&cluster, "wipe 1,2");
+    let reason = execute_err(&cluster, "wipe 1,2");
     assert!(reason.contains("left on 1 of 3 voters, and 2 must have it"), "{reason}");
-    done(&cluster, "expect alive = 3");
+    execute_ok(&cluster, "expect alive = 3");
     // Each in its turn, once the quorum has taken the last one in.
     for id in [1, 2, 3] {
-        let until = Instant::now() + PATIENCE;
-        while !run(&cluster, &format!("wipe {id}")).is_done() {
+        let until = Instant::now() + TIMEOUT;
+        while !execute(&cluster, &format!("wipe {id}")).is_done() {
             assert!(Instant::now() < until, "the one before it votes no more");
             std::thread::park_timeout(Duration::from_millis(5));
         }
-        done(&cluster, &format!("start {id}"));
-        done(&cluster, "wait under-replicated = 0 --within 60s");
+        execute_ok(&cluster, &format!("start {id}"));
+        execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     }
     assert_eq!(consume(&cluster, "orders", 1, 500).len(), 500);
 }
 
 /// Asks for the versions of the APIs, under a number.
-fn ask(stream: &mut TcpStream, number: u8) {
+fn send_api_versions(stream: &mut TcpStream, number: u8) {
     stream.write_all(&[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, number, 0xFF, 0xFF]).expect("written");
 }
 
 /// The number of the next answer, if there is one within `limit`.
-fn answer(stream: &mut TcpStream, limit: Duration) -> Option<u8> {
+fn read_correlation_id(stream: &mut TcpStream, limit: Duration) -> Option<u8> {
     stream.set_read_timeout(Some(limit)).expect("set");
     let mut head = [0; 4];
     match stream.read_exact(&mut head) {
@@ -583,35 +593,35 @@ fn a_link_to_clients_has_its_faults() {
     let mut connections: Vec<TcpStream> =
         servers.split(',').map(|address| TcpStream::connect(address).expect("connects")).collect();
     let [first, second, ..] = &mut connections[..] else { panic!("three brokers") };
-    ask(first, 1);
-    assert_eq!(answer(first, PATIENCE), Some(1));
+    send_api_versions(first, 1);
+    assert_eq!(read_correlation_id(first, TIMEOUT), Some(1));
     for (number, line) in [(2, "link cut 1 clients"), (3, "link cut 1>clients"), (4, "link hold clients to 1")] {
-        done(&cluster, line);
-        ask(first, number);
-        assert_eq!(answer(first, SILENCE), None, "{line}");
-        ask(second, number);
-        assert_eq!(answer(second, PATIENCE), Some(number), "the others are served");
-        assert!(run(&cluster, "expect faults = 1").is_done(), "{line}");
-        done(&cluster, if number == 4 { "link release clients to 1" } else { "undo" });
-        assert_eq!(answer(first, PATIENCE), Some(number), "{line}");
+        execute_ok(&cluster, line);
+        send_api_versions(first, number);
+        assert_eq!(read_correlation_id(first, SILENCE), None, "{line}");
+        send_api_versions(second, number);
+        assert_eq!(read_correlation_id(second, TIMEOUT), Some(number), "the others are served");
+        assert!(execute(&cluster, "expect faults = 1").is_done(), "{line}");
+        execute_ok(&cluster, if number == 4 { "link release clients to 1" } else { "undo" });
+        assert_eq!(read_correlation_id(first, TIMEOUT), Some(number), "{line}");
     }
-    done(&cluster, "link delay 1 clients 120ms --jitter 30ms");
-    let begun = Instant::now();
-    (5..9).for_each(|number| ask(first, number));
-    assert_eq!((5..9).map(|_| answer(first, PATIENCE)).collect::<Vec<_>>(), [5, 6, 7, 8].map(Some));
-    let late = begun.elapsed();
+    execute_ok(&cluster, "link delay 1 clients 120ms --jitter 30ms");
+    let started = Instant::now();
+    (5..9).for_each(|number| send_api_versions(first, number));
+    assert_eq!((5..9).map(|_| read_correlation_id(first, TIMEOUT)).collect::<Vec<_>>(), [5, 6, 7, 8].map(Some));
+    let late = started.elapsed();
     assert!(late >= Duration::from_millis(240), "there and back: {late:?}");
-    done(&cluster, "link heal 1 clients");
-    done(&cluster, "link throttle clients to 1 100B/s");
-    let begun = Instant::now();
-    (9..12).for_each(|number| ask(first, number));
+    execute_ok(&cluster, "link heal 1 clients");
+    execute_ok(&cluster, "link throttle clients to 1 100B/s");
+    let started = Instant::now();
+    (9..12).for_each(|number| send_api_versions(first, number));
     // What was under way stays so, and what comes after it stays behind it.
-    assert_eq!(answer(first, PATIENCE), Some(9));
-    done(&cluster, "heal");
-    ask(first, 12);
-    assert_eq!((10..13).map(|_| answer(first, PATIENCE)).collect::<Vec<_>>(), [10, 11, 12].map(Some));
-    assert!(begun.elapsed() >= Duration::from_millis(250), "thrice ten bytes at 100 a second");
-    assert_eq!(done(&cluster, "expect faults = 0"), "faults is 0.");
+    assert_eq!(read_correlation_id(first, TIMEOUT), Some(9));
+    execute_ok(&cluster, "heal");
+    send_api_versions(first, 12);
+    assert_eq!((10..13).map(|_| read_correlation_id(first, TIMEOUT)).collect::<Vec<_>>(), [10, 11, 12].map(Some));
+    assert!(started.elapsed() >= Duration::from_millis(250), "thrice ten bytes at 100 a second");
+    assert_eq!(execute_ok(&cluster, "expect faults = 0"), "faults is 0.");
 }
 
 /// If a client does not read responses, its requests wait, instead of filling the memory.
@@ -622,17 +632,17 @@ fn a_client_that_does_not_read_is_not_read_from() {
     let address = cluster.bootstrap_servers().split(',').next().expect("one").to_owned();
     let mut stream = TcpStream::connect(&address).expect("connects");
     stream.set_write_timeout(Some(Duration::from_secs(1))).expect("set");
-    stream.set_read_timeout(Some(PATIENCE)).expect("set");
-    let questions = [0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xFF, 0xFF].repeat(1_000);
+    stream.set_read_timeout(Some(TIMEOUT)).expect("set");
+    let requests = [0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xFF, 0xFF].repeat(1_000);
     let mut written = 0;
-    while let Ok(count) = stream.write(&questions[written % questions.len()..]) {
+    while let Ok(count) = stream.write(&requests[written % requests.len()..]) {
         written += count;
         assert!(written < 40_000_000, "more and more is read");
     }
-    let mut answers = vec![0; 1024 * 1024];
+    let mut responses = vec![0; 1024 * 1024];
     stream.set_write_timeout(Some(Duration::from_millis(10))).expect("set");
-    while stream.write(&questions[written % questions.len()..]).is_err() {
-        stream.read_exact(&mut answers).expect("what was asked is answered, and it goes on");
+    while stream.write(&requests[written % requests.len()..]).is_err() {
+        stream.read_exact(&mut responses).expect("what was asked is answered, and it goes on");
     }
 }
 
@@ -640,23 +650,23 @@ fn a_client_that_does_not_read_is_not_read_from() {
 fn a_broker_may_be_restarted_by_two_at_once_and_two_be_added() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Memory);
-    let deeds = || ["restart 1", "restart 1", "restart 1", "broker add"].map(|line| drop(run(&cluster, line)));
-    std::thread::scope(|scope| (0..2).for_each(|_| drop(scope.spawn(deeds))));
-    done(&cluster, "wait alive = 5 --within 60s");
-    assert!(failed(&cluster, "disk full 1").contains("no disk"), "nothing would come of it");
+    let steps = || ["restart 1", "restart 1", "restart 1", "broker add"].map(|line| drop(execute(&cluster, line)));
+    std::thread::scope(|scope| (0..2).for_each(|_| drop(scope.spawn(steps))));
+    execute_ok(&cluster, "wait alive = 5 --within 60s");
+    assert!(execute_err(&cluster, "disk full 1").contains("no disk"), "nothing would come of it");
 }
 
 #[test]
 fn a_cluster_that_was_stopped_comes_back_with_its_leaders_where_they_belong() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    done(&cluster, "topic create orders --assignment 1:2:3,2:3:1,3:1:2");
+    execute_ok(&cluster, "topic create orders --assignment 1:2:3,2:3:1,3:1:2");
     cluster.shut_down();
     drop(cluster);
     let cluster = start(folder.path(), Durability::Process);
-    cluster.give_leadership_back();
+    cluster.restore_preferred_leaders();
     for (partition, leader) in [1, 2, 3].into_iter().enumerate() {
-        done(&cluster, &format!("wait leader orders-{partition} = {leader} --within 60s"));
+        execute_ok(&cluster, &format!("wait leader orders-{partition} = {leader} --within 60s"));
     }
 }
 
@@ -665,50 +675,52 @@ fn a_cluster_that_was_stopped_comes_back_with_its_leaders_where_they_belong() {
 fn a_broker_killed_right_after_the_start_does_not_get_its_leaders_back() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Process);
-    done(&cluster, "topic create orders --assignment 1:2:3");
-    done(&cluster, "link cut 1 3");
-    done(&cluster, "wait isr orders-0 = 1,2 --within 60s");
-    cluster.give_leadership_back();
-    done(&cluster, "kill 1");
-    done(&cluster, "wait leader orders-0 = 2 --within 60s");
-    done(&cluster, "start 1");
-    done(&cluster, "heal");
-    done(&cluster, "wait isr orders-0 = 1,2,3 --within 60s");
+    execute_ok(&cluster, "topic create orders --assignment 1:2:3");
+    execute_ok(&cluster, "link cut 1 3");
+    execute_ok(&cluster, "wait isr orders-0 = 1,2 --within 60s");
+    cluster.restore_preferred_leaders();
+    execute_ok(&cluster, "kill 1");
+    execute_ok(&cluster, "wait leader orders-0 = 2 --within 60s");
+    execute_ok(&cluster, "start 1");
+    execute_ok(&cluster, "heal");
+    execute_ok(&cluster, "wait isr orders-0 = 1,2,3 --within 60s");
     // As long as the looks are apart, twice: it would have been given back by then.
-    let error = failed(&cluster, "wait leader orders-0 = 1 --within 600ms");
+    let error = execute_err(&cluster, "wait leader orders-0 = 1 --within 600ms");
     assert!(error.contains("orders-0"), "{error}");
 }
 
 /// Nobody has to wait out the patience of a start to hear that a broker cannot come up.
 #[test]
-fn a_broker_that_cannot_open_its_store_is_told_at_once() {
+fn a_broker_that_cannot_open_its_store_is_reported_at_once() {
     let folder = tempfile::tempdir().expect("a folder");
     start(folder.path(), Durability::Process).shut_down();
     std::fs::write(folder.path().join("broker-2/store.redb"), "no database").expect("written");
-    let place = DataPlace::Folder(folder.path().to_owned());
-    let data = DataDir::open(&place).expect("a data folder");
-    let options = ClusterOptions { first_port: 0, place, ..ClusterOptions::default() };
+    let data_location = DataLocation::Folder(folder.path().to_owned());
+    let data = DataDir::open(&data_location).expect("a data folder");
+    let options = ClusterOptions { first_port: 0, data_location, ..ClusterOptions::default() };
     let cluster = LiveCluster::start(options, data).expect("starts");
-    let error = cluster.wait_ready(PATIENCE).expect_err("broker 2 has no store");
+    let error = cluster.wait_ready(TIMEOUT).expect_err("broker 2 has no store");
     assert!(error.is_final && error.reason.contains("broker 2 crashed: "), "{error}");
-    let ended = |kind: &FactKind| matches!(kind, FactKind::Host(HostFact::BrokerEnded { broker: BrokerId(2), .. }));
-    assert!(cluster.facts_after(0).0.iter().any(|fact| ended(&fact.kind)));
+    let ended = |kind: &ClusterEventKind| {
+        matches!(kind, ClusterEventKind::Host(HostEvent::BrokerEnded { broker: BrokerId(2), .. }))
+    };
+    assert!(cluster.events_after(0).0.iter().any(|event| ended(&event.kind)));
     // A manual start reports the same, until the broker has a new disk.
-    let is_told_at_once = |_| {
-        let begun = Instant::now();
-        let reason = failed(&cluster, "start 2");
+    let fails_fast = |_| {
+        let started = Instant::now();
+        let reason = execute_err(&cluster, "start 2");
         assert!(reason.starts_with("broker 2 crashed: "), "{reason}");
-        begun.elapsed() < Duration::from_secs(15)
+        started.elapsed() < Duration::from_secs(15)
     };
     // On a busy machine one of a few is enough.
-    assert!((0..4).any(is_told_at_once));
-    done(&cluster, "wipe 2");
-    done(&cluster, "start 2");
+    assert!((0..4).any(fails_fast));
+    execute_ok(&cluster, "wipe 2");
+    execute_ok(&cluster, "start 2");
 }
 
 /// ApiVersions version 0, answered.
-fn asks_versions(stream: &mut TcpStream) {
-    stream.set_read_timeout(Some(PATIENCE)).expect("set");
+fn assert_api_versions(stream: &mut TcpStream) {
+    stream.set_read_timeout(Some(TIMEOUT)).expect("set");
     stream.write_all(&[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 9, 0xFF, 0xFF]).expect("written");
     let mut head = [0; 4];
     stream.read_exact(&mut head).expect("an answer");
@@ -718,25 +730,25 @@ fn asks_versions(stream: &mut TcpStream) {
 }
 
 #[test]
-fn who_announces_much_and_sends_nothing_keeps_nobody_waiting() {
+fn a_large_frame_that_never_arrives_blocks_no_other_client() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start(folder.path(), Durability::Memory);
     let address = cluster.bootstrap_servers().split(',').next().expect("one").to_owned();
     let connect = || TcpStream::connect(&address).expect("connects");
     let mut known = connect();
-    asks_versions(&mut known);
+    assert_api_versions(&mut known);
     let claims: Vec<TcpStream> = (0..3)
         .map(|_| {
             let mut stream = connect();
             // Behind a request that is answered, so that it has been read when the answer is there.
-            asks_versions(&mut stream);
+            assert_api_versions(&mut stream);
             stream.write_all(&(64_u32 << 20).to_be_bytes()).expect("written");
             stream
         })
         .collect();
     for _ in 0..50 {
-        asks_versions(&mut known);
-        asks_versions(&mut connect());
+        assert_api_versions(&mut known);
+        assert_api_versions(&mut connect());
     }
     drop(claims);
 }
@@ -755,20 +767,21 @@ fn hostile_frames_cost_their_own_connection() {
     ];
     for bytes in hostile {
         let mut stream = TcpStream::connect(&address).expect("connects");
-        stream.set_read_timeout(Some(PATIENCE)).expect("set");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("set");
         stream.write_all(bytes).expect("written");
         // Closed, with or without a reset.
         assert!(!matches!(stream.read(&mut [0; 16]), Ok(1..)), "{bytes:?}");
     }
     // ApiVersions with an unknown version gets a response.
     let mut stream = TcpStream::connect(&address).expect("connects");
-    stream.set_read_timeout(Some(PATIENCE)).expect("set");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("set");
     stream.write_all(&[0, 0, 0, 10, 0, 18, 0, 99, 0, 0, 0, 9, 0xFF, 0xFF]).expect("written");
     let mut head = [0; 10];
     stream.read_exact(&mut head).expect("an answer");
     assert_eq!(head[4..], [0, 0, 0, 9, 0, 35], "UNSUPPORTED_VERSION");
-    let told = cluster.facts_after(0).0;
-    let refused = told.iter().filter(|fact| matches!(fact.kind, FactKind::Host(HostFact::ClientRefused { .. })));
+    let events = cluster.events_after(0).0;
+    let refused =
+        events.iter().filter(|event| matches!(event.kind, ClusterEventKind::Host(HostEvent::ClientRefused { .. })));
     assert_eq!(refused.count(), hostile.len());
     produce(&cluster, "orders", 10);
 }

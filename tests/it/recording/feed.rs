@@ -1,6 +1,6 @@
 //! A cluster that writes to all its partitions, as its host reports it to an observer: fake snapshots, at any speed.
 
-use kafkarium::common::picture::observation::{Moment, Observer, Setup};
+use kafkarium::common::picture::observation::{ClockReading, Observer, ObserverConfig};
 use kafkarium::common::picture::view::{BrokerState, Capabilities, ClockMode};
 use kafkarium::engine::config::{ClusterConfig, Timing};
 use kafkarium::engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
@@ -13,10 +13,10 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 /// Partitions of one topic.
-const OF_A_TOPIC: usize = 20;
+const PARTITIONS_PER_TOPIC: usize = 20;
 
-/// See the module.
-pub struct Feed {
+/// A fake cluster that feeds generated broker snapshots to an observer.
+pub struct SnapshotFeed {
     pub observer: Observer,
     pub now_ms: u64,
     brokers: Vec<BrokerId>,
@@ -25,11 +25,11 @@ pub struct Feed {
     busy: usize,
 }
 
-impl Feed {
+impl SnapshotFeed {
     /// A cluster with these brokers and partitions, with three replicas each.
-    pub fn new(brokers: i32, partitions: usize, busy: usize) -> Feed {
+    pub fn new(brokers: i32, partitions: usize, busy: usize) -> SnapshotFeed {
         let brokers: Vec<BrokerId> = (1..=brokers).map(BrokerId).collect();
-        let setup = Setup {
+        let setup = ObserverConfig {
             name: "local".into(),
             bootstrap_servers: "localhost:9092".into(),
             can: Capabilities { recall: true, ..Capabilities::default() },
@@ -43,37 +43,38 @@ impl Feed {
             image.brokers.insert(*id, registration(*id));
             image.voters.insert(*id, DirectoryId(Uuid::nil()));
         }
-        for first in (0..partitions).step_by(OF_A_TOPIC) {
+        for first in (0..partitions).step_by(PARTITIONS_PER_TOPIC) {
             let (name, id) = (format!("topic-{first}"), TopicId(Uuid::from_u128(1 + first as u128)));
-            let count = OF_A_TOPIC.min(partitions - first);
-            let replicas = |number: usize| (0..3).map(|place| brokers[(number + place) % brokers.len()]).collect();
+            let count = PARTITIONS_PER_TOPIC.min(partitions - first);
+            let replicas = |number: usize| (0..3).map(|index| brokers[(number + index) % brokers.len()]).collect();
             let state = |number: usize| PartitionState::new(replicas(number), replicas(number));
             let partitions = (0..count).map(|number| (i32::try_from(number).expect("few"), state(number))).collect();
             image.topic_ids.insert(name.clone(), id);
             image.topics.insert(id, Arc::new(TopicImage { name, id, partitions }));
         }
-        let mut feed = Feed { observer: Observer::new(setup), now_ms: 1_000, brokers, image: Arc::new(image), busy };
-        feed.tell_time();
+        let mut feed =
+            SnapshotFeed { observer: Observer::new(setup), now_ms: 1_000, brokers, image: Arc::new(image), busy };
+        feed.set_observer_time();
         for id in feed.brokers.clone() {
-            feed.observer.broker_is(id, BrokerState::Running, None);
+            feed.observer.set_broker_state(id, BrokerState::Running, None);
         }
-        feed.go_on(0);
+        feed.advance(0);
         feed
     }
 
-    fn tell_time(&mut self) {
+    fn set_observer_time(&mut self) {
         let (at_ms, wall_ms) = (self.now_ms, i64::try_from(self.now_ms).expect("a few hours"));
-        self.observer.set_moment(Moment { at_ms, wall_ms, clock: ClockMode::default() });
+        self.observer.set_time(ClockReading { at_ms, wall_ms, clock: ClockMode::default() });
     }
 
     /// Advances the time, with reports from all.
-    pub fn go_on(&mut self, ms: u64) {
+    pub fn advance(&mut self, ms: u64) {
         self.now_ms += ms;
-        self.tell_time();
+        self.set_observer_time();
         for id in self.brokers.clone() {
             let scope = self.observer.next_scope(id).partitions;
-            let snapshot = self.snapshot(id, scope.map(|wanted| wanted.into_iter().collect()));
-            self.observer.snapshot(&snapshot);
+            let snapshot = self.snapshot(id, scope.map(|partitions| partitions.into_iter().collect()));
+            self.observer.apply_snapshot(&snapshot);
         }
     }
 
@@ -81,7 +82,7 @@ impl Feed {
         let now = i64::try_from(self.now_ms).expect("a few hours");
         let mut replicas = Vec::new();
         for (number, (partition, _, state)) in self.image.partitions().enumerate() {
-            let is_wanted = scope.as_ref().is_none_or(|wanted| wanted.contains(&partition));
+            let is_wanted = scope.as_ref().is_none_or(|partitions| partitions.contains(&partition));
             if !is_wanted || !state.replicas.contains(&id) {
                 continue;
             }
@@ -116,11 +117,11 @@ impl Feed {
             records_in: self.now_ms,
             bytes_out: self.now_ms * 20,
             replicas,
-            inside: None,
+            log_detail: None,
             transactions: Vec::new(),
             groups: Vec::new(),
             shares: Vec::new(),
-            asked_groups: None,
+            requested_groups: None,
             parked_requests: 0,
             next_wake: None,
         }
@@ -142,10 +143,10 @@ impl Feed {
             votes_granted: Vec::new(),
             votes_refused: Vec::new(),
             failed_elections: 0,
-            answers: Vec::new(),
+            vote_decisions: Vec::new(),
             requests: Vec::new(),
             timer: None,
-            recent: Vec::new(),
+            recent_records: Vec::new(),
             followers: Vec::new(),
         }
     }

@@ -2,27 +2,29 @@
 
 mod feed;
 
-use crate::wire::held;
-use feed::Feed;
-use kafkarium::common::picture::observation::recorder::{EVERY_MS, LIMITS, OLD_EVERY_MS, Recorder, YOUNG_MS};
+use crate::wire::held_bytes;
+use feed::SnapshotFeed;
+use kafkarium::common::picture::observation::recorder::{
+    FRAME_INTERVAL_MS, FULL_DETAIL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, Recorder,
+};
 use kafkarium::common::picture::view::ViewRequest;
 
 /// Half a minute of a cluster: what is held beyond what its observer alone holds, and what the recording says it is.
-fn recorded(partitions: usize, busy: usize) -> (usize, usize, Recorder, Feed) {
+fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, Recorder, SnapshotFeed) {
     let seconds = 30;
-    let go_on = |feed: &mut Feed| feed.go_on(EVERY_MS);
-    let before = held();
-    let mut alone = Feed::new(3, partitions, busy);
-    (0..seconds * 4).for_each(|_| go_on(&mut alone));
-    let of_observer = held() - before;
+    let advance = |feed: &mut SnapshotFeed| feed.advance(FRAME_INTERVAL_MS);
+    let before = held_bytes();
+    let mut alone = SnapshotFeed::new(3, partitions, busy);
+    (0..seconds * 4).for_each(|_| advance(&mut alone));
+    let of_observer = held_bytes() - before;
     drop(alone);
-    let before = held();
-    let (mut feed, mut recorder) = (Feed::new(3, partitions, busy), Recorder::new(LIMITS));
+    let before = held_bytes();
+    let (mut feed, mut recorder) = (SnapshotFeed::new(3, partitions, busy), Recorder::new(LIMITS));
     for _ in 0..seconds * 4 {
-        go_on(&mut feed);
+        advance(&mut feed);
         recorder.record(&feed.observer);
     }
-    let held = usize::try_from(held() - before - of_observer).expect("a recording takes something");
+    let held = usize::try_from(held_bytes() - before - of_observer).expect("a recording takes something");
     (held, recorder.bytes(), recorder, feed)
 }
 
@@ -30,25 +32,26 @@ fn recorded(partitions: usize, busy: usize) -> (usize, usize, Recorder, Feed) {
 const _: () = assert!(LIMITS.bytes * 5 / 4 <= 150 << 20);
 
 /// How many pictures ten minutes are: the newest minute has all of them.
-const PICTURES: usize = (YOUNG_MS / EVERY_MS + (LIMITS.span_ms - YOUNG_MS) / OLD_EVERY_MS) as usize;
+const FRAMES: usize =
+    (FULL_DETAIL_MS / FRAME_INTERVAL_MS + (LIMITS.span_ms - FULL_DETAIL_MS) / OLD_FRAME_INTERVAL_MS) as usize;
 
 #[test]
-fn a_recording_takes_what_it_says_and_ten_minutes_of_a_busy_cluster_are_less_than_150_mib() {
+fn a_recording_reports_its_size_and_ten_busy_minutes_take_less_than_150_mib() {
     for (partitions, busy) in [(60, 60), (300, 20), (300, 0)] {
-        let (held, told, recorder, mut feed) = recorded(partitions, busy);
+        let (held, reported, recorder, mut feed) = measure_recording(partitions, busy);
         assert!(recorder.len() >= 119, "every picture is there");
         // Data that pictures share (decisions about partitions) counts once, with the first one, or never.
         assert!(
-            held < told * 5 / 4 + (1 << 20),
-            "{partitions}, {busy} of them busy: {held} bytes are held, {told} told"
+            held < reported * 5 / 4 + (1 << 20),
+            "{partitions}, {busy} of them busy: {held} bytes are held, {reported} told"
         );
-        let ten_minutes = held / recorder.len() * PICTURES;
+        let ten_minutes = held / recorder.len() * FRAMES;
         assert!(ten_minutes < 150 << 20, "{partitions}, {busy} of them busy: {} MiB", ten_minutes >> 20);
         // Looking at it does not change what it is.
         let mut recorder = recorder;
         let then_ms = feed.now_ms - 10_000;
-        let want = ViewRequest { at_ms: Some(then_ms), ..ViewRequest::default() };
-        let view = recorder.recall(&mut feed.observer, &want, then_ms).expect("it is recorded");
-        assert_eq!((view.at_ms, recorder.bytes()), (then_ms, told));
+        let request = ViewRequest { at_ms: Some(then_ms), ..ViewRequest::default() };
+        let view = recorder.view_at(&mut feed.observer, &request, then_ms).expect("it is recorded");
+        assert_eq!((view.at_ms, recorder.bytes()), (then_ms, reported));
     }
 }

@@ -7,38 +7,38 @@ use rustls::server::WebPkiClientVerifier;
 use std::sync::Arc;
 
 /// An authority.
-pub struct Authority {
+pub struct TestCa {
     pub certificate: Certificate,
     issuer: Issuer<'static, KeyPair>,
 }
 
 /// A certificate and its key.
-pub struct Member {
+pub struct IssuedCertificate {
     pub certificate: Certificate,
     pub key: KeyPair,
 }
 
-impl Authority {
-    pub fn new() -> Authority {
+impl TestCa {
+    pub fn new() -> TestCa {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new(Vec::new()).expect("no names");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let certificate = params.self_signed(&key).expect("signed");
-        Authority { certificate, issuer: Issuer::new(params, key) }
+        TestCa { certificate, issuer: Issuer::new(params, key) }
     }
 
     /// Issues a certificate for a name.
-    pub fn vouch(&self, name: &str) -> Member {
+    pub fn issue(&self, name: &str) -> IssuedCertificate {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new([name.to_owned()]).expect("a name");
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        Member { certificate: params.signed_by(&key, &self.issuer).expect("signed"), key }
+        IssuedCertificate { certificate: params.signed_by(&key, &self.issuer).expect("signed"), key }
     }
 }
 
-/// How a broker that is `member` speaks TLS. With `clients` it wants certificates that this authority vouches for.
-pub fn server(member: &Member, clients: Option<&Authority>) -> Arc<ServerConfig> {
-    let provider = Arc::new(kafkarium::common::admin::dial::tls::cryptography());
+/// How a broker that is `leaf` speaks TLS. With `clients` it wants certificates that this authority vouches for.
+pub fn server_tls_config(leaf: &IssuedCertificate, clients: Option<&TestCa>) -> Arc<ServerConfig> {
+    let provider = Arc::new(kafkarium::common::admin::net::tls::crypto_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions();
     let builder = builder.expect("versions");
     let builder = match clients {
@@ -50,7 +50,7 @@ pub fn server(member: &Member, clients: Option<&Authority>) -> Arc<ServerConfig>
             builder.with_client_cert_verifier(verifier.expect("a verifier"))
         }
     };
-    let chain: Vec<CertificateDer<'static>> = vec![member.certificate.der().clone()];
-    let key = PrivatePkcs8KeyDer::from(member.key.serialize_der());
+    let chain: Vec<CertificateDer<'static>> = vec![leaf.certificate.der().clone()];
+    let key = PrivatePkcs8KeyDer::from(leaf.key.serialize_der());
     Arc::new(builder.with_single_cert(chain, key.into()).expect("a certificate and its key"))
 }

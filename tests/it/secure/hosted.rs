@@ -1,10 +1,10 @@
 //! `--secure`: a cluster of ours that asks for TLS and a login, met by our own client with the settings that it hands out.
 
 use super::run;
-use crate::support::{Server, eventually, free_ports};
+use crate::support::{ServerProcess, eventually, free_ports};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use kafkarium::common::admin::dial::web;
+use kafkarium::common::admin::net::http;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use rustls::pki_types::CertificateDer;
@@ -15,35 +15,35 @@ use std::process::Output;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// A secured cluster, and the folder with its clients' settings.
-struct Secured {
-    server: Server,
+struct SecuredCluster {
+    server: ServerProcess,
     folder: PathBuf,
 }
 
-impl Secured {
-    fn start(flags: &[&str]) -> Secured {
+impl SecuredCluster {
+    fn start(flags: &[&str]) -> SecuredCluster {
         // Above those of the plain listener.
         let secure = format!("--secure={}", free_ports(3));
-        let server = Server::start(&[&[secure.as_str()], flags].concat());
-        let folder = folder_of(&server);
-        Secured { server, folder }
+        let server = ServerProcess::start(&[&[secure.as_str()], flags].concat());
+        let folder = settings_folder(&server);
+        SecuredCluster { server, folder }
     }
 
     /// `kafkarium`'s exit code and output for a user.
-    fn told(&self, user: &str, words: &[&str], input: &str) -> (Option<i32>, String) {
+    fn run_as(&self, user: &str, args: &[&str], input: &str) -> (Option<i32>, String) {
         let settings = self.folder.join(user).join("client.properties");
-        told(self.server.folder(), &settings, words, input)
+        run_with_config(self.server.folder(), &settings, args, input)
     }
 }
 
-fn told(home: &Path, settings: &Path, words: &[&str], input: &str) -> (Option<i32>, String) {
+fn run_with_config(home: &Path, settings: &Path, args: &[&str], input: &str) -> (Option<i32>, String) {
     let settings = settings.to_str().expect("a path of ours");
-    let Output { status, stdout, stderr } = run(home, &[words, &["--command-config", settings]].concat(), input);
+    let Output { status, stdout, stderr } = run(home, &[args, &["--command-config", settings]].concat(), input);
     (status.code(), String::from_utf8([stdout, stderr].concat()).expect("UTF-8"))
 }
 
 /// The folder that the event `ready` names.
-fn folder_of(server: &Server) -> PathBuf {
+fn settings_folder(server: &ServerProcess) -> PathBuf {
     let ready = eventually("the event `ready`", || {
         let events = server.events();
         let mut events = events.lines().rev().filter_map(|line| serde_json::from_str::<Value>(line).ok());
@@ -53,26 +53,26 @@ fn folder_of(server: &Server) -> PathBuf {
 }
 
 #[test]
-fn users_log_in_with_the_settings_that_are_handed_out_through_every_start() {
-    let mut secured = Secured::start(&[]);
-    assert_eq!(secured.told("admin", &["topics", "create", "orders", "--partitions", "3"], "").0, Some(0));
-    let (code, said) = secured.told("app", &["produce", "orders"], "one\ntwo\n");
-    assert_eq!(code, Some(0), "{said}");
+fn users_log_in_with_the_generated_settings_across_restarts() {
+    let mut secured = SecuredCluster::start(&[]);
+    assert_eq!(secured.run_as("admin", &["topics", "create", "orders", "--partitions", "3"], "").0, Some(0));
+    let (code, output) = secured.run_as("app", &["produce", "orders"], "one\ntwo\n");
+    assert_eq!(code, Some(0), "{output}");
     let pem = secured.folder.join("app/client.properties");
-    let kept = std::fs::read_to_string(&pem).expect("there");
+    let original = std::fs::read_to_string(&pem).expect("there");
     secured.server.ctl("kill 2");
     secured.server.ctl("start 2");
     secured.server.stop_process();
     secured.server.start_process();
-    assert_eq!(std::fs::read_to_string(&pem).expect("there"), kept, "clients that were set up once go on working");
+    assert_eq!(std::fs::read_to_string(&pem).expect("there"), original, "clients that were set up once go on working");
     for file in ["client.properties", "client-pkcs12.properties", "librdkafka.conf"] {
         let settings = secured.folder.join("reader").join(file);
-        let (code, said) = told(secured.server.folder(), &settings, &["consume", "orders"], "");
-        assert_eq!(code, Some(0), "{file}: {said}");
-        assert!(said.contains("one\n") && said.contains("two\n"), "{file}: {said}");
+        let (code, output) = run_with_config(secured.server.folder(), &settings, &["consume", "orders"], "");
+        assert_eq!(code, Some(0), "{file}: {output}");
+        assert!(output.contains("one\n") && output.contains("two\n"), "{file}: {output}");
     }
-    let (code, said) = secured.told("reader", &["produce", "orders"], "three\n");
-    assert!(code != Some(0) && said.to_lowercase().contains("authoriz"), "{said}");
+    let (code, output) = secured.run_as("reader", &["produce", "orders"], "three\n");
+    assert!(code != Some(0) && output.to_lowercase().contains("authoriz"), "{output}");
     eventually("the missing right is reported", || {
         let events = secured.server.events();
         let mut events = events.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
@@ -85,20 +85,20 @@ fn users_log_in_with_the_settings_that_are_handed_out_through_every_start() {
 
 #[test]
 fn an_expired_certificate_keeps_new_clients_out_until_it_is_renewed() {
-    let secured = Secured::start(&[]);
-    let topics = |user: &str| secured.told(user, &["topics", "list"], "");
+    let secured = SecuredCluster::start(&[]);
+    let topics = |user: &str| secured.run_as(user, &["topics", "list"], "");
     assert_eq!(topics("app").0, Some(0));
     secured.server.ctl("cert expire 1 2 3");
-    let (code, said) = topics("app");
-    assert!(code == Some(68) && said.contains("its certificate has expired"), "{code:?} {said}");
+    let (code, output) = topics("app");
+    assert!(code == Some(68) && output.contains("its certificate has expired"), "{code:?} {output}");
     assert!(secured.server.ctl("status").contains("3 active faults"));
     secured.server.ctl("undo");
     assert_eq!(topics("app").0, Some(0));
     secured.server.ctl("cert rotate");
     assert_eq!(topics("app").0, Some(0));
     secured.server.ctl("user lock app");
-    let (code, said) = topics("app");
-    assert!(code == Some(1) && said.contains("login refused"), "{code:?} {said}");
+    let (code, output) = topics("app");
+    assert!(code == Some(1) && output.contains("login refused"), "{code:?} {output}");
     assert_eq!(topics("reader").0, Some(0), "the others are let in");
     secured.server.ctl("user password app");
     assert_eq!(topics("app").0, Some(1));
@@ -110,32 +110,32 @@ fn an_expired_certificate_keeps_new_clients_out_until_it_is_renewed() {
 
 #[test]
 fn removed_rights_stay_removed_when_a_locked_user_comes_back() {
-    let mut secured = Secured::start(&[]);
-    assert_eq!(secured.told("admin", &["topics", "create", "orders"], "").0, Some(0));
-    let (code, said) = secured.told("admin", &["acls", "remove", "reader", "Read", "topic", "*"], "");
-    assert_eq!(code, Some(0), "{said}");
+    let mut secured = SecuredCluster::start(&[]);
+    assert_eq!(secured.run_as("admin", &["topics", "create", "orders"], "").0, Some(0));
+    let (code, output) = secured.run_as("admin", &["acls", "remove", "reader", "Read", "topic", "*"], "");
+    assert_eq!(code, Some(0), "{output}");
     secured.server.ctl("user lock reader");
     secured.server.stop_process();
     secured.server.start_process();
-    let (code, said) = secured.told("reader", &["consume", "orders", "--max", "1"], "");
-    assert!(code != Some(0) && said.to_lowercase().contains("authoriz"), "{code:?} {said}");
+    let (code, output) = secured.run_as("reader", &["consume", "orders", "--max", "1"], "");
+    assert!(code != Some(0) && output.to_lowercase().contains("authoriz"), "{code:?} {output}");
 }
 
 #[test]
 fn own_super_users_replace_admin() {
-    let secured = Secured::start(&["--set", "super.users=User:reader"]);
-    let create = |user: &str| secured.told(user, &["topics", "create", user], "");
+    let secured = SecuredCluster::start(&["--set", "super.users=User:reader"]);
+    let create = |user: &str| secured.run_as(user, &["topics", "create", user], "");
     assert_eq!(create("reader").0, Some(0));
-    let (code, said) = create("admin");
-    assert!(code != Some(0) && said.to_lowercase().contains("authoriz"), "{code:?} {said}");
+    let (code, output) = create("admin");
+    assert!(code != Some(0) && output.to_lowercase().contains("authoriz"), "{code:?} {output}");
 }
 
 #[test]
 fn kafkas_own_settings_make_a_listener_that_wants_a_certificate() {
     let (plain, tls) = (free_ports(3), free_ports(3));
     let listeners = format!("listeners=PLAINTEXT://:{plain},SSL://:{tls}");
-    let server = Server::start_at(plain, &["--set", &listeners, "--set", "ssl.client.auth=required"]);
-    let folder = folder_of(&server);
+    let server = ServerProcess::start_at(plain, &["--set", &listeners, "--set", "ssl.client.auth=required"]);
+    let folder = settings_folder(&server);
     let with = |own: &str| {
         let ca = folder.join("ca.pem");
         let text = format!(
@@ -144,20 +144,20 @@ fn kafkas_own_settings_make_a_listener_that_wants_a_certificate() {
         );
         let path = server.folder().join("client.conf");
         std::fs::write(&path, text).expect("written");
-        told(server.folder(), &path, &["topics", "list"], "")
+        run_with_config(server.folder(), &path, &["topics", "list"], "")
     };
     let of_app = |file: &str| folder.join("app").join(file).display().to_string();
     let own =
         format!("ssl.certificate.location={}\nssl.key.location={}\n", of_app("certificate.pem"), of_app("key.pem"));
-    let (code, said) = with(&own);
-    assert_eq!(code, Some(0), "{said}");
-    let (code, said) = with("");
-    assert!(code == Some(68) && said.contains("it requires a client certificate"), "{code:?} {said}");
+    let (code, output) = with(&own);
+    assert_eq!(code, Some(0), "{output}");
+    let (code, output) = with("");
+    assert!(code == Some(68) && output.contains("it requires a client certificate"), "{code:?} {output}");
 }
 
 #[test]
 fn the_http_api_and_the_schema_registry_speak_tls_with_a_certificate_of_the_cluster() {
-    let secured = Secured::start(&["--http=https://127.0.0.1:0", "--schema-registry=https://127.0.0.1:0"]);
+    let secured = SecuredCluster::start(&["--http=https://127.0.0.1:0", "--schema-registry=https://127.0.0.1:0"]);
     let ready = secured.server.events();
     let ready: Value = ready
         .lines()
@@ -169,7 +169,7 @@ fn the_http_api_and_the_schema_registry_speak_tls_with_a_certificate_of_the_clus
         let url = ready[field].as_str().expect("its address");
         assert!(url.starts_with("https://127.0.0.1:"), "{url}");
         let get = |url: &str, trusted: &[CertificateDer<'static>]| {
-            let agent = web::agent(url, Some(trusted), Duration::from_secs(10)).expect("an agent");
+            let agent = http::agent(url, Some(trusted), Duration::from_secs(10)).expect("an agent");
             agent.get(format!("{url}{path}")).call().map(|response| response.status().as_u16())
         };
         assert_eq!(get(url, std::slice::from_ref(&ca)).expect("an answer"), expected);
@@ -181,10 +181,10 @@ fn the_http_api_and_the_schema_registry_speak_tls_with_a_certificate_of_the_clus
 #[test]
 fn https_needs_a_secured_cluster() {
     let home = tempfile::tempdir().expect("a folder");
-    let words = ["serve", "--port=0", "--ephemeral", "--http=https://127.0.0.1:0"];
-    let Output { status, stderr, .. } = run(home.path(), &words, "");
-    let said = String::from_utf8(stderr).expect("UTF-8");
-    assert!(status.code() == Some(2) && said.contains("a cluster with --secure has"), "{status} {said}");
+    let args = ["serve", "--port=0", "--ephemeral", "--http=https://127.0.0.1:0"];
+    let Output { status, stderr, .. } = run(home.path(), &args, "");
+    let output = String::from_utf8(stderr).expect("UTF-8");
+    assert!(status.code() == Some(2) && output.contains("a cluster with --secure has"), "{status} {output}");
 }
 
 #[test]
@@ -196,8 +196,8 @@ fn tokens_are_checked_with_the_keys_of_an_identity_provider() {
     let (x, y) = key.public_key().as_ref()[1..].split_at(32);
     let keys = json!({"keys": [{"kty": "EC", "crv": "P-256", "x": encoded(x), "y": encoded(y)}]});
     let provider = tempfile::tempdir().expect("a folder");
-    let place = provider.path().join("jwks.json");
-    std::fs::write(&place, keys.to_string()).expect("written");
+    let jwks_path = provider.path().join("jwks.json");
+    std::fs::write(&jwks_path, keys.to_string()).expect("written");
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
     let claims = json!({"sub": "app", "iat": now_s, "exp": now_s + 600});
     let text = [json!({"alg": "ES256"}), claims].map(|part| encoded(part.to_string().as_bytes())).join(".");
@@ -207,10 +207,10 @@ fn tokens_are_checked_with_the_keys_of_an_identity_provider() {
     let settings = [
         format!("listeners=PLAINTEXT://:{plain},SASL_SSL://:{tls}"),
         "sasl.enabled.mechanisms=OAUTHBEARER".to_owned(),
-        format!("sasl.oauthbearer.jwks.endpoint.url=file:{}", place.display()),
+        format!("sasl.oauthbearer.jwks.endpoint.url=file:{}", jwks_path.display()),
     ];
-    let words: Vec<&str> = settings.iter().flat_map(|setting| ["--set", setting]).collect();
-    let server = Server::start_at(plain, &words);
+    let args: Vec<&str> = settings.iter().flat_map(|setting| ["--set", setting]).collect();
+    let server = ServerProcess::start_at(plain, &args);
     let with = |token: &str| {
         let path = server.folder().join("client.conf");
         let file = server.folder().join("token");
@@ -222,10 +222,10 @@ fn tokens_are_checked_with_the_keys_of_an_identity_provider() {
             ca.display()
         );
         std::fs::write(&path, text).expect("written");
-        told(server.folder(), &path, &["topics", "list"], "")
+        run_with_config(server.folder(), &path, &["topics", "list"], "")
     };
-    let (code, said) = with(&format!("{text}.{}", encoded(signature.as_ref())));
-    assert_eq!(code, Some(0), "{said}");
-    let (code, said) = with(&format!("{text}.{}", encoded(&[0; 64])));
-    assert!(code == Some(1) && said.contains("login refused"), "{code:?} {said}");
+    let (code, output) = with(&format!("{text}.{}", encoded(signature.as_ref())));
+    assert_eq!(code, Some(0), "{output}");
+    let (code, output) = with(&format!("{text}.{}", encoded(&[0; 64])));
+    assert!(code == Some(1) && output.contains("login refused"), "{code:?} {output}");
 }

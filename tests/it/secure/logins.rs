@@ -1,7 +1,7 @@
 //! Logins on the sockets of our brokers: raw SASL frames, limits before a login, unsigned tokens, and rotated keys.
 
 use super::run;
-use crate::support::{PATIENCE, Server, eventually, free_ports};
+use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ring::signature::{Ed25519KeyPair, KeyPair};
@@ -13,17 +13,17 @@ use std::net::TcpStream;
 const METADATA: &[u8] = b"\0\x03\0\x01\0\0\0\x02\xff\xff\0\0\0\0";
 
 /// A cluster, and the first port of its `SASL_PLAINTEXT` listener. An `SSL` listener begins three ports later.
-fn start(settings: &[&str]) -> (Server, u16) {
+fn start(settings: &[&str]) -> (ServerProcess, u16) {
     let (plain, sasl) = (free_ports(3), free_ports(6));
     let listeners = format!("listeners=PLAINTEXT://:{plain},SASL_PLAINTEXT://:{sasl},SSL://:{}", sasl + 3);
     let own = [listeners.as_str(), "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER"];
     let flags: Vec<&str> = own.iter().chain(settings).flat_map(|setting| ["--set", setting]).collect();
-    (Server::start_at(plain, &flags), sasl)
+    (ServerProcess::start_at(plain, &flags), sasl)
 }
 
 fn connect(port: u16) -> TcpStream {
     let stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
     stream
 }
 
@@ -46,7 +46,7 @@ fn log_in(port: u16, mechanism: &str, message: &str) -> Option<TcpStream> {
 }
 
 /// Waits for an event whose field contains a text.
-fn event_with(server: &Server, field: &str, text: &str) -> Value {
+fn event_with(server: &ServerProcess, field: &str, text: &str) -> Value {
     eventually(text, || {
         let events = server.events();
         let mut events = events.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
@@ -64,7 +64,7 @@ fn a_login_with_raw_frames_works_and_a_refusal_is_reported_without_the_password(
     let event = event_with(&server, "reason", "the password is wrong");
     let fields = ["event", "user", "mechanism", "host"].map(|field| event[field].as_str());
     assert_eq!(fields, ["authentication_failed", "ann", "PLAIN", "127.0.0.1"].map(Some));
-    assert!(!server.events().contains("hunter2") && !server.narration().contains("hunter2"));
+    assert!(!server.events().contains("hunter2") && !server.stderr().contains("hunter2"));
 }
 
 #[test]

@@ -13,38 +13,43 @@ const ITERATIONS: u32 = 4_096;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SaslReply {
     /// The exchange continues.
-    GoOn(Bytes),
+    Challenge(Bytes),
     /// The login succeeded, with the last message.
     Accepted(Bytes),
     /// It is not.
-    Refused,
+    Rejected,
 }
 
 /// One exchange.
-pub struct Server {
+pub struct SaslServer {
     mechanism: String,
     user: String,
     secret: String,
     /// What was said so far: the client's first message without its header, and our answer to it.
-    said: Option<(String, String)>,
+    transcript: Option<(String, String)>,
 }
 
-impl Server {
-    pub fn new(mechanism: &str, user: &str, secret: &str) -> Server {
-        Server { mechanism: mechanism.to_owned(), user: user.to_owned(), secret: secret.to_owned(), said: None }
+impl SaslServer {
+    pub fn new(mechanism: &str, user: &str, secret: &str) -> SaslServer {
+        SaslServer {
+            mechanism: mechanism.to_owned(),
+            user: user.to_owned(),
+            secret: secret.to_owned(),
+            transcript: None,
+        }
     }
 
-    pub fn hear(&mut self, said: &[u8]) -> SaslReply {
-        let text = std::str::from_utf8(said).expect("text");
+    pub fn evaluate(&mut self, message: &[u8]) -> SaslReply {
+        let text = std::str::from_utf8(message).expect("text");
         match self.mechanism.as_str() {
             "PLAIN" if text == format!("\0{}\0{}", self.user, self.secret) => SaslReply::Accepted(Bytes::new()),
-            "OAUTHBEARER" if text == "\u{1}" => SaslReply::Refused,
+            "OAUTHBEARER" if text == "\u{1}" => SaslReply::Rejected,
             "OAUTHBEARER" if text.split('\u{1}').any(|part| part == format!("auth=Bearer {}", self.secret)) => {
                 SaslReply::Accepted(Bytes::new())
             }
-            "OAUTHBEARER" => SaslReply::GoOn(Bytes::from_static(br#"{"status":"invalid_token"}"#)),
+            "OAUTHBEARER" => SaslReply::Challenge(Bytes::from_static(br#"{"status":"invalid_token"}"#)),
             "SCRAM-SHA-256" | "SCRAM-SHA-512" => self.scram(text),
-            _ => SaslReply::Refused,
+            _ => SaslReply::Rejected,
         }
     }
 
@@ -52,12 +57,12 @@ impl Server {
         let field = |text: &str, name: &str| {
             text.split(',').find_map(|part| part.strip_prefix(name).map(str::to_owned)).expect("a field")
         };
-        let Some((first, challenge)) = self.said.take() else {
+        let Some((first, challenge)) = self.transcript.take() else {
             let first = text.strip_prefix("n,,").expect("no channel binding").to_owned();
             let nonce = field(&first, "r=");
             let challenge = format!("r={nonce}servers,s={},i={ITERATIONS}", BASE64_STANDARD.encode(SALT));
-            self.said = Some((first, challenge.clone()));
-            return SaslReply::GoOn(challenge.into());
+            self.transcript = Some((first, challenge.clone()));
+            return SaslReply::Challenge(challenge.into());
         };
         let (hash, mac, derive) = match self.mechanism.ends_with("256") {
             true => (&digest::SHA256, hmac::HMAC_SHA256, pbkdf2::PBKDF2_HMAC_SHA256),
@@ -78,7 +83,7 @@ impl Server {
         let server = sign(sign(&salted, b"Server Key").as_ref(), messages.as_bytes());
         match is_known {
             true => SaslReply::Accepted(format!("v={}", BASE64_STANDARD.encode(server)).into()),
-            false => SaslReply::Refused,
+            false => SaslReply::Rejected,
         }
     }
 }

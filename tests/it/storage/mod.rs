@@ -3,9 +3,11 @@
 mod crash_points;
 mod load;
 
-use crate::support::PATIENCE;
+use crate::support::TIMEOUT;
 use bytes::Bytes;
-use kafkarium::cluster::store::{BrokerStore, Crash, Durability, MemoryStore, StoreNote, StoreOptions, corrupt_tail};
+use kafkarium::cluster::store::{
+    BrokerStore, CrashKind, Durability, MemoryStore, StoreEvent, StoreOptions, corrupt_tail,
+};
 use kafkarium::engine::io::{LogInfo, LogRead, LogStore, StorageOp};
 use kafkarium::protocol::batch::{Batch, BatchHeader};
 use kafkarium::protocol::ids::{LogId, PartitionId, TopicId};
@@ -34,17 +36,17 @@ fn batch(base_offset: i64, records: i32, body: usize) -> Batch {
         record_count: records,
     };
     let seed = base_offset as u8;
-    Batch::seal(header, (0..body).map(|i| seed.wrapping_add(i as u8)).collect())
+    Batch::from_parts(header, (0..body).map(|i| seed.wrapping_add(i as u8)).collect())
 }
 
 /// What a store has to hold, as simply as possible.
 #[derive(Debug, Clone, Default, PartialEq)]
-struct Model {
+struct StoreModel {
     logs: LargeMap<LogId, (i64, i64, Vec<Batch>)>,
     meta: LargeMap<String, Bytes>,
 }
 
-impl Model {
+impl StoreModel {
     fn apply(&mut self, op: &StorageOp) {
         match op {
             StorageOp::CreateLog { log, .. } => {
@@ -92,8 +94,8 @@ impl Model {
     }
 
     /// Reads everything a store has into a model.
-    fn of(store: &dyn LogRead) -> Model {
-        let mut model = Model::default();
+    fn read_from(store: &dyn LogRead) -> StoreModel {
+        let mut model = StoreModel::default();
         for LogInfo { log, start_offset, end_offset, .. } in store.logs() {
             let mut batches: Vec<Batch> = Vec::new();
             let mut from = start_offset;
@@ -124,7 +126,7 @@ impl Model {
 
 /// What is done to a store, with numbers that are made to fit when it is done.
 #[derive(Debug, Clone)]
-enum Deed {
+enum StoreAction {
     Create,
     Delete(usize),
     Append { log: usize, gap: i64, records: i32, body: usize },
@@ -132,8 +134,8 @@ enum Deed {
     Trim { log: usize, forward: i64 },
     Reset { log: usize, to: i64 },
     Rewrite { log: usize, first: usize, count: usize, keep: usize, grow: usize },
-    Put { key: usize, value: u8 },
-    PutOfLog { log: usize },
+    PutMeta { key: usize, value: u8 },
+    PutLogMeta { log: usize },
     DeleteMeta { key: usize },
     Persist { sync: bool },
     AwaitFlush,
@@ -142,35 +144,35 @@ enum Deed {
     Close,
 }
 
-fn deed() -> impl Strategy<Value = Deed> {
+fn arb_action() -> impl Strategy<Value = StoreAction> {
     prop_oneof![
-        2 => Just(Deed::Create),
-        1 => (0_usize..4).prop_map(Deed::Delete),
+        2 => Just(StoreAction::Create),
+        1 => (0_usize..4).prop_map(StoreAction::Delete),
         20 => (0_usize..4, 0_i64..3, 1_i32..20, prop_oneof![0_usize..300, 1_000_usize..5_000, 60_000_usize..150_000])
-            .prop_map(|(log, gap, records, body)| Deed::Append { log, gap: (gap - 1).max(0), records, body }),
-        4 => (0_usize..4, 0_i64..60).prop_map(|(log, back)| Deed::Truncate { log, back }),
-        3 => (0_usize..4, 0_i64..60).prop_map(|(log, forward)| Deed::Trim { log, forward }),
-        1 => (0_usize..4, 0_i64..500).prop_map(|(log, to)| Deed::Reset { log, to }),
+            .prop_map(|(log, gap, records, body)| StoreAction::Append { log, gap: (gap - 1).max(0), records, body }),
+        4 => (0_usize..4, 0_i64..60).prop_map(|(log, back)| StoreAction::Truncate { log, back }),
+        3 => (0_usize..4, 0_i64..60).prop_map(|(log, forward)| StoreAction::Trim { log, forward }),
+        1 => (0_usize..4, 0_i64..500).prop_map(|(log, to)| StoreAction::Reset { log, to }),
         8 => (0_usize..4, 0_usize..40, 1_usize..12, 0_usize..256, prop_oneof![Just(0_usize), 1_usize..4_000])
-            .prop_map(|(log, first, count, keep, grow)| Deed::Rewrite { log, first, count, keep, grow }),
-        3 => (0_usize..4, any::<u8>()).prop_map(|(key, value)| Deed::Put { key, value }),
-        1 => (0_usize..4).prop_map(|log| Deed::PutOfLog { log }),
-        1 => (0_usize..4).prop_map(|key| Deed::DeleteMeta { key }),
-        8 => any::<bool>().prop_map(|sync| Deed::Persist { sync }),
-        3 => Just(Deed::AwaitFlush),
-        2 => Just(Deed::Kill),
-        2 => Just(Deed::PowerLoss),
-        2 => Just(Deed::Close),
+            .prop_map(|(log, first, count, keep, grow)| StoreAction::Rewrite { log, first, count, keep, grow }),
+        3 => (0_usize..4, any::<u8>()).prop_map(|(key, value)| StoreAction::PutMeta { key, value }),
+        1 => (0_usize..4).prop_map(|log| StoreAction::PutLogMeta { log }),
+        1 => (0_usize..4).prop_map(|key| StoreAction::DeleteMeta { key }),
+        8 => any::<bool>().prop_map(|sync| StoreAction::Persist { sync }),
+        3 => Just(StoreAction::AwaitFlush),
+        2 => Just(StoreAction::Kill),
+        2 => Just(StoreAction::PowerLoss),
+        2 => Just(StoreAction::Close),
     ]
 }
 
 /// A store, the model beside it, and every state the model has been in.
-struct Rig<'a> {
+struct StoreHarness<'a> {
     directory: Option<&'a Path>,
     options: StoreOptions,
     store: Option<BrokerStore>,
-    notes: Receiver<StoreNote>,
-    history: Vec<Model>,
+    notes: Receiver<StoreEvent>,
+    history: Vec<StoreModel>,
     next_log: u64,
     seq: u64,
     /// How much of the history has to survive the end of the process, and a loss of power.
@@ -178,15 +180,15 @@ struct Rig<'a> {
     synced: usize,
 }
 
-impl<'a> Rig<'a> {
-    fn new(directory: Option<&'a Path>, options: StoreOptions) -> Rig<'a> {
+impl<'a> StoreHarness<'a> {
+    fn new(directory: Option<&'a Path>, options: StoreOptions) -> StoreHarness<'a> {
         let (_, notes) = channel();
-        let mut rig = Rig {
+        let mut rig = StoreHarness {
             directory,
             options,
             store: None,
             notes,
-            history: vec![Model::default()],
+            history: vec![StoreModel::default()],
             next_log: 0,
             seq: 0,
             persisted: 0,
@@ -211,7 +213,7 @@ impl<'a> Rig<'a> {
         self.store.as_mut().expect("open")
     }
 
-    fn model(&self) -> &Model {
+    fn model(&self) -> &StoreModel {
         self.history.last().expect("the beginning")
     }
 
@@ -229,14 +231,14 @@ impl<'a> Rig<'a> {
 
     fn persist(&mut self, sync: bool) {
         // Whoever is refused makes it flush.
-        let _ = self.store().has_room();
+        let _ = self.store().has_capacity();
         self.seq += 1;
         let seq = self.seq;
         if !self.store().persist(seq, sync) {
             loop {
-                match self.notes.recv_timeout(PATIENCE).expect("an answer") {
-                    StoreNote::Persisted { seq: told } if told >= seq => break,
-                    StoreNote::Failed { reason } => panic!("{reason}"),
+                match self.notes.recv_timeout(TIMEOUT).expect("an answer") {
+                    StoreEvent::Persisted { seq: persisted_seq } if persisted_seq >= seq => break,
+                    StoreEvent::Failed { reason } => panic!("{reason}"),
                     _ => {}
                 }
             }
@@ -247,11 +249,11 @@ impl<'a> Rig<'a> {
         }
     }
 
-    fn end(&mut self, how: Crash) {
+    fn crash(&mut self, how: CrashKind) {
         let (infos, memory) = self.store.take().expect("open").crash(how).expect("crashes well");
         self.open(memory);
-        let recovered = Model::of(self.store.as_ref().expect("open"));
-        let least = if how == Crash::Kill { self.persisted } else { self.synced };
+        let recovered = StoreModel::read_from(self.store.as_ref().expect("open"));
+        let least = if how == CrashKind::Kill { self.persisted } else { self.synced };
         let found = (least..self.history.len()).find(|n| self.history[*n] == recovered);
         let found = found.unwrap_or_else(|| panic!("{how:?}: not one of the states that may come back"));
         if infos.len() == recovered.logs.len() && self.history.len() - 1 == found {
@@ -261,7 +263,8 @@ impl<'a> Rig<'a> {
         assert!(!self.store().was_clean());
         self.history.truncate(found + 1);
         self.persisted = found;
-        self.synced = if self.directory.is_some() || how == Crash::PowerLoss { found } else { self.synced.min(found) };
+        self.synced =
+            if self.directory.is_some() || how == CrashKind::PowerLoss { found } else { self.synced.min(found) };
     }
 
     fn close(&mut self) {
@@ -271,19 +274,19 @@ impl<'a> Rig<'a> {
         assert!(self.store().was_clean());
     }
 
-    fn step(&mut self, deed: &Deed) {
-        match deed {
-            Deed::Create => {
+    fn step(&mut self, action: &StoreAction) {
+        match action {
+            StoreAction::Create => {
                 let (log, partition) = (LogId(self.next_log), PartitionId::new(TopicId::METADATA, 7));
                 self.next_log += 1;
                 self.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
             }
-            Deed::Put { key, value } => {
+            StoreAction::PutMeta { key, value } => {
                 self.write(StorageOp::PutMeta { key: format!("k/{key}"), value: Bytes::from(vec![*value; 3]) });
             }
-            Deed::DeleteMeta { key } => self.write(StorageOp::DeleteMeta { key: format!("k/{key}") }),
-            Deed::Persist { sync } => self.persist(*sync),
-            Deed::AwaitFlush => {
+            StoreAction::DeleteMeta { key } => self.write(StorageOp::DeleteMeta { key: format!("k/{key}") }),
+            StoreAction::Persist { sync } => self.persist(*sync),
+            StoreAction::AwaitFlush => {
                 self.persist(false);
                 let control = self.store().control();
                 let before = control.flushes();
@@ -294,42 +297,42 @@ impl<'a> Rig<'a> {
                     std::thread::yield_now();
                 }
             }
-            Deed::Kill => self.end(Crash::Kill),
-            Deed::PowerLoss => self.end(Crash::PowerLoss),
-            Deed::Close => self.close(),
+            StoreAction::Kill => self.crash(CrashKind::Kill),
+            StoreAction::PowerLoss => self.crash(CrashKind::PowerLoss),
+            StoreAction::Close => self.close(),
             of_log => self.step_log(of_log),
         }
     }
 
-    fn step_log(&mut self, deed: &Deed) {
-        let (Deed::Append { log, .. }
-        | Deed::Truncate { log, .. }
-        | Deed::Trim { log, .. }
-        | Deed::Reset { log, .. }
-        | Deed::Rewrite { log, .. }
-        | Deed::PutOfLog { log }
-        | Deed::Delete(log)) = deed
+    fn step_log(&mut self, action: &StoreAction) {
+        let (StoreAction::Append { log, .. }
+        | StoreAction::Truncate { log, .. }
+        | StoreAction::Trim { log, .. }
+        | StoreAction::Reset { log, .. }
+        | StoreAction::Rewrite { log, .. }
+        | StoreAction::PutLogMeta { log }
+        | StoreAction::Delete(log)) = action
         else {
             unreachable!("a deed of a log");
         };
         let Some(log) = self.log(*log) else { return };
         let (start, end, ref held) = self.model().logs[&log];
-        let op = match deed {
-            Deed::Append { gap, records, body, .. } => {
+        let op = match action {
+            StoreAction::Append { gap, records, body, .. } => {
                 StorageOp::Append { log, batch: batch(end + gap, *records, *body) }
             }
-            Deed::Truncate { back, .. } => StorageOp::Truncate { log, end_offset: (end - back).max(0) },
-            Deed::Trim { forward, .. } => StorageOp::Trim { log, start_offset: start + forward },
-            Deed::Rewrite { first, count, keep, grow, .. } => {
+            StoreAction::Truncate { back, .. } => StorageOp::Truncate { log, end_offset: (end - back).max(0) },
+            StoreAction::Trim { forward, .. } => StorageOp::Trim { log, start_offset: start + forward },
+            StoreAction::Rewrite { first, count, keep, grow, .. } => {
                 let Some(others) = held.len().checked_sub(1).filter(|others| *others > 0) else { return };
                 let first = *first % others;
-                let stretch = &held[first..(first + count).min(others)];
-                let kept = stretch.iter().enumerate().filter(|(at, _)| keep >> (at % 8) & 1 == 1);
+                let range = &held[first..(first + count).min(others)];
+                let kept = range.iter().enumerate().filter(|(at, _)| keep >> (at % 8) & 1 == 1);
                 let changed = kept.map(|(_, batch)| {
                     let body = batch.body().iter().copied().chain(std::iter::repeat_n(7, *grow)).collect();
-                    Batch::seal(batch.header, body)
+                    Batch::from_parts(batch.header, body)
                 });
-                let (from, to) = (&stretch[0].header, &stretch[stretch.len() - 1].header);
+                let (from, to) = (&range[0].header, &range[range.len() - 1].header);
                 StorageOp::Rewrite {
                     log,
                     first_offset: from.base_offset,
@@ -337,8 +340,8 @@ impl<'a> Rig<'a> {
                     batches: changed.collect(),
                 }
             }
-            Deed::Reset { to, .. } => StorageOp::Reset { log, offset: *to },
-            Deed::PutOfLog { .. } => {
+            StoreAction::Reset { to, .. } => StorageOp::Reset { log, offset: *to },
+            StoreAction::PutLogMeta { .. } => {
                 StorageOp::PutMeta { key: format!("log/{}/epochs", log.0), value: Bytes::from_static(b"e") }
             }
             _ => StorageOp::DeleteLog { log },
@@ -347,22 +350,26 @@ impl<'a> Rig<'a> {
     }
 }
 
-fn run(directory: Option<&Path>, options: &StoreOptions, deeds: &[Deed]) {
-    let mut rig = Rig::new(directory, options.clone());
-    rig.step(&Deed::Create);
-    for deed in deeds {
-        rig.step(deed);
+fn check_against_model(directory: Option<&Path>, options: &StoreOptions, actions: &[StoreAction]) {
+    let mut rig = StoreHarness::new(directory, options.clone());
+    rig.step(&StoreAction::Create);
+    for action in actions {
+        rig.step(action);
         // Reading everything after every step would be all that this test does.
         if matches!(
-            deed,
-            Deed::Rewrite { .. } | Deed::AwaitFlush | Deed::Truncate { .. } | Deed::Trim { .. } | Deed::Close
+            action,
+            StoreAction::Rewrite { .. }
+                | StoreAction::AwaitFlush
+                | StoreAction::Truncate { .. }
+                | StoreAction::Trim { .. }
+                | StoreAction::Close
         ) {
             let model = rig.model().clone();
-            assert!(Model::of(rig.store.as_ref().expect("open")) == model, "after {deed:?}");
+            assert!(StoreModel::read_from(rig.store.as_ref().expect("open")) == model, "after {action:?}");
         }
     }
     let model = rig.model().clone();
-    assert!(Model::of(rig.store.as_ref().expect("open")) == model);
+    assert!(StoreModel::read_from(rig.store.as_ref().expect("open")) == model);
     for (log, (_, end, batches)) in &model.logs {
         for from in [0, end / 2, *end - 1, *end] {
             let expected = batches.iter().find(|batch| batch.header.last_offset() >= from).cloned();
@@ -373,7 +380,7 @@ fn run(directory: Option<&Path>, options: &StoreOptions, deeds: &[Deed]) {
 }
 
 /// Little in memory, flushes all the time.
-fn eager() -> StoreOptions {
+fn eager_options() -> StoreOptions {
     StoreOptions {
         hot_bytes: 10_000,
         flush_bytes: 20_000,
@@ -384,64 +391,64 @@ fn eager() -> StoreOptions {
 }
 
 /// Little in memory, and all the rest in the journal, as while a broker is busy.
-fn busy() -> StoreOptions {
-    StoreOptions { backlog_bytes: u64::MAX, flush_interval: Duration::from_secs(3_600), ..eager() }
+fn busy_options() -> StoreOptions {
+    StoreOptions { backlog_bytes: u64::MAX, flush_interval: Duration::from_secs(3_600), ..eager_options() }
 }
 
 /// The same while nothing is flushed because too much comes: it is synced instead.
-fn flooded() -> StoreOptions {
+fn flooded_options() -> StoreOptions {
     let busy_interval = Duration::from_millis(2);
-    StoreOptions { backlog_bytes: 20_000, flood_bytes: 0, cached_bytes: 50_000, busy_interval, ..busy() }
+    StoreOptions { backlog_bytes: 20_000, flood_bytes: 0, cached_bytes: 50_000, busy_interval, ..busy_options() }
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 40, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_store_with_files_is_the_model(deeds in prop::collection::vec(deed(), 1..60), sync in any::<bool>()) {
+    fn a_store_with_files_is_the_model(actions in prop::collection::vec(arb_action(), 1..60), sync in any::<bool>()) {
         let directory = tempfile::tempdir().expect("a directory");
         let durability = if sync { Durability::Sync } else { Durability::Process };
-        run(Some(directory.path()), &StoreOptions { durability, ..eager() }, &deeds);
+        check_against_model(Some(directory.path()), &StoreOptions { durability, ..eager_options() }, &actions);
     }
 
     #[test]
-    fn a_store_with_files_that_seldom_flushes_is_the_model(deeds in prop::collection::vec(deed(), 1..60)) {
+    fn a_store_with_files_that_seldom_flushes_is_the_model(actions in prop::collection::vec(arb_action(), 1..60)) {
         let directory = tempfile::tempdir().expect("a directory");
-        let deeds: Vec<Deed> = deeds.into_iter().filter(|deed| !matches!(deed, Deed::AwaitFlush)).collect();
-        run(Some(directory.path()), &StoreOptions::default(), &deeds);
+        let actions: Vec<StoreAction> = actions.into_iter().filter(|arb_action| !matches!(arb_action, StoreAction::AwaitFlush)).collect();
+        check_against_model(Some(directory.path()), &StoreOptions::default(), &actions);
     }
 
     #[test]
-    fn a_store_whose_journal_holds_what_has_no_room_in_memory_is_the_model(
-        deeds in prop::collection::vec(deed(), 1..80),
+    fn a_store_whose_journal_exceeds_its_memory_matches_the_model(
+        actions in prop::collection::vec(arb_action(), 1..80),
         is_flushed_at_times in any::<bool>(),
     ) {
         let directory = tempfile::tempdir().expect("a directory");
         let options = match is_flushed_at_times {
             // Refused room is what makes it flush.
-            true => StoreOptions { tail_bytes: 300_000, ..busy() },
-            false => busy(),
+            true => StoreOptions { tail_bytes: 300_000, ..busy_options() },
+            false => busy_options(),
         };
-        let deeds: Vec<Deed> = deeds.into_iter().filter(|deed| !matches!(deed, Deed::AwaitFlush)).collect();
-        run(Some(directory.path()), &options, &deeds);
+        let actions: Vec<StoreAction> = actions.into_iter().filter(|arb_action| !matches!(arb_action, StoreAction::AwaitFlush)).collect();
+        check_against_model(Some(directory.path()), &options, &actions);
     }
 
     #[test]
-    fn a_store_in_a_flood_is_the_model(deeds in prop::collection::vec(deed(), 1..80), is_narrow in any::<bool>()) {
+    fn a_store_in_a_flood_is_the_model(actions in prop::collection::vec(arb_action(), 1..80), is_narrow in any::<bool>()) {
         let directory = tempfile::tempdir().expect("a directory");
         let tail_bytes = if is_narrow { 300_000 } else { u64::MAX };
-        let deeds: Vec<Deed> = deeds.into_iter().filter(|deed| !matches!(deed, Deed::AwaitFlush)).collect();
-        run(Some(directory.path()), &StoreOptions { tail_bytes, ..flooded() }, &deeds);
+        let actions: Vec<StoreAction> = actions.into_iter().filter(|arb_action| !matches!(arb_action, StoreAction::AwaitFlush)).collect();
+        check_against_model(Some(directory.path()), &StoreOptions { tail_bytes, ..flooded_options() }, &actions);
     }
 
     #[test]
-    fn a_store_in_memory_is_the_model(deeds in prop::collection::vec(deed(), 1..120)) {
-        run(None, &StoreOptions { durability: Durability::Memory, ..StoreOptions::default() }, &deeds);
+    fn a_store_in_memory_is_the_model(actions in prop::collection::vec(arb_action(), 1..120)) {
+        check_against_model(None, &StoreOptions { durability: Durability::Memory, ..StoreOptions::default() }, &actions);
     }
 }
 
-fn one_log(rig: &mut Rig, batches: i64) {
-    rig.step(&Deed::Create);
+fn create_filled_log(rig: &mut StoreHarness, batches: i64) {
+    rig.step(&StoreAction::Create);
     for n in 0..batches {
         rig.write(StorageOp::Append { log: LogId(0), batch: batch(n * 10, 10, 1_000) });
     }
@@ -450,8 +457,8 @@ fn one_log(rig: &mut Rig, batches: i64) {
 #[test]
 fn a_flipped_byte_costs_the_damaged_record_and_nothing_before_it() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut rig = Rig::new(Some(directory.path()), StoreOptions::default());
-    one_log(&mut rig, 5);
+    let mut rig = StoreHarness::new(Some(directory.path()), StoreOptions::default());
+    create_filled_log(&mut rig, 5);
     rig.persist(true);
     drop(rig.store.take());
     assert!(corrupt_tail(directory.path()).expect("readable"));
@@ -467,8 +474,8 @@ fn a_flipped_byte_costs_the_damaged_record_and_nothing_before_it() {
 #[test]
 fn a_damaged_batch_is_refused_by_its_crc_and_the_others_are_read() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut rig = Rig::new(Some(directory.path()), StoreOptions::default());
-    one_log(&mut rig, 5);
+    let mut rig = StoreHarness::new(Some(directory.path()), StoreOptions::default());
+    create_filled_log(&mut rig, 5);
     rig.persist(true);
     // Closing flushes everything.
     rig.store.take().expect("open").close().expect("closed");
@@ -486,8 +493,8 @@ fn a_damaged_batch_is_refused_by_its_crc_and_the_others_are_read() {
 #[test]
 fn a_batch_that_only_the_journal_holds_is_read_there_and_checked() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut rig = Rig::new(Some(directory.path()), busy());
-    one_log(&mut rig, 40);
+    let mut rig = StoreHarness::new(Some(directory.path()), busy_options());
+    create_filled_log(&mut rig, 40);
     rig.persist(false);
     // What was journaled before leaves the memory with the next write.
     rig.persist(false);
@@ -507,8 +514,8 @@ fn a_stop_with_much_to_flush_leaves_it_in_the_journal_and_counts_as_clean() {
     let directory = tempfile::tempdir().expect("a directory");
     let options =
         StoreOptions { flush_bytes: 64 * 1024, flush_interval: Duration::from_secs(3_600), ..StoreOptions::default() };
-    let mut rig = Rig::new(Some(directory.path()), options);
-    one_log(&mut rig, 40);
+    let mut rig = StoreHarness::new(Some(directory.path()), options);
+    create_filled_log(&mut rig, 40);
     rig.persist(false);
     assert!(rig.store().control().bytes() > 40_000, "what only the journal has counts");
     let memory = rig.store.take().expect("open").close().expect("closes");
@@ -520,22 +527,22 @@ fn a_stop_with_much_to_flush_leaves_it_in_the_journal_and_counts_as_clean() {
     assert!(journaled > 40_000, "the writes are in the journal");
     rig.open(memory);
     assert!(rig.store().was_clean());
-    assert_eq!(Model::of(rig.store.as_ref().expect("open")), *rig.model());
+    assert_eq!(StoreModel::read_from(rig.store.as_ref().expect("open")), *rig.model());
     assert_eq!(rig.store().synced_up_to(LogId(0)), Some(400), "and safe from a loss of power");
 }
 
 #[test]
 fn a_log_that_is_made_in_the_place_of_a_deleted_one_keeps_its_records() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut rig = Rig::new(Some(directory.path()), StoreOptions::default());
-    one_log(&mut rig, 3);
+    let mut rig = StoreHarness::new(Some(directory.path()), StoreOptions::default());
+    create_filled_log(&mut rig, 3);
     rig.close();
     rig.write(StorageOp::DeleteLog { log: LogId(0) });
     rig.next_log = 0;
-    one_log(&mut rig, 2);
+    create_filled_log(&mut rig, 2);
     // One flush has all of it.
     rig.close();
-    assert_eq!(Model::of(rig.store.as_ref().expect("open")), *rig.model());
+    assert_eq!(StoreModel::read_from(rig.store.as_ref().expect("open")), *rig.model());
     assert_eq!(rig.store().logs()[0].end_offset, 20);
 }
 
@@ -544,8 +551,8 @@ fn a_log_that_is_made_in_the_place_of_a_deleted_one_keeps_its_records() {
 fn a_write_after_synced_ones_is_flushed_soon() {
     let directory = tempfile::tempdir().expect("a directory");
     let options = StoreOptions { flush_interval: Duration::from_secs(2), ..StoreOptions::default() };
-    let mut rig = Rig::new(Some(directory.path()), options);
-    one_log(&mut rig, 1);
+    let mut rig = StoreHarness::new(Some(directory.path()), options);
+    create_filled_log(&mut rig, 1);
     rig.persist(true);
     // The journal's thread has to be at rest: else the write goes through it, and it looks at the time anyway.
     let seq = rig.seq + 1;
@@ -554,7 +561,7 @@ fn a_write_after_synced_ones_is_flushed_soon() {
     }
     rig.write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 100) });
     assert!(rig.store().persist(seq, false), "on this thread");
-    let (control, until) = (rig.store().control(), Instant::now() + PATIENCE);
+    let (control, until) = (rig.store().control(), Instant::now() + TIMEOUT);
     while control.flushes() == 0 {
         assert!(Instant::now() < until, "it waits as long as a synced one");
         std::thread::park_timeout(Duration::from_millis(20));
@@ -564,15 +571,15 @@ fn a_write_after_synced_ones_is_flushed_soon() {
 #[test]
 fn a_full_disk_fails_the_store_until_it_is_opened_again() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut rig = Rig::new(Some(directory.path()), StoreOptions::default());
-    one_log(&mut rig, 1);
+    let mut rig = StoreHarness::new(Some(directory.path()), StoreOptions::default());
+    create_filled_log(&mut rig, 1);
     rig.persist(false);
     let control = rig.store().control();
     control.set_disk_full(true);
     rig.store().write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 1_000) });
     assert!(!rig.store().persist(2, true));
-    let note = rig.notes.recv_timeout(PATIENCE).expect("a note");
-    assert!(matches!(note, StoreNote::Failed { .. }), "{note:?}");
+    let note = rig.notes.recv_timeout(TIMEOUT).expect("a note");
+    assert!(matches!(note, StoreEvent::Failed { .. }), "{note:?}");
     assert!(control.failure().is_some());
     control.set_disk_full(false);
     assert!(rig.store.take().expect("open").close().is_err(), "a failed store is not cleanly closed");
@@ -582,44 +589,44 @@ fn a_full_disk_fails_the_store_until_it_is_opened_again() {
 }
 
 #[test]
-fn a_full_tail_says_so_and_tells_when_there_is_room() {
+fn a_full_tail_applies_backpressure_and_notifies_of_free_capacity() {
     let directory = tempfile::tempdir().expect("a directory");
     let options =
         StoreOptions { tail_bytes: 3_000, flush_interval: Duration::from_secs(60), ..StoreOptions::default() };
-    let mut rig = Rig::new(Some(directory.path()), options);
-    one_log(&mut rig, 1);
+    let mut rig = StoreHarness::new(Some(directory.path()), options);
+    create_filled_log(&mut rig, 1);
     rig.persist(false);
-    assert!(rig.store().has_room_for_clients());
+    assert!(rig.store().has_client_capacity());
     rig.write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 1_000) });
     rig.persist(false);
-    assert!(rig.store().has_room() && !rig.store().has_room_for_clients(), "clients wait before replicas do");
+    assert!(rig.store().has_capacity() && !rig.store().has_client_capacity(), "clients wait before replicas do");
     rig.options.flush_bytes = 4_000;
     drop(rig.store.take());
     rig.open(None);
     rig.write(StorageOp::Append { log: LogId(0), batch: batch(20, 10, 2_500) });
-    assert!(!rig.store().has_room());
+    assert!(!rig.store().has_capacity());
     rig.persist(false);
     loop {
         // Other notes may come before.
-        if rig.notes.recv_timeout(PATIENCE).expect("a note") == StoreNote::HasRoom {
+        if rig.notes.recv_timeout(TIMEOUT).expect("a note") == StoreEvent::HasCapacity {
             break;
         }
     }
-    assert!(rig.store().has_room());
+    assert!(rig.store().has_capacity());
 }
 
 #[test]
-fn a_store_in_memory_says_what_is_beyond_its_limit() {
+fn a_memory_store_reports_bytes_beyond_its_limit() {
     let options = StoreOptions { durability: Durability::Memory, ..StoreOptions::default() };
-    let mut rig = Rig::new(None, options);
+    let mut rig = StoreHarness::new(None, options);
     rig.open(Some(MemoryStore::new(Some(4_000))));
-    rig.history = vec![Model::default()];
-    one_log(&mut rig, 6);
+    rig.history = vec![StoreModel::default()];
+    create_filled_log(&mut rig, 6);
     let excess = 6 * (1_000 + 61) - 4_000;
     assert_eq!(rig.store().excess_bytes(), excess);
-    assert!(!rig.store().has_room());
+    assert!(!rig.store().has_capacity());
     rig.write(StorageOp::Trim { log: LogId(0), start_offset: 30 });
     rig.persist(false);
-    assert_eq!(rig.notes.try_recv(), Ok(StoreNote::HasRoom));
-    assert!(rig.store().has_room() && rig.store().excess_bytes() == 0);
+    assert_eq!(rig.notes.try_recv(), Ok(StoreEvent::HasCapacity));
+    assert!(rig.store().has_capacity() && rig.store().excess_bytes() == 0);
 }

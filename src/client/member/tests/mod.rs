@@ -36,79 +36,79 @@ fn parts(numbers: &[i32]) -> SortedSet<TopicPartition> {
     numbers.iter().map(|number| part(*number)).collect()
 }
 
-fn at(offset: i64) -> Position {
-    Position { offset, leader_epoch: -1 }
+fn at(offset: i64) -> OffsetAndEpoch {
+    OffsetAndEpoch { offset, leader_epoch: -1 }
 }
 
 /// A member, its clock, and its requests in flight.
-struct Script {
-    member: Member,
+struct ScriptedMember {
+    member: GroupMember,
     now_ms: u64,
-    calls: Vec<Call>,
+    calls: Vec<OutgoingRequest>,
 }
 
-impl Script {
-    fn new(change: impl Fn(&mut MemberOptions)) -> Script {
+impl ScriptedMember {
+    fn new(change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
         let mut options = MemberOptions::new(GROUP, &["orders".to_owned()]);
         change(&mut options);
-        Script { member: Member::new(options), now_ms: 0, calls: Vec::new() }
+        ScriptedMember { member: GroupMember::new(options), now_ms: 0, calls: Vec::new() }
     }
 
     /// Lets it continue and collects its requests.
-    fn turn(&mut self) {
-        let turn = self.member.turn(self.now_ms);
-        self.calls.extend(turn.calls);
+    fn poll(&mut self) {
+        let output = self.member.poll(self.now_ms);
+        self.calls.extend(output.requests);
     }
 
     fn wait(&mut self, pause_ms: u64) {
         self.now_ms += pause_ms;
-        self.turn();
+        self.poll();
     }
 
     /// Takes the only request of a type that it has to have sent by now.
-    fn asked(&mut self, what: &str, is_it: impl Fn(&Request) -> bool) -> Call {
-        self.turn();
-        let place = self.calls.iter().position(|call| is_it(&call.request));
-        let place = place.unwrap_or_else(|| panic!("{what} was not asked but {:?}", self.calls));
-        self.calls.remove(place)
+    fn take_request(&mut self, what: &str, is_it: impl Fn(&Request) -> bool) -> OutgoingRequest {
+        self.poll();
+        let index = self.calls.iter().position(|call| is_it(&call.request));
+        let index = index.unwrap_or_else(|| panic!("{what} was not asked but {:?}", self.calls));
+        self.calls.remove(index)
     }
 
-    fn answer(&mut self, call: &Call, response: Response) {
-        self.member.answer(self.now_ms, call.id, Answer::Response(Box::new(response)));
-        self.turn();
+    fn respond(&mut self, call: &OutgoingRequest, response: Response) {
+        self.member.on_result(self.now_ms, call.id, RequestResult::Response(Box::new(response)));
+        self.poll();
     }
 
-    fn fail(&mut self, call: &Call) {
-        self.member.answer(self.now_ms, call.id, Answer::Failed("reset".to_owned()));
-        self.turn();
+    fn fail(&mut self, call: &OutgoingRequest) {
+        self.member.on_result(self.now_ms, call.id, RequestResult::Failed("reset".to_owned()));
+        self.poll();
     }
 
-    fn asks(&mut self, is_it: impl Fn(&Request) -> bool) -> bool {
-        self.turn();
+    fn has_request(&mut self, is_it: impl Fn(&Request) -> bool) -> bool {
+        self.poll();
         self.calls.iter().any(|call| is_it(&call.request))
     }
 
-    fn find(&mut self, broker: i32) {
-        let call = self.asked("the coordinator", |request| matches!(request, Request::FindCoordinator(_)));
+    fn respond_find_coordinator(&mut self, broker: i32) {
+        let call = self.take_request("the coordinator", |request| matches!(request, Request::FindCoordinator(_)));
         let found = Coordinator::default()
             .with_key(text(GROUP))
             .with_node_id(m::BrokerId(broker))
             .with_host(text("localhost"))
             .with_port(9092);
-        self.answer(
+        self.respond(
             &call,
             Response::FindCoordinator(m::FindCoordinatorResponse::default().with_coordinators(vec![found])),
         );
     }
 
-    fn join_call(&mut self) -> (Call, m::JoinGroupRequest) {
-        let call = self.asked("to join", |request| matches!(request, Request::JoinGroup(_)));
+    fn join_call(&mut self) -> (OutgoingRequest, m::JoinGroupRequest) {
+        let call = self.take_request("to join", |request| matches!(request, Request::JoinGroup(_)));
         let Request::JoinGroup(join) = call.request.clone() else { unreachable!() };
         (call, join)
     }
 
     /// Joins a generation, as a follower, or as the leader of others.
-    fn joins(
+    fn respond_join(
         &mut self,
         generation: i32,
         protocol: &str,
@@ -133,51 +133,51 @@ impl Script {
             .with_leader(text(if leads { ID } else { "another" }))
             .with_member_id(text(ID))
             .with_members(members);
-        self.answer(&call, Response::JoinGroup(response));
+        self.respond(&call, Response::JoinGroup(response));
         join
     }
 
     fn join_error(&mut self, error: ErrorCode, member_id: &str) -> m::JoinGroupRequest {
         let (call, join) = self.join_call();
         let response = m::JoinGroupResponse::default().with_error_code(error.code()).with_member_id(text(member_id));
-        self.answer(&call, Response::JoinGroup(response));
+        self.respond(&call, Response::JoinGroup(response));
         join
     }
 
-    fn syncs(&mut self, given: &[i32]) -> m::SyncGroupRequest {
-        let call = self.asked("to sync", |request| matches!(request, Request::SyncGroup(_)));
+    fn respond_sync(&mut self, given: &[i32]) -> m::SyncGroupRequest {
+        let call = self.take_request("to sync", |request| matches!(request, Request::SyncGroup(_)));
         let given = given.iter().map(|number| ("orders".to_owned(), *number)).collect();
         let response = m::SyncGroupResponse::default().with_assignment(encode_assignment(&given));
-        self.answer(&call, Response::SyncGroup(response));
+        self.respond(&call, Response::SyncGroup(response));
         let Request::SyncGroup(sync) = call.request else { unreachable!() };
         sync
     }
 
     /// Responds with the same committed offset for all requested partitions; −1 means none.
-    fn places(&mut self, offset: i64) {
-        let call = self.asked("offsets", |request| matches!(request, Request::OffsetFetch(_)));
+    fn respond_offsets(&mut self, offset: i64) {
+        let call = self.take_request("offsets", |request| matches!(request, Request::OffsetFetch(_)));
         let Request::OffsetFetch(fetch) = &call.request else { unreachable!() };
-        let asked = fetch.groups[0].topics.as_ref().expect("topics").iter();
-        let topics = asked.map(|topic| {
+        let requested = fetch.groups[0].topics.as_ref().expect("topics").iter();
+        let topics = requested.map(|topic| {
             let parts = topic.partition_indexes.iter().map(|number| {
                 OffsetFetchResponsePartitions::default().with_partition_index(*number).with_committed_offset(offset)
             });
             OffsetFetchResponseTopics::default().with_name(topic.name.clone()).with_partitions(parts.collect())
         });
         let group = OffsetFetchResponseGroup::default().with_topics(topics.collect());
-        self.answer(&call, Response::OffsetFetch(m::OffsetFetchResponse::default().with_groups(vec![group])));
+        self.respond(&call, Response::OffsetFetch(m::OffsetFetchResponse::default().with_groups(vec![group])));
     }
 
-    fn beats(&mut self, error: ErrorCode) {
+    fn respond_heartbeat(&mut self, error: ErrorCode) {
         let interval_ms = u64::from(self.member.options.heartbeat_interval_ms);
         self.wait(interval_ms);
-        let call = self.asked("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
-        self.answer(&call, Response::Heartbeat(m::HeartbeatResponse::default().with_error_code(error.code())));
+        let call = self.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
+        self.respond(&call, Response::Heartbeat(m::HeartbeatResponse::default().with_error_code(error.code())));
     }
 
     /// The offsets in its commit, and the generation.
-    fn commits(&mut self, error: ErrorCode) -> (SortedMap<i32, i64>, i32) {
-        let call = self.asked("a commit", |request| matches!(request, Request::OffsetCommit(_)));
+    fn respond_commit(&mut self, error: ErrorCode) -> (SortedMap<i32, i64>, i32) {
+        let call = self.take_request("a commit", |request| matches!(request, Request::OffsetCommit(_)));
         let Request::OffsetCommit(commit) = &call.request else { unreachable!() };
         let committed: SortedMap<i32, i64> =
             commit.topics[0].partitions.iter().map(|part| (part.partition_index, part.committed_offset)).collect();
@@ -185,47 +185,51 @@ impl Script {
         let parts = committed.keys().map(|number| {
             OffsetCommitResponsePartition::default().with_partition_index(*number).with_error_code(error.code())
         });
-        let answered = OffsetCommitResponseTopic::default().with_name(topic("orders")).with_partitions(parts.collect());
-        self.answer(&call, Response::OffsetCommit(m::OffsetCommitResponse::default().with_topics(vec![answered])));
+        let committed_topic =
+            OffsetCommitResponseTopic::default().with_name(topic("orders")).with_partitions(parts.collect());
+        self.respond(
+            &call,
+            Response::OffsetCommit(m::OffsetCommitResponse::default().with_topics(vec![committed_topic])),
+        );
         (committed, generation)
     }
 
-    fn tells_topics(&mut self, partitions: i32) {
-        let call = self.asked("metadata", |request| matches!(request, Request::Metadata(_)));
+    fn respond_metadata(&mut self, partitions: i32) {
+        let call = self.take_request("metadata", |request| matches!(request, Request::Metadata(_)));
         let parts = (0..partitions).map(|number| MetadataResponsePartition::default().with_partition_index(number));
-        let mut told =
+        let mut topic_metadata =
             MetadataResponseTopic::default().with_name(Some(topic("orders"))).with_partitions(parts.collect());
         if partitions == 0 {
-            told = told.with_error_code(ErrorCode::UnknownTopicOrPartition.code());
+            topic_metadata = topic_metadata.with_error_code(ErrorCode::UnknownTopicOrPartition.code());
         }
-        self.answer(&call, Response::Metadata(m::MetadataResponse::default().with_topics(vec![told])));
+        self.respond(&call, Response::Metadata(m::MetadataResponse::default().with_topics(vec![topic_metadata])));
     }
 
     /// Answers what each member of the group has.
-    fn describes(&mut self, state: &str, given: &[&[i32]]) {
-        let call = self.asked("the group", |request| matches!(request, Request::DescribeGroups(_)));
+    fn respond_describe(&mut self, state: &str, given: &[&[i32]]) {
+        let call = self.take_request("the group", |request| matches!(request, Request::DescribeGroups(_)));
         let member = |numbers: &&[i32]| {
             let given = numbers.iter().map(|number| ("orders".to_owned(), *number)).collect();
             DescribedGroupMember::default().with_member_assignment(encode_assignment(&given))
         };
         let group =
             DescribedGroup::default().with_group_state(text(state)).with_members(given.iter().map(member).collect());
-        self.answer(&call, Response::DescribeGroups(m::DescribeGroupsResponse::default().with_groups(vec![group])));
+        self.respond(&call, Response::DescribeGroups(m::DescribeGroupsResponse::default().with_groups(vec![group])));
     }
 
-    fn events(&mut self) -> Vec<Event> {
+    fn events(&mut self) -> Vec<MemberEvent> {
         self.member.take_events()
     }
 }
 
 /// A member of generation 1 that follows and owns these partitions, each committed at 10.
-fn follower(given: &[i32], change: impl Fn(&mut MemberOptions)) -> Script {
-    let mut script = Script::new(change);
-    script.find(2);
+fn follower(given: &[i32], change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
+    let mut script = ScriptedMember::new(change);
+    script.respond_find_coordinator(2);
     let protocol = script.member.options.assignors[0].name();
-    script.joins(1, protocol, &[], false);
-    script.syncs(given);
-    script.places(10);
+    script.respond_join(1, protocol, &[], false);
+    script.respond_sync(given);
+    script.respond_offsets(10);
     script.events();
     script
 }
@@ -235,39 +239,39 @@ fn cooperative(options: &mut MemberOptions) {
 }
 
 #[test]
-fn a_member_asks_for_an_id_joins_syncs_and_learns_where_to_go_on() {
-    let mut script = Script::new(|_| {});
-    script.find(2);
+fn a_member_gets_an_id_joins_syncs_and_fetches_its_offsets() {
+    let mut script = ScriptedMember::new(|_| {});
+    script.respond_find_coordinator(2);
     let first = script.join_error(ErrorCode::MemberIdRequired, ID);
     assert_eq!((first.member_id.as_str(), first.protocol_type.as_str()), ("", "consumer"));
     let names: Vec<&str> = first.protocols.iter().map(|protocol| protocol.name.as_str()).collect();
     assert_eq!(names, ["range", "roundrobin", "cooperative-sticky"]);
-    let again = script.joins(1, "range", &[], false);
+    let again = script.respond_join(1, "range", &[], false);
     assert_eq!(again.member_id.as_str(), ID);
-    let sync = script.syncs(&[0, 1]);
+    let sync = script.respond_sync(&[0, 1]);
     assert_eq!((sync.generation_id, sync.assignments.len()), (1, 0));
-    script.places(7);
+    script.respond_offsets(7);
     let placed = [0, 1].map(|number| (part(number), Some(at(7)))).into_iter().collect();
-    assert_eq!(script.events(), [Event::Joined { generation: 1, partitions: 2 }, Event::Assigned(placed)]);
+    assert_eq!(script.events(), [MemberEvent::Joined { generation: 1, partitions: 2 }, MemberEvent::Assigned(placed)]);
     assert_eq!(script.member.owned(), &parts(&[0, 1]));
 }
 
 #[test]
 fn requests_to_the_coordinator_go_to_it_on_a_connection_of_their_own() {
-    let mut script = Script::new(|_| {});
-    script.find(3);
+    let mut script = ScriptedMember::new(|_| {});
+    script.respond_find_coordinator(3);
     let (call, _) = script.join_call();
-    assert_eq!(call.to, Target::Coordinator(BrokerId(3)));
+    assert_eq!(call.to, RequestTarget::Coordinator(BrokerId(3)));
     assert!(call.timeout_ms > u64::from(script.member.options.rebalance_timeout_ms));
 }
 
 #[test]
 fn the_leader_shares_the_partitions_that_there_are() {
-    let mut script = Script::new(|_| {});
-    script.find(2);
-    script.joins(1, "range", &[("m-2", &[])], true);
-    script.tells_topics(5);
-    let sync = script.syncs(&[0, 1, 2]);
+    let mut script = ScriptedMember::new(|_| {});
+    script.respond_find_coordinator(2);
+    script.respond_join(1, "range", &[("m-2", &[])], true);
+    script.respond_metadata(5);
+    let sync = script.respond_sync(&[0, 1, 2]);
     let given: SortedMap<&str, Vec<i32>> = sync
         .assignments
         .iter()
@@ -282,34 +286,34 @@ fn the_leader_shares_the_partitions_that_there_are() {
 
 #[test]
 fn the_leader_joins_again_when_a_topic_grows_or_appears() {
-    let mut script = Script::new(|_| {});
-    script.find(2);
-    script.joins(1, "range", &[], true);
-    script.tells_topics(2);
-    script.syncs(&[0, 1]);
-    script.places(-1);
+    let mut script = ScriptedMember::new(|_| {});
+    script.respond_find_coordinator(2);
+    script.respond_join(1, "range", &[], true);
+    script.respond_metadata(2);
+    script.respond_sync(&[0, 1]);
+    script.respond_offsets(-1);
     script.wait(script.member.options.metadata_max_age_ms);
-    script.tells_topics(2);
-    assert!(!script.asks(|request| matches!(request, Request::JoinGroup(_))), "nothing has changed");
+    script.respond_metadata(2);
+    assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "nothing has changed");
     script.wait(script.member.options.metadata_max_age_ms);
-    script.tells_topics(3);
-    let join = script.joins(2, "range", &[], true);
+    script.respond_metadata(3);
+    let join = script.respond_join(2, "range", &[], true);
     assert_eq!(join.reason.as_deref(), Some("topics have other partitions than before"));
 }
 
 #[test]
-fn a_group_whose_topic_is_not_there_yet_shares_it_when_it_comes() {
-    let mut script = Script::new(|_| {});
-    script.find(2);
-    script.joins(1, "range", &[], true);
-    script.tells_topics(0);
-    script.syncs(&[]);
+fn a_missing_topic_is_assigned_once_it_is_created() {
+    let mut script = ScriptedMember::new(|_| {});
+    script.respond_find_coordinator(2);
+    script.respond_join(1, "range", &[], true);
+    script.respond_metadata(0);
+    script.respond_sync(&[]);
     script.wait(super::classic::MISSING_TOPIC_MS);
-    script.tells_topics(0);
-    assert!(!script.asks(|request| matches!(request, Request::JoinGroup(_))), "it is not there yet");
+    script.respond_metadata(0);
+    assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "it is not there yet");
     script.wait(super::classic::MISSING_TOPIC_MS);
-    script.tells_topics(2);
-    let join = script.joins(2, "range", &[], true);
+    script.respond_metadata(2);
+    let join = script.respond_join(2, "range", &[], true);
     assert_eq!(join.reason.as_deref(), Some("topics have other partitions than before"));
 }
 
@@ -317,110 +321,110 @@ fn a_group_whose_topic_is_not_there_yet_shares_it_when_it_comes() {
 fn in_an_eager_rebalance_everything_is_committed_and_given_up_before_joining_again() {
     let mut script = follower(&[0, 1], |_| {});
     script.member.processed(&part(0), at(25));
-    script.beats(ErrorCode::RebalanceInProgress);
-    assert_eq!(script.events(), [Event::Revoked(parts(&[0, 1]))]);
-    assert!(!script.asks(|request| matches!(request, Request::JoinGroup(_))), "the commit comes first");
-    assert_eq!(script.commits(ErrorCode::None), (SortedMap::from([(0, 25)]), 1));
-    script.joins(2, "range", &[], false);
-    script.syncs(&[1]);
+    script.respond_heartbeat(ErrorCode::RebalanceInProgress);
+    assert_eq!(script.events(), [MemberEvent::Revoked(parts(&[0, 1]))]);
+    assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "the commit comes first");
+    assert_eq!(script.respond_commit(ErrorCode::None), (SortedMap::from([(0, 25)]), 1));
+    script.respond_join(2, "range", &[], false);
+    script.respond_sync(&[1]);
     assert_eq!(script.member.owned(), &parts(&[1]));
 }
 
 #[test]
 fn in_a_cooperative_rebalance_a_member_keeps_what_it_has_and_joins_once_more_when_it_gave_something_up() {
     let mut script = follower(&[0, 1, 2], cooperative);
-    script.beats(ErrorCode::RebalanceInProgress);
-    let join = script.joins(2, "cooperative-sticky", &[], false);
+    script.respond_heartbeat(ErrorCode::RebalanceInProgress);
+    let join = script.respond_join(2, "cooperative-sticky", &[], false);
     let owned = crate::protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
-    assert_eq!(owned.map(|said| (said.owned.len(), said.generation)), Some((3, 1)));
+    assert_eq!(owned.map(|subscription| (subscription.owned.len(), subscription.generation)), Some((3, 1)));
     assert_eq!(script.events(), [], "it goes on reading meanwhile");
     script.member.processed(&part(2), at(31));
-    script.syncs(&[0, 1]);
-    let told = script.events();
-    assert_eq!(told[1..], [Event::Revoked(parts(&[2]))]);
-    assert_eq!(script.commits(ErrorCode::None), (SortedMap::from([(2, 31)]), 2), "in the new generation");
-    script.joins(3, "cooperative-sticky", &[], false);
-    script.syncs(&[0, 1]);
-    assert_eq!(script.events(), [Event::Joined { generation: 3, partitions: 2 }]);
-    assert!(!script.asks(|request| matches!(request, Request::OffsetFetch(_))), "it knows where it is");
+    script.respond_sync(&[0, 1]);
+    let events = script.events();
+    assert_eq!(events[1..], [MemberEvent::Revoked(parts(&[2]))]);
+    assert_eq!(script.respond_commit(ErrorCode::None), (SortedMap::from([(2, 31)]), 2), "in the new generation");
+    script.respond_join(3, "cooperative-sticky", &[], false);
+    script.respond_sync(&[0, 1]);
+    assert_eq!(script.events(), [MemberEvent::Joined { generation: 3, partitions: 2 }]);
+    assert!(!script.has_request(|request| matches!(request, Request::OffsetFetch(_))), "it knows where it is");
 }
 
 #[test]
-fn a_static_leader_that_comes_back_to_a_cooperative_group_shares_anew_once() {
-    let mut script = Script::new(|options| {
+fn a_static_leader_that_rejoins_a_cooperative_group_reassigns_once() {
+    let mut script = ScriptedMember::new(|options| {
         cooperative(options);
         options.instance = Some("till-1".to_owned());
     });
-    script.find(2);
+    script.respond_find_coordinator(2);
     let (call, _) = script.join_call();
-    let kept = m::JoinGroupResponse::default()
+    let response = m::JoinGroupResponse::default()
         .with_generation_id(3)
         .with_protocol_name(Some(text("cooperative-sticky")))
         .with_leader(text(ID))
         .with_member_id(text(ID))
         .with_skip_assignment(true);
-    script.answer(&call, Response::JoinGroup(kept));
+    script.respond(&call, Response::JoinGroup(response));
     // No member has the partitions that it lost before its restart.
-    script.syncs(&[0]);
-    script.joins(4, "cooperative-sticky", &[("m-2", &[])], true);
-    script.tells_topics(2);
-    script.syncs(&[0, 1]);
+    script.respond_sync(&[0]);
+    script.respond_join(4, "cooperative-sticky", &[("m-2", &[])], true);
+    script.respond_metadata(2);
+    script.respond_sync(&[0, 1]);
     assert_eq!(script.member.owned(), &parts(&[0, 1]));
-    assert!(!script.asks(|request| matches!(request, Request::JoinGroup(_))), "once is enough");
+    assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "once is enough");
 }
 
 #[test]
 fn a_static_leader_that_comes_back_joins_again_only_if_a_topic_changed_meanwhile() {
     for (partitions, has_changed) in [(2, false), (3, true)] {
-        let mut script = Script::new(|options| options.instance = Some("till-1".to_owned()));
-        script.find(2);
+        let mut script = ScriptedMember::new(|options| options.instance = Some("till-1".to_owned()));
+        script.respond_find_coordinator(2);
         let (call, join) = script.join_call();
         let own = JoinGroupResponseMember::default()
             .with_member_id(text(ID))
             .with_metadata(join.protocols[0].metadata.clone());
-        let kept = m::JoinGroupResponse::default()
+        let response = m::JoinGroupResponse::default()
             .with_generation_id(3)
             .with_protocol_name(Some(text("range")))
             .with_leader(text(ID))
             .with_member_id(text(ID))
             .with_members(vec![own])
             .with_skip_assignment(true);
-        script.answer(&call, Response::JoinGroup(kept));
-        script.syncs(&[0]);
-        script.describes("PreparingRebalance", &[&[]]);
+        script.respond(&call, Response::JoinGroup(response));
+        script.respond_sync(&[0]);
+        script.respond_describe("PreparingRebalance", &[&[]]);
         script.wait(RETRY_BACKOFF_MS);
-        script.describes("Stable", &[&[0], &[1]]);
-        script.tells_topics(partitions);
-        assert_eq!(script.asks(|request| matches!(request, Request::JoinGroup(_))), has_changed, "{partitions}");
+        script.respond_describe("Stable", &[&[0], &[1]]);
+        script.respond_metadata(partitions);
+        assert_eq!(script.has_request(|request| matches!(request, Request::JoinGroup(_))), has_changed, "{partitions}");
     }
 }
 
 #[test]
-fn a_dead_coordinator_is_looked_for_and_the_member_goes_on_in_its_generation() {
+fn a_member_rediscovers_a_dead_coordinator_and_keeps_its_generation() {
     let mut script = follower(&[0], |_| {});
     script.wait(3_000);
-    let call = script.asked("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
+    let call = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
     script.fail(&call);
-    assert!(!script.asks(|request| matches!(request, Request::FindCoordinator(_))), "not at once");
+    assert!(!script.has_request(|request| matches!(request, Request::FindCoordinator(_))), "not at once");
     script.wait(RETRY_BACKOFF_MS);
-    script.find(3);
-    let call = script.asked("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
-    assert_eq!(call.to, Target::Coordinator(BrokerId(3)));
-    script.answer(&call, Response::Heartbeat(m::HeartbeatResponse::default()));
+    script.respond_find_coordinator(3);
+    let call = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
+    assert_eq!(call.to, RequestTarget::Coordinator(BrokerId(3)));
+    script.respond(&call, Response::Heartbeat(m::HeartbeatResponse::default()));
     assert_eq!((script.events(), script.member.owned()), (Vec::new(), &parts(&[0])));
 }
 
 #[test]
-fn a_coordinator_that_loads_or_is_none_any_more_is_asked_again_or_looked_for() {
-    let mut script = Script::new(|_| {});
-    script.find(2);
+fn a_loading_coordinator_is_retried_and_a_moved_one_is_rediscovered() {
+    let mut script = ScriptedMember::new(|_| {});
+    script.respond_find_coordinator(2);
     script.join_error(ErrorCode::CoordinatorLoadInProgress, "");
     script.wait(RETRY_BACKOFF_MS);
     script.join_error(ErrorCode::NotCoordinator, "");
     script.wait(RETRY_BACKOFF_MS);
-    script.find(1);
+    script.respond_find_coordinator(1);
     let (call, _) = script.join_call();
-    assert_eq!(call.to, Target::Coordinator(BrokerId(1)));
+    assert_eq!(call.to, RequestTarget::Coordinator(BrokerId(1)));
 }
 
 #[test]
@@ -428,26 +432,29 @@ fn a_commit_that_meets_a_failover_is_repeated_until_it_is_taken() {
     let mut script = follower(&[0], |_| {});
     script.member.processed(&part(0), at(40));
     script.wait(5_000);
-    script.commits(ErrorCode::NotCoordinator);
+    script.respond_commit(ErrorCode::NotCoordinator);
     script.wait(RETRY_BACKOFF_MS);
-    script.find(3);
+    script.respond_find_coordinator(3);
     script.member.commit();
-    assert_eq!(script.commits(ErrorCode::CoordinatorLoadInProgress).0, SortedMap::from([(0, 40)]));
+    assert_eq!(script.respond_commit(ErrorCode::CoordinatorLoadInProgress).0, SortedMap::from([(0, 40)]));
     script.wait(RETRY_BACKOFF_MS);
-    assert_eq!(script.commits(ErrorCode::None).0, SortedMap::from([(0, 40)]));
+    assert_eq!(script.respond_commit(ErrorCode::None).0, SortedMap::from([(0, 40)]));
     assert!(script.member.is_committed());
     script.wait(5_000);
-    assert!(!script.asks(|request| matches!(request, Request::OffsetCommit(_))), "nothing new was processed");
+    assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "nothing new was processed");
 }
 
 #[test]
 fn a_member_that_was_forgotten_loses_everything_and_joins_under_a_new_id() {
     let mut script = follower(&[0, 1], |_| {});
     script.member.processed(&part(0), at(40));
-    script.beats(ErrorCode::UnknownMemberId);
-    assert_eq!(script.events(), [Event::Lost(parts(&[0, 1]))]);
+    script.respond_heartbeat(ErrorCode::UnknownMemberId);
+    assert_eq!(script.events(), [MemberEvent::Lost(parts(&[0, 1]))]);
     script.wait(RETRY_BACKOFF_MS);
-    assert!(!script.asks(|request| matches!(request, Request::OffsetCommit(_))), "others may have committed more");
+    assert!(
+        !script.has_request(|request| matches!(request, Request::OffsetCommit(_))),
+        "others may have committed more"
+    );
     let (_, join) = script.join_call();
     assert_eq!(join.member_id.as_str(), "");
 }
@@ -457,55 +464,55 @@ fn a_member_of_an_old_generation_joins_under_its_old_id() {
     let mut script = follower(&[0], cooperative);
     script.member.processed(&part(0), at(40));
     script.member.commit();
-    script.commits(ErrorCode::IllegalGeneration);
-    assert_eq!(script.events(), [Event::Lost(parts(&[0]))]);
+    script.respond_commit(ErrorCode::IllegalGeneration);
+    assert_eq!(script.events(), [MemberEvent::Lost(parts(&[0]))]);
     script.wait(RETRY_BACKOFF_MS);
     let (_, join) = script.join_call();
     assert_eq!(join.member_id.as_str(), ID);
-    let said = crate::protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
-    assert_eq!(said.map(|said| (said.owned.len(), said.generation)), Some((0, -1)));
+    let subscription = crate::protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
+    assert_eq!(subscription.map(|subscription| (subscription.owned.len(), subscription.generation)), Some((0, -1)));
 }
 
 #[test]
 fn a_static_member_that_was_replaced_is_over() {
     let mut script = follower(&[0], |options| options.instance = Some("till-1".to_owned()));
-    script.beats(ErrorCode::FencedInstanceId);
-    assert_eq!(script.events(), [Event::Lost(parts(&[0]))]);
-    assert!(script.member.is_gone());
+    script.respond_heartbeat(ErrorCode::FencedInstanceId);
+    assert_eq!(script.events(), [MemberEvent::Lost(parts(&[0]))]);
+    assert!(script.member.has_left());
     assert_eq!(script.member.failure(), Some("billing: FENCED_INSTANCE_ID"));
     script.wait(10_000);
     assert!(script.calls.is_empty(), "it says nothing any more: {:?}", script.calls);
 }
 
 #[test]
-fn whoever_leaves_commits_first_and_says_goodbye() {
+fn a_leaving_member_commits_and_then_sends_leave_group() {
     let mut script = follower(&[0], |_| {});
     script.member.processed(&part(0), at(12));
     script.member.leave(script.now_ms, 3_000);
-    assert_eq!(script.commits(ErrorCode::None).0, SortedMap::from([(0, 12)]));
-    let call = script.asked("to leave", |request| matches!(request, Request::LeaveGroup(_)));
+    assert_eq!(script.respond_commit(ErrorCode::None).0, SortedMap::from([(0, 12)]));
+    let call = script.take_request("to leave", |request| matches!(request, Request::LeaveGroup(_)));
     let Request::LeaveGroup(leave) = &call.request else { unreachable!() };
     assert_eq!(leave.members[0].member_id.as_str(), ID);
-    assert!(!script.member.is_gone());
-    script.answer(&call, Response::LeaveGroup(m::LeaveGroupResponse::default()));
-    assert!(script.member.is_gone());
-    assert_eq!((script.events(), script.member.failure()), (vec![Event::Revoked(parts(&[0]))], None));
+    assert!(!script.member.has_left());
+    script.respond(&call, Response::LeaveGroup(m::LeaveGroupResponse::default()));
+    assert!(script.member.has_left());
+    assert_eq!((script.events(), script.member.failure()), (vec![MemberEvent::Revoked(parts(&[0]))], None));
 }
 
 #[test]
-fn a_static_member_leaves_without_goodbye_and_nobody_waits_for_a_dead_coordinator_longer_than_told() {
+fn a_static_member_sends_no_leave_group_and_leaving_times_out_without_a_coordinator() {
     let mut script = follower(&[0], |options| options.instance = Some("till-1".to_owned()));
     script.member.leave(script.now_ms, 3_000);
-    script.turn();
-    assert!(script.member.is_gone());
+    script.poll();
+    assert!(script.member.has_left());
     let mut script = follower(&[0], |_| {});
     script.member.processed(&part(0), at(12));
     script.member.leave(script.now_ms, 3_000);
-    script.asked("a commit", |request| matches!(request, Request::OffsetCommit(_)));
+    script.take_request("a commit", |request| matches!(request, Request::OffsetCommit(_)));
     script.wait(2_999);
-    assert!(!script.member.is_gone());
+    assert!(!script.member.has_left());
     script.wait(1);
-    assert!(script.member.is_gone());
+    assert!(script.member.has_left());
 }
 
 #[test]
@@ -513,26 +520,26 @@ fn nothing_is_committed_by_itself_when_that_is_done_by_hand() {
     let mut script = follower(&[0], |options| options.auto_commit_interval_ms = None);
     script.member.processed(&part(0), at(12));
     script.wait(60_000);
-    assert!(!script.asks(|request| matches!(request, Request::OffsetCommit(_))));
+    assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))));
     script.member.commit();
-    assert_eq!(script.commits(ErrorCode::None).0, SortedMap::from([(0, 12)]));
+    assert_eq!(script.respond_commit(ErrorCode::None).0, SortedMap::from([(0, 12)]));
     script.member.processed(&part(0), at(13));
     script.wait(5_000);
-    assert!(!script.asks(|request| matches!(request, Request::OffsetCommit(_))), "one word is one commit");
+    assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "one word is one commit");
 }
 
 #[test]
-fn an_answer_about_an_older_generation_changes_nothing() {
+fn a_response_for_an_older_generation_changes_nothing() {
     let mut script = follower(&[0], cooperative);
     script.wait(3_000);
-    let late = script.asked("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
+    let late = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
     script.member.processed(&part(0), at(12));
     script.member.commit();
-    script.commits(ErrorCode::RebalanceInProgress);
-    script.joins(2, "cooperative-sticky", &[], false);
-    script.syncs(&[0]);
+    script.respond_commit(ErrorCode::RebalanceInProgress);
+    script.respond_join(2, "cooperative-sticky", &[], false);
+    script.respond_sync(&[0]);
     script.events();
     let forgotten = m::HeartbeatResponse::default().with_error_code(ErrorCode::IllegalGeneration.code());
-    script.answer(&late, Response::Heartbeat(forgotten));
+    script.respond(&late, Response::Heartbeat(forgotten));
     assert_eq!((script.events(), script.member.owned()), (Vec::new(), &parts(&[0])));
 }

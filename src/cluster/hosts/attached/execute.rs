@@ -7,16 +7,17 @@
 
 use super::handle::AttachedCluster;
 use super::status;
-use crate::client::Target;
-use crate::client::metadata::Metadata;
-use crate::cluster::workload::commands::{self, Clients};
-use crate::common::admin::accounts::{self, ITERATIONS};
-use crate::common::admin::remote::Remote;
-use crate::common::admin::rights::{self, Right};
-use crate::common::admin::{self, Ask};
-use crate::common::language::predicate::Checked;
+use crate::client::RequestTarget;
+use crate::client::metadata::MetadataCache;
+use crate::cluster::workload::commands::{self, WorkloadClients};
+use crate::common::admin::rights::{self, AccessRight};
+use crate::common::admin::scram_users::{self, DEFAULT_ITERATIONS};
+use crate::common::admin::tcp_transport::TcpTransport;
+use crate::common::admin::{self, Transport};
+use crate::common::language::predicate::PredicateResult;
 use crate::common::language::{
-    BrokerCommand, Command, ConsumeCommand, ElectCommand, Predicate, ProduceCommand, Reply, UserCommand, Who, pin,
+    BrokerCommand, BrokerSelector, Command, ConsumeCommand, ElectCommand, Predicate, ProduceCommand, Reply,
+    UserCommand, resolve_selector,
 };
 use crate::common::picture::view::NewPassword;
 use crate::protocol::codec::Response;
@@ -25,12 +26,12 @@ use serde_json::json;
 use std::time::Duration;
 
 /// How long a command waits for new data before it counts as unknown.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a broker is asked whether it knows of a change.
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why a command cannot run on a cluster that another program hosts; `None`: it can.
-pub fn not_from_outside(command: &Command) -> Option<&'static str> {
+pub fn unsupported_reason(command: &Command) -> Option<&'static str> {
     Some(match command {
         Command::Stop { .. }
         | Command::Kill { .. }
@@ -64,108 +65,113 @@ pub fn not_from_outside(command: &Command) -> Option<&'static str> {
 }
 
 /// Whether a command changes the cluster.
-fn changes(command: &Command) -> bool {
+fn is_mutating(command: &Command) -> bool {
     match command {
         Command::Wait { .. } | Command::Pause => false,
         // A consumer in a group commits offsets.
         Command::Consume(ConsumeCommand::Records(consume)) => consume.membership.group.is_some(),
         Command::Consume(_) => true,
-        other => !other.is_question(),
+        other => !other.is_query(),
     }
 }
 
 impl AttachedCluster {
     /// Why changes are not allowed; `None`: they are.
-    pub(super) fn read_only(&self) -> Option<String> {
+    pub(super) fn read_only_reason(&self) -> Option<String> {
         let options = &self.inner.options;
-        let why = match self.inner.is_locked {
+        let reason = match self.inner.is_locked {
             true => "its entry in clusters.toml says so",
             false => "`kafkarium attach --operate` may change it",
         };
-        (!options.may_change).then(|| format!("{} is read-only here: {why}", options.name))
+        (!options.may_change).then(|| format!("{} is read-only here: {reason}", options.name))
     }
 
     /// Why a command is refused here.
-    pub(super) fn refusal(&self, command: &Command) -> Option<String> {
-        match not_from_outside(command) {
-            Some(why) => Some(format!("{} is not hosted by kafkarium: {why}", self.inner.options.name)),
-            None => self.read_only().filter(|_| changes(command)),
+    pub(super) fn rejection_reason(&self, command: &Command) -> Option<String> {
+        match unsupported_reason(command) {
+            Some(reason) => Some(format!("{} is not hosted by kafkarium: {reason}", self.inner.options.name)),
+            None => self.read_only_reason().filter(|_| is_mutating(command)),
         }
     }
 
     /// The number of known brokers.
-    pub fn brokers(&self) -> usize {
-        self.inner.watch().observer.nodes().filter(|(_, only_votes)| !only_votes).count()
+    pub fn broker_count(&self) -> usize {
+        self.inner.observed().observer.nodes().filter(|(_, only_votes)| !only_votes).count()
     }
 
     /// The brokers that a command means now.
     ///
     /// # Errors
     /// If there is none, or it is not known which it is.
-    pub fn resolve(&self, who: &Who) -> Result<Vec<BrokerId>, String> {
-        self.inner.watch().observer.resolve(who)
+    pub fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        self.inner.observed().observer.resolve_brokers(selector)
     }
 
     /// Waits until the metadata of each of these brokers has a topic, with leaders for this many partitions (`None`: 1). Brokers learn of a change one after
     /// the other.
-    pub fn wait_known(&self, topic: &str, partitions: Option<i32>, brokers: &[BrokerId]) {
-        let Ok(mut remote) = self.remote() else { return };
-        let wanted = usize::try_from(partitions.unwrap_or(1)).unwrap_or(1);
-        let request = Metadata::request(Some(&[topic.to_owned()]), false);
+    pub fn wait_for_topic(&self, topic: &str, partitions: Option<i32>, brokers: &[BrokerId]) {
+        let Ok(mut remote) = self.transport() else { return };
+        let expected = usize::try_from(partitions.unwrap_or(1)).unwrap_or(1);
+        let request = MetadataCache::request(Some(&[topic.to_owned()]), false);
         for broker in brokers {
-            let is_known = |remote: &mut Remote| match remote.ask(Target::Broker(*broker), request.clone()) {
-                Ok(Response::Metadata(response)) => {
-                    let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-                    partitions.filter(|partition| partition.leader_id.0 >= 0).count() >= wanted
-                }
-                // A broker that does not answer misleads no client.
-                _ => true,
-            };
-            while !is_known(&mut remote) && remote.wait(LOOK_AGAIN) {}
+            let is_known =
+                |remote: &mut TcpTransport| match remote.send(RequestTarget::Broker(*broker), request.clone()) {
+                    Ok(Response::Metadata(response)) => {
+                        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+                        partitions.filter(|partition| partition.leader_id.0 >= 0).count() >= expected
+                    }
+                    // A broker that does not answer misleads no client.
+                    _ => true,
+                };
+            while !is_known(&mut remote) && remote.wait(POLL_INTERVAL) {}
         }
     }
 
     /// Carries out a command, and waits for its result.
-    pub fn carry_out(&self, command: Command) -> Reply {
-        if let Some(reason) = self.refusal(&command) {
+    pub fn execute_command(&self, command: Command) -> Reply {
+        if let Some(reason) = self.rejection_reason(&command) {
             return Reply::unavailable(reason);
         }
-        let pinned = pin(command, |who| self.resolve(who));
+        let pinned = resolve_selector(command, |selector| self.resolve_brokers(selector));
         let command = match pinned {
             Ok(command) => command,
             Err(reason) => return Reply::failed(reason),
         };
         let mut clients = &self.inner.workload;
         match &command {
-            Command::Status | Command::Broker(_) => status::tell(self).1,
-            Command::Wait { predicate, within } => self.looking_at(predicate, || self.wait(predicate, *within)),
-            Command::Expect { predicate } => self.looking_at(predicate, || {
-                let Checked { holds, seen } = predicate.check(&self.inner.watch().observer);
+            Command::Status | Command::Broker(_) => status::cluster_status(self).1,
+            Command::Wait { predicate, within } => {
+                self.with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within))
+            }
+            Command::Expect { predicate } => self.with_predicate_polled(predicate, || {
+                let PredicateResult { holds, observed } = predicate.check(&self.inner.observed().observer);
                 match holds {
-                    true => Reply::told(format!("{seen}."), json!({ "seen": seen })),
-                    false => Reply::failed(format!("expected {predicate}, but {seen}")),
+                    true => Reply::with_data(format!("{observed}."), json!({ "seen": observed })),
+                    false => Reply::failed(format!("expected {predicate}, but {observed}")),
                 }
             }),
-            Command::Pipelines { name, tapping } => self.pipelines(name.as_deref(), tapping),
-            Command::Produce(command) => match (commands::produce(&mut clients, command), command) {
+            Command::Pipelines { name, tapping } => self.execute_pipelines(name.as_deref(), tapping),
+            Command::Produce(command) => match (commands::execute_produce(&mut clients, command), command) {
                 (reply, ProduceCommand::Records(produce)) => {
-                    self.explained(reply, Right::to_write(&produce.topic), None)
+                    self.explain_missing_acl(reply, AccessRight::to_write(&produce.topic), None)
                 }
                 (reply, _) => reply,
             },
-            Command::Consume(command) => match (commands::consume(&mut clients, command), command) {
-                (reply, ConsumeCommand::Records(consume)) => {
-                    self.explained(reply, Right::to_read(&consume.topic), consume.membership.group.as_deref())
-                }
+            Command::Consume(command) => match (commands::execute_consume(&mut clients, command), command) {
+                (reply, ConsumeCommand::Records(consume)) => self.explain_missing_acl(
+                    reply,
+                    AccessRight::to_read(&consume.topic),
+                    consume.membership.group.as_deref(),
+                ),
                 (reply, _) => reply,
             },
-            other => match self.remote() {
+            other => match self.transport() {
                 Ok(mut remote) => {
-                    if other.calls_all_moves_off() {
-                        clients.stop_moving();
+                    if other.cancels_all_moves() {
+                        clients.stop_movers();
                     }
-                    if let Some((reply, rest)) = admin::moves::begin(other, &mut remote) {
-                        rest.into_iter().for_each(|mover| clients.keep_moving(mover));
+                    if let Some((reply, rest)) = admin::reassignment::start(other, &mut remote) {
+                        rest.into_iter().for_each(|mover| clients.start_mover(mover));
                         return reply;
                     }
                     admin::run(other, &mut remote).unwrap_or_else(|| {
@@ -179,18 +185,18 @@ impl AttachedCluster {
 
     /// Lets a user log in with a password.
     pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
-        match (self.read_only(), self.remote()) {
+        match (self.read_only_reason(), self.transport()) {
             (Some(reason), _) => Reply::unavailable(reason),
-            (None, Ok(mut remote)) => accounts::set(new, ITERATIONS, &mut remote),
+            (None, Ok(mut remote)) => scram_users::run_set_password(new, DEFAULT_ITERATIONS, &mut remote),
             (None, Err(error)) => Reply::failed(error.to_string()),
         }
     }
 
     /// Names the missing right in a failure, if one is missing.
-    fn explained(&self, reply: Reply, of_topic: Right, group: Option<&str>) -> Reply {
+    fn explain_missing_acl(&self, reply: Reply, of_topic: AccessRight, group: Option<&str>) -> Reply {
         match reply {
             Reply::Failed { reason, exit_code } => {
-                let reason = rights::explained(reason, of_topic, group, &self.inner.options.access);
+                let reason = rights::explain_denial(reason, of_topic, group, &self.inner.options.access);
                 Reply::Failed { reason, exit_code }
             }
             done => done,
@@ -198,28 +204,28 @@ impl AttachedCluster {
     }
 
     /// Judges a statement while the data that decides it is requested, after the first responses.
-    fn looking_at(&self, predicate: &Predicate, judge: impl FnOnce() -> Reply) -> Reply {
-        let claim = self.inner.watch().begin_claim(predicate.clone());
-        self.wait_answered();
-        let reply = judge();
-        self.inner.watch().end_claim(claim);
+    fn with_predicate_polled(&self, predicate: &Predicate, evaluate: impl FnOnce() -> Reply) -> Reply {
+        let claim = self.inner.observed().watch_predicate(predicate.clone());
+        self.wait_for_responses();
+        let reply = evaluate();
+        self.inner.observed().unwatch_predicate(claim);
         reply
     }
 
-    /// Waits until all requests are answered, for [`ANSWERED_WITHIN`] at most.
-    pub(super) fn wait_answered(&self) {
-        self.inner.wait_until(ANSWERED_WITHIN, |watch| !watch.beside.attached.is_asking);
+    /// Waits until all requests are answered, for [`RESPONSE_TIMEOUT`] at most.
+    pub(super) fn wait_for_responses(&self) {
+        self.inner.wait_until(RESPONSE_TIMEOUT, |watch| !watch.poll_status.attached.is_loading);
     }
 
-    fn wait(&self, predicate: &Predicate, within: Duration) -> Reply {
+    fn wait_for_predicate(&self, predicate: &Predicate, within: Duration) -> Reply {
         let mut last = String::new();
         let has_come_true = self.inner.wait_until(within, |watch| {
-            let Checked { holds, seen } = predicate.check(&watch.observer);
-            last = seen;
+            let PredicateResult { holds, observed } = predicate.check(&watch.observer);
+            last = observed;
             holds
         });
         match has_come_true {
-            true => Reply::told(format!("{last}."), json!({ "seen": last })),
+            true => Reply::with_data(format!("{last}."), json!({ "seen": last })),
             false => Reply::timed_out(format!("{predicate} is still false: {last}")),
         }
     }
@@ -231,8 +237,8 @@ mod tests {
     use crate::common::language::parse_line;
 
     #[test]
-    fn what_changes_a_cluster_is_told_from_what_only_asks() {
-        let changes = |line: &str| changes(&parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}")));
+    fn mutating_commands_are_distinguished_from_queries() {
+        let changes = |line: &str| is_mutating(&parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}")));
         for line in
             ["status", "topic list", "config describe topic a", "group describe a", "consume a", "quorum describe"]
         {
@@ -253,13 +259,13 @@ mod tests {
     }
 
     #[test]
-    fn what_takes_a_machine_says_so() {
+    fn commands_that_need_the_host_machine_are_unsupported() {
         for line in
             ["kill 1", "suspend 1", "link cut 1 2", "disk full 1", "speed 0.5", "heal", "chaos", "demo", "broker add"]
         {
             let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
-            assert!(not_from_outside(&command).is_some(), "{line}");
+            assert!(unsupported_reason(&command).is_some(), "{line}");
         }
-        assert_eq!(not_from_outside(&parse_line("broker list").expect("a command")), None);
+        assert_eq!(unsupported_reason(&parse_line("broker list").expect("a command")), None);
     }
 }

@@ -4,60 +4,63 @@
 //!
 //! Not here: predictions from known data (`observation::forecast`).
 
-use super::handle::{AttachedCluster, Watch};
+use super::handle::{AttachedCluster, ObservedCluster};
 use crate::common::language::{Command, GroupCommand, TopicCommand};
-use crate::common::picture::view::{Consequence, Weight};
+use crate::common::picture::view::{PredictedEffect, Severity};
 
 impl AttachedCluster {
     /// What a command would do now, or why it is refused.
-    pub(super) fn consequence(&self, command: &Command) -> Option<Consequence> {
-        if let Some(reason) = self.refusal(command) {
-            return Some(Consequence { weight: Weight::Refused, text: format!("{reason}.") });
+    pub(super) fn consequence(&self, command: &Command) -> Option<PredictedEffect> {
+        if let Some(reason) = self.rejection_reason(command) {
+            return Some(PredictedEffect { severity: Severity::Refused, text: format!("{reason}.") });
         }
-        let watch = self.inner.watch();
-        match watch.doubt(command) {
-            Some((weight, text)) => Some(Consequence { weight, text }),
-            None => watch.observer.consequence(command),
+        let watch = self.inner.observed();
+        match watch.unknown_data_warning(command) {
+            Some((severity, text)) => Some(PredictedEffect { severity, text }),
+            None => watch.observer.predict_effect(command),
         }
     }
 }
 
-impl Watch {
+impl ObservedCluster {
     /// The warning for a command that concerns unknown data.
-    fn doubt(&self, command: &Command) -> Option<(Weight, String)> {
+    fn unknown_data_warning(&self, command: &Command) -> Option<(Severity, String)> {
         match command {
             command if command.may_expire_records() => {
                 let text = "The cluster then deletes records beyond the new limit. Nothing restores them.";
-                Some((Weight::Severe, text.to_owned()))
+                Some((Severity::Severe, text.to_owned()))
             }
-            Command::Group(group) if group.changes() => self.doubt_about_group(group),
+            Command::Group(group) if group.is_mutating() => self.unknown_group_warning(group),
             Command::Topic(
                 TopicCommand::Delete { name }
                 | TopicCommand::Alter { name, .. }
                 | TopicCommand::DeleteRecords {
-                    partition: crate::common::language::Partition { topic: name, .. }, ..
+                    partition: crate::common::language::PartitionArg { topic: name, .. },
+                    ..
                 },
-            ) if !self.beside.knows_topics => {
-                Some((Weight::Notice, format!("Whether there is a topic {name} is not known yet.")))
+            ) if !self.poll_status.knows_topics => {
+                Some((Severity::Notice, format!("Whether there is a topic {name} is not known yet.")))
             }
             _ => None,
         }
     }
 
-    fn doubt_about_group(&self, command: &GroupCommand) -> Option<(Weight, String)> {
-        let (name, goes) = match command {
+    fn unknown_group_warning(&self, command: &GroupCommand) -> Option<(Severity, String)> {
+        let (name, effect) = match command {
             GroupCommand::Delete { name } => (name, "is removed"),
             GroupCommand::Reset { name, .. } => (name, "is overwritten"),
             GroupCommand::List | GroupCommand::Describe { .. } => return None,
         };
         let is_listed = self.observer.group_names(usize::MAX).iter().any(|known| **known == **name);
         match is_listed {
-            false if !self.beside.knows_groups => {
-                Some((Weight::Notice, format!("What {name} has committed {goes}. How much that is is not known yet.")))
-            }
-            true if !self.beside.committed.contains(name.as_str()) => {
-                Some((Weight::Severe, format!("What {name} has committed {goes}. How much that is is not known yet.")))
-            }
+            false if !self.poll_status.knows_groups => Some((
+                Severity::Notice,
+                format!("What {name} has committed {effect}. How much that is is not known yet."),
+            )),
+            true if !self.poll_status.committed.contains(name.as_str()) => Some((
+                Severity::Severe,
+                format!("What {name} has committed {effect}. How much that is is not known yet."),
+            )),
             _ => None,
         }
     }

@@ -6,25 +6,25 @@
 //! Invariants: no request changes the cluster unless the user allows it (`may_change`). Data that the cluster refuses to return is missing, with a
 //! message, and the rest is shown. The request rate stays within the budget, for clusters of any size.
 //!
-//! Not here: drawing, connections (`admin::dial`), the effects of commands (`admin`).
+//! Not here: drawing, connections (`admin::net`), the effects of commands (`admin`).
 
+mod api;
+mod backend;
 mod budget;
-mod door;
 mod execute;
 mod feed;
 mod forecast;
 mod handle;
 mod pipelines;
-mod port;
+mod poller;
 mod preview;
+mod remote_state;
 mod requests;
-mod seen;
 mod status;
-mod survey;
 #[cfg(test)]
 mod tests;
 
-pub use execute::not_from_outside;
+pub use backend::AttachedBackend;
+pub use execute::unsupported_reason;
 pub use handle::{AttachOptions, AttachedCluster};
-pub use port::AttachedPort;
-pub use status::Health;
+pub use status::ClusterHealth;

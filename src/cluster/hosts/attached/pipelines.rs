@@ -2,24 +2,24 @@
 
 use super::handle::AttachedCluster;
 use crate::cluster::hosts::execute::pipelines;
-use crate::common::language::{Reply, Tapping};
+use crate::common::language::{PipelineRecordsArgs, Reply};
 use crate::common::picture::view::ReadRequest;
 
 /// How long all groups are requested, in milliseconds.
-const GROUPS_MS: u64 = 10_000;
+const POLL_GROUPS_MS: u64 = 10_000;
 
 impl AttachedCluster {
     /// Carries out `pipelines`.
-    pub(super) fn pipelines(&self, name: Option<&str>, tapping: &Tapping) -> Reply {
+    pub(super) fn execute_pipelines(&self, name: Option<&str>, tapping: &PipelineRecordsArgs) -> Reply {
         let now_ms = self.inner.now_ms();
         {
-            let mut watch = self.inner.watch();
-            watch.users_until_ms = now_ms + GROUPS_MS;
-            watch.beside.attached.is_asking = true;
+            let mut watch = self.inner.observed();
+            watch.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
+            watch.poll_status.attached.is_loading = true;
         }
-        self.wait_answered();
-        let seen = self.inner.watch().observer.pipelines(0);
-        let read = &mut |want: &ReadRequest, max| self.inner.workload.look(want, max);
-        pipelines::tell(&seen, name, tapping, read).unwrap_or_else(|failed| failed)
+        self.wait_for_responses();
+        let observed = self.inner.observed().observer.pipelines(0);
+        let read = &mut |request: &ReadRequest, max| self.inner.workload.read_existing(request, max);
+        pipelines::execute_pipelines(&observed, name, tapping, read).unwrap_or_else(|failed| failed)
     }
 }

@@ -3,48 +3,48 @@
 //!
 //! Invariant: the user has to type the full name of the resource.
 
-use super::handle::{AttachedCluster, Watch};
-use crate::common::language::values::From;
+use super::handle::{AttachedCluster, ObservedCluster};
+use crate::common::language::values::StartPosition;
 use crate::common::language::{
-    AclCommand, Command, ConfigCommand, ConfigEntity, CredentialCommand, ElectCommand, GroupCommand, Partition,
+    AclCommand, Command, ConfigCommand, ConfigEntity, CredentialCommand, ElectCommand, GroupCommand, PartitionArg,
     QuotaCommand, TopicCommand, TransactionCommand, UserCommand,
 };
 use crate::common::picture::observation::Observer;
-use crate::common::picture::view::{Part, Preview};
+use crate::common::picture::view::{DataKind, RequestPreview};
 
 /// How long all groups are requested after the preview of a destructive command, in milliseconds.
-const USERS_MS: u64 = 60_000;
+const POLL_GROUPS_MS: u64 = 60_000;
 
-fn names(partitions: &[Partition]) -> String {
+fn join_partitions(partitions: &[PartitionArg]) -> String {
     partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
 /// The leader of a partition, in words.
-fn leader_of(partition: &Partition, observer: &Observer) -> String {
-    let leader = crate::common::language::predicate::Facts::leader(observer, partition).flatten();
+fn describe_leader(partition: &PartitionArg, observer: &Observer) -> String {
+    let leader = crate::common::language::predicate::ClusterQuery::leader(observer, partition).flatten();
     leader.map_or_else(|| format!("the leader of {partition}"), |leader| format!("its leader, broker {leader}"))
 }
 
 /// The option that names a file of offsets, and what is in it.
-fn offsets_file(partition: &Partition, offset: i64) -> String {
-    let Partition { topic, partition } = partition;
+fn offsets_file_option(partition: &PartitionArg, offset: i64) -> String {
+    let PartitionArg { topic, partition } = partition;
     format!(
         r#"--offset-json-file FILE, with {{"partitions":[{{"topic":"{topic}","partition":{partition},"offset":{offset}}}]}}"#
     )
 }
 
-fn coordinator(of: &str) -> String {
-    format!("the coordinator of {of}")
+fn describe_coordinator(name: &str) -> String {
+    format!("the coordinator of {name}")
 }
 
 /// The receiver of requests that only the controller executes.
-fn by_way_of_any(observer: &Observer) -> String {
+fn describe_controller_route(observer: &Observer) -> String {
     let controller = observer.controller().map_or(String::new(), |controller| format!(", {controller}"));
     format!("any broker, which passes it on to the controller{controller}")
 }
 
 /// New settings that may make the cluster delete records.
-fn of_settings(command: &Command, observer: &Observer, server: &str) -> Option<Preview> {
+fn preview_config_change(command: &Command, observer: &Observer, server: &str) -> Option<RequestPreview> {
     let (entity, set, delete) = match command {
         Command::Config(ConfigCommand::Alter { entity, set, delete }) => (entity.clone(), set, delete.as_slice()),
         Command::Topic(TopicCommand::Alter { name, config, .. }) => {
@@ -60,16 +60,16 @@ fn of_settings(command: &Command, observer: &Observer, server: &str) -> Option<P
         ConfigEntity::Brokers => ("brokers".to_owned(), "brokers", "--entity-default".to_owned()),
     };
     let values = set.iter().map(|setting| format!("{}={}", setting.key, setting.value)).collect::<Vec<_>>().join(",");
-    let gone = delete.join(",");
+    let deleted = delete.join(",");
     let options =
-        [("--add-config", &values), ("--delete-config", &gone)].into_iter().filter(|(_, list)| !list.is_empty());
+        [("--add-config", &values), ("--delete-config", &deleted)].into_iter().filter(|(_, list)| !list.is_empty());
     let options = options.map(|(option, list)| format!("{option} {list}")).collect::<Vec<_>>().join(" ");
-    let users = if let ConfigEntity::Topic(name) = &entity { observer.users_of(name) } else { Vec::new() };
-    let without = if gone.is_empty() { String::new() } else { format!(" without {gone}") };
+    let users = if let ConfigEntity::Topic(name) = &entity { observer.describe_topic_users(name) } else { Vec::new() };
+    let without = if deleted.is_empty() { String::new() } else { format!(" without {deleted}") };
     let values = if values.is_empty() { String::new() } else { format!(" {values}") };
-    Some(Preview {
+    Some(RequestPreview {
         request: format!("IncrementalAlterConfigs {name}:{values}{without}"),
-        to: by_way_of_any(observer),
+        to: describe_controller_route(observer),
         same_as: format!(
             "kafka-configs.sh --bootstrap-server {server} --alter --entity-type {kind} {entity_name} {options}"
         ),
@@ -79,20 +79,20 @@ fn of_settings(command: &Command, observer: &Observer, server: &str) -> Option<P
 }
 
 /// A transaction that another client than its producer ends.
-fn of_abort(command: &TransactionCommand, observer: &Observer, server: &str) -> Option<Preview> {
+fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str) -> Option<RequestPreview> {
     Some(match command {
-        TransactionCommand::Abort { name: Some(name), .. } => Preview {
+        TransactionCommand::Abort { name: Some(name), .. } => RequestPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("InitProducerId {name}: its open transaction is aborted, its producer fenced"),
-            to: coordinator(name),
+            to: describe_coordinator(name),
             same_as: String::new(),
         },
-        TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => Preview {
+        TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => RequestPreview {
             name: partition.to_string(),
             users: Vec::new(),
             request: format!("WriteTxnMarkers {partition}: ABORT of what begins at {}", start_offset.unwrap_or(0)),
-            to: leader_of(partition, observer),
+            to: describe_leader(partition, observer),
             same_as: format!(
                 "kafka-transactions.sh --bootstrap-server {server} abort --topic {} --partition {} --start-offset {}",
                 partition.topic,
@@ -105,72 +105,72 @@ fn of_abort(command: &TransactionCommand, observer: &Observer, server: &str) -> 
 }
 
 /// The preview of a command; `None`: it is not destructive.
-fn of(command: &Command, observer: &Observer, server: &str) -> Option<Preview> {
+fn preview_command(command: &Command, observer: &Observer, server: &str) -> Option<RequestPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
-    let controller = || by_way_of_any(observer);
+    let controller = || describe_controller_route(observer);
     if command.may_expire_records() {
-        return of_settings(command, observer, server);
+        return preview_config_change(command, observer, server);
     }
     Some(match command {
-        Command::Topic(TopicCommand::Delete { name }) => Preview {
+        Command::Topic(TopicCommand::Delete { name }) => RequestPreview {
             name: name.clone(),
-            users: observer.users_of(name),
+            users: observer.describe_topic_users(name),
             request: format!("DeleteTopics {name}"),
             to: controller(),
             same_as: tool("kafka-topics", format!("--delete --topic {name}")),
         },
-        Command::Topic(TopicCommand::DeleteRecords { partition, before }) => Preview {
+        Command::Topic(TopicCommand::DeleteRecords { partition, before }) => RequestPreview {
             name: partition.to_string(),
-            users: observer.users_of(&partition.topic),
+            users: observer.describe_topic_users(&partition.topic),
             request: format!(
                 "DeleteRecords {partition} before {}",
                 before.map_or("its high watermark".to_owned(), |before| before.to_string())
             ),
-            to: leader_of(partition, observer),
-            same_as: tool("kafka-delete-records", offsets_file(partition, before.unwrap_or(-1))),
+            to: describe_leader(partition, observer),
+            same_as: tool("kafka-delete-records", offsets_file_option(partition, before.unwrap_or(-1))),
         },
-        Command::Elect(ElectCommand::Unclean { partitions }) => Preview {
-            name: names(partitions),
+        Command::Elect(ElectCommand::Unclean { partitions }) => RequestPreview {
+            name: join_partitions(partitions),
             users: Vec::new(),
-            request: format!("ElectLeaders, unclean: {}", names(partitions)),
+            request: format!("ElectLeaders, unclean: {}", join_partitions(partitions)),
             to: controller(),
-            same_as: tool("kafka-leader-election", format!("--election-type unclean {}", elected(partitions))),
+            same_as: tool("kafka-leader-election", format!("--election-type unclean {}", election_options(partitions))),
         },
-        Command::Group(GroupCommand::Delete { name }) => Preview {
+        Command::Group(GroupCommand::Delete { name }) => RequestPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("DeleteGroups {name}"),
-            to: coordinator(name),
+            to: describe_coordinator(name),
             same_as: tool("kafka-consumer-groups", format!("--delete --group {name}")),
         },
-        Command::Group(GroupCommand::Reset { name, topic, to, execute: true }) => Preview {
+        Command::Group(GroupCommand::Reset { name, topic, to, execute: true }) => RequestPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("OffsetCommit {name}: every partition of {topic}"),
-            to: coordinator(name),
+            to: describe_coordinator(name),
             same_as: tool(
                 "kafka-consumer-groups",
-                format!("--reset-offsets --group {name} --topic {topic} {} --execute", reset(to)),
+                format!("--reset-offsets --group {name} --topic {topic} {} --execute", reset_option(to)),
             ),
         },
-        Command::Transaction(transaction) => return of_abort(transaction, observer, server),
-        command => return of_access(command, observer, server),
+        Command::Transaction(transaction) => return preview_abort(transaction, observer, server),
+        command => return preview_access_change(command, observer, server),
     })
 }
 
 /// The same for ACLs, users and quotas.
-fn of_access(command: &Command, observer: &Observer, server: &str) -> Option<Preview> {
+fn preview_access_change(command: &Command, observer: &Observer, server: &str) -> Option<RequestPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
-    let controller = || by_way_of_any(observer);
+    let controller = || describe_controller_route(observer);
     Some(match command {
-        Command::Acl(AclCommand::Remove(change)) => Preview {
+        Command::Acl(AclCommand::Remove(change)) => RequestPreview {
             name: change.principal.clone(),
             users: Vec::new(),
             request: format!("DeleteAcls {} {} on {}", change.principal, change.operations, change.resource),
             to: controller(),
-            same_as: tool("kafka-acls", change.options_of_tools("remove")),
+            same_as: tool("kafka-acls", change.kafka_acls_options("remove")),
         },
-        Command::User(UserCommand::Scram(CredentialCommand::Remove { name })) => Preview {
+        Command::User(UserCommand::Scram(CredentialCommand::Remove { name })) => RequestPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("AlterUserScramCredentials: the passwords of {name} are removed"),
@@ -180,14 +180,14 @@ fn of_access(command: &Command, observer: &Observer, server: &str) -> Option<Pre
                 format!("--alter --entity-type users --entity-name {name} --delete-config SCRAM-SHA-512"),
             ),
         },
-        Command::Quota(QuotaCommand::Remove { whose, keys }) => Preview {
+        Command::Quota(QuotaCommand::Remove { whose, keys }) => RequestPreview {
             name: keys.join(","),
             users: Vec::new(),
             request: format!("AlterClientQuotas of {whose}: {} removed", keys.join(", ")),
             to: controller(),
             same_as: tool(
                 "kafka-configs",
-                format!("--alter {} --delete-config {}", whose.options_of_tools(), keys.join(",")),
+                format!("--alter {} --delete-config {}", whose.kafka_configs_options(), keys.join(",")),
             ),
         },
         _ => return None,
@@ -195,41 +195,42 @@ fn of_access(command: &Command, observer: &Observer, server: &str) -> Option<Pre
 }
 
 /// The options of `kafka-leader-election.sh` for these partitions.
-fn elected(partitions: &[Partition]) -> String {
-    if let [Partition { topic, partition }] = partitions {
+fn election_options(partitions: &[PartitionArg]) -> String {
+    if let [PartitionArg { topic, partition }] = partitions {
         return format!("--topic {topic} --partition {partition}");
     }
-    let one = |Partition { topic, partition }: &Partition| format!(r#"{{"topic":"{topic}","partition":{partition}}}"#);
+    let one =
+        |PartitionArg { topic, partition }: &PartitionArg| format!(r#"{{"topic":"{topic}","partition":{partition}}}"#);
     let all: Vec<String> = partitions.iter().map(one).collect();
     format!(r#"--path-to-json-file FILE, with {{"partitions":[{}]}}"#, all.join(","))
 }
 
 /// The option of `kafka-consumer-groups.sh` for the new offset.
-fn reset(to: &From) -> String {
+fn reset_option(to: &StartPosition) -> String {
     match to {
-        From::Earliest => "--to-earliest".to_owned(),
-        From::Latest => "--to-latest".to_owned(),
-        From::Offset(offset) => format!("--to-offset {offset}"),
-        From::Last(records) => format!("--to-latest, then --shift-by -{records}"),
-        From::Ago(span) => format!("--by-duration PT{}S", span.as_secs()),
-        From::Moment(_) => format!("--to-datetime {to}"),
+        StartPosition::Earliest => "--to-earliest".to_owned(),
+        StartPosition::Latest => "--to-latest".to_owned(),
+        StartPosition::Offset(offset) => format!("--to-offset {offset}"),
+        StartPosition::Last(records) => format!("--to-latest, then --shift-by -{records}"),
+        StartPosition::Ago(span) => format!("--by-duration PT{}S", span.as_secs()),
+        StartPosition::Timestamp(_) => format!("--to-datetime {to}"),
     }
 }
 
-impl Watch {
+impl ObservedCluster {
     /// Why a topic may have users that are not known.
-    fn other_users(&self, command: &Command) -> Option<String> {
+    fn unknown_users_warning(&self, command: &Command) -> Option<String> {
         let is_read =
             matches!(command, Command::Topic(TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. }));
-        let unseen = |part| self.beside.attached.unseen.iter().any(|unseen| unseen.part == part);
+        let unseen = |part| self.poll_status.attached.missing.iter().any(|unseen| unseen.kind == part);
         let text = match () {
             () if !is_read => return None,
-            () if unseen(Part::Groups) => "Its consumer groups are not known: Describe on the groups shows them",
+            () if unseen(DataKind::Groups) => "Its consumer groups are not known: Describe on the groups shows them",
             // A cluster omits groups that the client may not describe, without an error.
-            () if unseen(Part::Quorum) && unseen(Part::Moves) => {
+            () if unseen(DataKind::Quorum) && unseen(DataKind::Reassignments) => {
                 "Other groups may read it: Describe on the cluster shows all"
             }
-            () if !self.beside.knows_groups => "Its consumer groups are not known yet",
+            () if !self.poll_status.knows_groups => "Its consumer groups are not known yet",
             () => return None,
         };
         Some(text.to_owned())
@@ -238,16 +239,16 @@ impl Watch {
 
 impl AttachedCluster {
     /// The preview of a command, if it is destructive.
-    pub(super) fn preview(&self, command: &Command) -> Option<Preview> {
+    pub(super) fn preview(&self, command: &Command) -> Option<RequestPreview> {
         let now_ms = self.inner.now_ms();
-        let mut watch = self.inner.watch();
-        let server = self.inner.options.access.options_of_tools();
-        let mut preview = of(command, &watch.observer, &server)?;
-        preview.users.extend(watch.other_users(command));
+        let mut observed = self.inner.observed();
+        let server = self.inner.options.access.kafka_tool_options();
+        let mut preview = preview_command(command, &observed.observer, &server)?;
+        preview.users.extend(observed.unknown_users_warning(command));
         // Groups are requested from now on, and are not known yet.
-        watch.beside.attached.is_asking |= watch.users_until_ms <= now_ms;
-        watch.users_until_ms = now_ms + USERS_MS;
-        watch.doomed_group = match command {
+        observed.poll_status.attached.is_loading |= observed.all_groups_until_ms <= now_ms;
+        observed.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
+        observed.previewed_group = match command {
             Command::Group(GroupCommand::Delete { name } | GroupCommand::Reset { name, .. }) => {
                 Some(name.as_str().into())
             }
@@ -260,17 +261,17 @@ impl AttachedCluster {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::Target;
-    use crate::common::admin::{self, Ask};
+    use crate::client::RequestTarget;
+    use crate::common::admin::{self, Transport};
     use crate::common::language::parse_line;
     use crate::protocol::codec::{Request, Response};
     use std::time::Duration;
 
     /// Stores each request, and answers none.
-    struct Noted(Vec<Request>);
+    struct RecordingTransport(Vec<Request>);
 
-    impl Ask for Noted {
-        fn ask(&mut self, _: Target, request: Request) -> Result<Response, String> {
+    impl Transport for RecordingTransport {
+        fn send(&mut self, _: RequestTarget, request: Request) -> Result<Response, String> {
             self.0.push(request);
             Err("noted".to_owned())
         }
@@ -280,17 +281,17 @@ mod tests {
     }
 
     #[test]
-    fn whatever_destroys_has_a_name_to_type_and_the_request_that_is_sent() {
-        let setup = crate::common::picture::observation::Setup {
+    fn a_destructive_preview_has_a_name_to_type_and_the_request() {
+        let setup = crate::common::picture::observation::ObserverConfig {
             name: "prod".to_owned(),
             bootstrap_servers: String::new(),
             can: Default::default(),
             quit_loses: None,
             utc_offset_s: 0,
-            cluster: crate::common::language::times::kafka(),
+            cluster: crate::common::language::timeouts::kafka_defaults(),
             brokers: Vec::new(),
         };
-        let observer = Observer::from_outside(setup);
+        let observer = Observer::for_attached(setup);
         for (line, name) in [
             ("topic delete payments", "payments"),
             ("topic delete-records orders-0 --before 12", "orders-0"),
@@ -307,13 +308,16 @@ mod tests {
         ] {
             let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
             assert!(command.is_destructive() || command.may_expire_records(), "{line}");
-            let preview = of(&command, &observer, "kafka:9092").unwrap_or_else(|| panic!("{line} has no preview"));
+            let preview =
+                preview_command(&command, &observer, "kafka:9092").unwrap_or_else(|| panic!("{line} has no preview"));
             assert_eq!(preview.name, name, "{line}");
             assert!(preview.same_as.is_empty() || preview.same_as.contains("--bootstrap-server kafka:9092"));
         }
         let tool = |line: &str| {
             let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
-            of(&command, &observer, "kafka:9092").unwrap_or_else(|| panic!("{line} has no preview")).same_as
+            preview_command(&command, &observer, "kafka:9092")
+                .unwrap_or_else(|| panic!("{line} has no preview"))
+                .same_as
         };
         assert!(tool("elect unclean orders-3").ends_with("--election-type unclean --topic orders --partition 3"));
         assert!(tool("acl remove app Read,Write topic or --prefixed --host 10.0.0.7").ends_with(
@@ -327,10 +331,10 @@ mod tests {
         assert!(tool("elect unclean a-0 b-1").ends_with(many));
         let reset = tool("group reset billing orders --to 2026-01-31T12:00:00Z --execute");
         assert!(reset.ends_with("--to-datetime 2026-01-31T12:00:00.000Z --execute"), "{reset}");
-        let mut noted = Noted(Vec::new());
+        let mut transport = RecordingTransport(Vec::new());
         let command = parse_line("topic delete payments").expect("a command");
-        admin::run(&command, &mut noted).expect("for any cluster");
-        let sent = noted.0[0].api().name();
-        assert!(of(&command, &observer, "").expect("it destroys").request.starts_with(sent), "{sent}");
+        admin::run(&command, &mut transport).expect("for any cluster");
+        let sent = transport.0[0].api().name();
+        assert!(preview_command(&command, &observer, "").expect("it destroys").request.starts_with(sent), "{sent}");
     }
 }

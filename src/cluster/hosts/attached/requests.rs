@@ -29,26 +29,26 @@ pub(super) const LATEST: i64 = -1;
 pub(super) const EARLIEST: i64 = -2;
 /// The replica id in ListOffsets. A consumer gets the leader's high watermark, a debugging client the log end offset of any replica
 /// (`ListOffsetsRequest.DEBUGGING_REPLICA_ID`).
-pub(super) const CONSUMER: i32 = -1;
-pub(super) const ANY_COPY: i32 = -2;
+pub(super) const CONSUMER_REPLICA_ID: i32 = -1;
+pub(super) const DEBUGGING_REPLICA_ID: i32 = -2;
 /// Kafka's `ConfigResource.Type`.
-pub(super) const TOPIC: i8 = 2;
-pub(super) const BROKER: i8 = 4;
+pub(super) const TOPIC_RESOURCE: i8 = 2;
+pub(super) const BROKER_RESOURCE: i8 = 4;
 
 /// Partitions by the names of their topics.
-pub(super) type ByTopic<'a> = SortedMap<&'a str, Vec<i32>>;
+pub(super) type PartitionsByTopic<'a> = SortedMap<&'a str, Vec<i32>>;
 
-fn text(text: &str) -> StrBytes {
+fn str_bytes(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
 fn group_id(group: &str) -> m::GroupId {
-    m::GroupId(text(group))
+    m::GroupId(str_bytes(group))
 }
 
-pub(super) fn offsets(partitions: ByTopic<'_>, replica: i32, mark: i64) -> Request {
+pub(super) fn list_offsets(partitions: PartitionsByTopic<'_>, replica: i32, timestamp: i64) -> Request {
     let topic = |(name, numbers): (&str, Vec<i32>)| {
-        let partition = |number| ListOffsetsPartition::default().with_partition_index(number).with_timestamp(mark);
+        let partition = |number| ListOffsetsPartition::default().with_partition_index(number).with_timestamp(timestamp);
         let partitions = numbers.into_iter().map(partition).collect();
         ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(partitions)
     };
@@ -57,46 +57,46 @@ pub(super) fn offsets(partitions: ByTopic<'_>, replica: i32, mark: i64) -> Reque
 }
 
 /// The sizes of these logs, or of all; with none of them, the disks alone.
-pub(super) fn log_dirs(partitions: Option<ByTopic<'_>>) -> Request {
+pub(super) fn describe_log_dirs(partitions: Option<PartitionsByTopic<'_>>) -> Request {
     let topic =
         |(name, numbers)| DescribableLogDirTopic::default().with_topic(topic_name(name)).with_partitions(numbers);
     let topics = partitions.map(|partitions| partitions.into_iter().map(topic).collect());
     Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(topics))
 }
 
-pub(super) fn quorum() -> Request {
+pub(super) fn describe_quorum() -> Request {
     let partitions = vec![PartitionData::default().with_partition_index(0)];
     let topic = TopicData::default().with_topic_name(topic_name(METADATA_TOPIC)).with_partitions(partitions);
     Request::DescribeQuorum(m::DescribeQuorumRequest::default().with_topics(vec![topic]))
 }
 
 /// The eligible leader replicas of topics (KIP-966).
-pub(super) fn eligible(topics: &[String]) -> Request {
+pub(super) fn describe_topic_partitions(topics: &[String]) -> Request {
     let topics = topics.iter().map(|name| TopicRequest::default().with_name(topic_name(name))).collect();
     let request = m::DescribeTopicPartitionsRequest::default();
     Request::DescribeTopicPartitions(request.with_topics(topics).with_response_partition_limit(PARTITIONS_MAX))
 }
 
-pub(super) fn moves() -> Request {
+pub(super) fn list_reassignments() -> Request {
     let request = m::ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
     Request::ListPartitionReassignments(request)
 }
 
-pub(super) fn groups() -> Request {
+pub(super) fn list_groups() -> Request {
     Request::ListGroups(m::ListGroupsRequest::default())
 }
 
-pub(super) fn classic_groups(names: &[Arc<str>]) -> Request {
+pub(super) fn describe_groups(names: &[Arc<str>]) -> Request {
     let groups = names.iter().map(|name| group_id(name)).collect();
     Request::DescribeGroups(m::DescribeGroupsRequest::default().with_groups(groups))
 }
 
-pub(super) fn consumer_groups(names: &[Arc<str>]) -> Request {
+pub(super) fn describe_consumer_groups(names: &[Arc<str>]) -> Request {
     let groups = names.iter().map(|name| group_id(name)).collect();
     Request::ConsumerGroupDescribe(m::ConsumerGroupDescribeRequest::default().with_group_ids(groups))
 }
 
-pub(super) fn committed(names: &[Arc<str>]) -> Request {
+pub(super) fn offset_fetch(names: &[Arc<str>]) -> Request {
     let group = |name: &Arc<str>| {
         OffsetFetchRequestGroup::default().with_group_id(group_id(name)).with_member_epoch(-1).with_topics(None)
     };
@@ -104,25 +104,25 @@ pub(super) fn committed(names: &[Arc<str>]) -> Request {
 }
 
 /// The same of one group, as clusters before 3.0 understand it.
-pub(super) fn committed_of_one(name: &str) -> Request {
+pub(super) fn offset_fetch_single(name: &str) -> Request {
     Request::OffsetFetch(m::OffsetFetchRequest::default().with_group_id(group_id(name)).with_topics(None))
 }
 
-pub(super) fn transactions() -> Request {
+pub(super) fn list_transactions() -> Request {
     Request::ListTransactions(m::ListTransactionsRequest::default())
 }
 
-pub(super) fn transactions_in_detail(ids: &[Arc<str>]) -> Request {
-    let ids = ids.iter().map(|id| m::TransactionalId(text(id))).collect();
+pub(super) fn describe_transactions(ids: &[Arc<str>]) -> Request {
+    let ids = ids.iter().map(|id| m::TransactionalId(str_bytes(id))).collect();
     Request::DescribeTransactions(m::DescribeTransactionsRequest::default().with_transactional_ids(ids))
 }
 
-pub(super) fn producers(topic: &str, partition: i32) -> Request {
+pub(super) fn describe_producers(topic: &str, partition: i32) -> Request {
     let topic = ProducersOfTopic::default().with_name(topic_name(topic)).with_partition_indexes(vec![partition]);
     Request::DescribeProducers(m::DescribeProducersRequest::default().with_topics(vec![topic]))
 }
 
-fn settings(kind: i8, names: impl Iterator<Item = String>) -> Request {
+fn describe_configs(kind: i8, names: impl Iterator<Item = String>) -> Request {
     let resource = |name: String| {
         let resource = DescribeConfigsResource::default().with_resource_type(kind);
         resource.with_resource_name(StrBytes::from_string(name)).with_configuration_keys(None)
@@ -130,10 +130,10 @@ fn settings(kind: i8, names: impl Iterator<Item = String>) -> Request {
     Request::DescribeConfigs(m::DescribeConfigsRequest::default().with_resources(names.map(resource).collect()))
 }
 
-pub(super) fn topic_settings(topics: &[String]) -> Request {
-    settings(TOPIC, topics.iter().cloned())
+pub(super) fn describe_topic_configs(topics: &[String]) -> Request {
+    describe_configs(TOPIC_RESOURCE, topics.iter().cloned())
 }
 
-pub(super) fn broker_settings(broker: BrokerId) -> Request {
-    settings(BROKER, std::iter::once(broker.to_string()))
+pub(super) fn describe_broker_configs(broker: BrokerId) -> Request {
+    describe_configs(BROKER_RESOURCE, std::iter::once(broker.to_string()))
 }

@@ -1,84 +1,84 @@
 //! `kafkarium status`: the health of a cluster in a few lines, and as one word for scripts.
 
 use super::handle::AttachedCluster;
-use crate::cluster::hosts::execute::with_http;
+use crate::cluster::hosts::execute::with_http_url;
 use crate::cluster::hosts::racks;
 use crate::common::language::Reply;
-use crate::common::language::predicate::{Count, Facts};
-use crate::common::language::values::count;
-use crate::common::picture::view::{Attached, BrokerState, Totals, Unseen, ViewRequest};
-use crate::common::placement::bytes;
+use crate::common::language::predicate::{ClusterMetric, ClusterQuery};
+use crate::common::language::values::pluralize;
+use crate::common::picture::view::{AttachedStatus, BrokerState, MissingData, PartitionTotals, ViewRequest};
+use crate::common::placement::format_bytes;
 use serde_json::{Value, json};
 
 /// The health of a cluster, in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Health {
+pub enum ClusterHealth {
     /// Every broker answers, and every partition has a leader and all its replicas in sync.
     Healthy,
     /// Something is wrong.
     Degraded,
     /// No broker answers.
-    Silent,
+    Unreachable,
 }
 
-impl Health {
+impl ClusterHealth {
     /// The word.
     pub fn name(self) -> &'static str {
         match self {
-            Health::Healthy => "healthy",
-            Health::Degraded => "degraded",
-            Health::Silent => "silent",
+            ClusterHealth::Healthy => "healthy",
+            ClusterHealth::Degraded => "degraded",
+            ClusterHealth::Unreachable => "silent",
         }
     }
 }
 
 /// A cluster's health, and a summary.
-pub(super) fn tell(cluster: &AttachedCluster) -> (Health, Reply) {
+pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply) {
     let now_ms = cluster.inner.now_ms();
-    let view = cluster.inner.watch().view(&ViewRequest::default(), now_ms);
+    let view = cluster.inner.observed().view(&ViewRequest::default(), now_ms);
     let attached = view.host.attached.clone().unwrap_or_default();
     let (name, totals) = (&view.host.name, view.totals);
     let up = view.brokers.iter().filter(|card| card.state == BrokerState::Running).count();
     // A broker that has not answered yet is not silent: another has named it.
     let is_silent = view.brokers.iter().all(|card| card.state.is_dead());
     let health = match () {
-        () if attached.heard_ms_ago.is_none() || is_silent => Health::Silent,
-        () if up < view.brokers.len() || totals.all_in_sync < totals.partitions => Health::Degraded,
-        () => Health::Healthy,
+        () if attached.last_response_age_ms.is_none() || is_silent => ClusterHealth::Unreachable,
+        () if up < view.brokers.len() || totals.all_in_sync < totals.partitions => ClusterHealth::Degraded,
+        () => ClusterHealth::Healthy,
     };
     let (controller, under_replicated) = {
-        let watch = cluster.inner.watch();
-        (watch.observer.controller(), watch.observer.count(Count::UnderReplicated).unwrap_or(0))
+        let watch = cluster.inner.observed();
+        (watch.observer.controller(), watch.observer.cluster_metric(ClusterMetric::UnderReplicated).unwrap_or(0))
     };
     let mut lines = vec![match (health, controller) {
-        (Health::Silent, _) if attached.is_login_refused() => format!("{name}: login refused"),
-        (Health::Silent, _) => format!("{name}: no broker answers"),
+        (ClusterHealth::Unreachable, _) if attached.is_login_refused() => format!("{name}: login refused"),
+        (ClusterHealth::Unreachable, _) => format!("{name}: no broker answers"),
         (_, Some(id)) => format!("{name}: {up} of {} brokers answer, {id} is the controller", view.brokers.len()),
         (_, None) => format!("{name}: {up} of {} brokers answer", view.brokers.len()),
     }];
-    let racks = racks::told(view.brokers.iter().map(|card| (card.id, card.rack.as_deref())));
-    lines.extend(racks.as_ref().map(|(words, _)| words.clone()));
+    let racks = racks::describe(view.brokers.iter().map(|card| (card.id, card.rack.as_deref())));
+    lines.extend(racks.as_ref().map(|(text, _)| text.clone()));
     let others = view.brokers.iter().filter(|card| card.state != BrokerState::Running);
     let how = |state: &BrokerState| match state {
         // A client cannot see that a broker starts.
         BrokerState::Starting => "no answer yet".to_owned(),
-        state => state.words(),
+        state => state.description(),
     };
     lines.extend(others.map(|card| format!("broker {}: {}", card.id, how(&card.state))));
     if view.brokers.is_empty() {
-        lines.extend(attached.silence.iter().map(|(address, reason)| format!("{address}: {reason}")));
+        lines.extend(attached.connection_errors.iter().map(|(address, reason)| format!("{address}: {reason}")));
     }
-    if health != Health::Silent {
-        let partitions = |number: u32| count(number as usize, "partition");
+    if health != ClusterHealth::Unreachable {
+        let partitions = |number: u32| pluralize(number as usize, "partition");
         lines.push(format!(
             "{}, {} without a leader, {} under-replicated",
             partitions(totals.partitions),
             totals.no_leader,
             under_replicated
         ));
-        lines.extend(moving(&totals));
+        lines.extend(reassignment_progress(&totals));
     }
-    let (missing, not_seen) = not_seen(cluster, &attached);
+    let (missing, unavailable) = unavailable_parts(cluster, &attached);
     lines.extend(missing);
     let states = view.brokers.iter().map(|card| (card.id.to_string(), json!(card.state.name())));
     let data = json!({
@@ -87,7 +87,7 @@ pub(super) fn tell(cluster: &AttachedCluster) -> (Health, Reply) {
         "racks": racks.map(|(_, data)| data),
         "brokers": states.collect::<serde_json::Map<_, _>>(),
         "controller": controller.map(|id| id.0),
-        "partitions": (health != Health::Silent).then(|| {
+        "partitions": (health != ClusterHealth::Unreachable).then(|| {
             json!({
                 "all": totals.partitions,
                 "leaderless": totals.no_leader,
@@ -95,46 +95,47 @@ pub(super) fn tell(cluster: &AttachedCluster) -> (Health, Reply) {
                 "moving": totals.moving,
             })
         }),
-        "silence": attached.silence.iter().map(|(address, why)| json!({ "address": address, "why": why })).collect::<Vec<_>>(),
-        "not_seen": not_seen,
+        "silence": attached.connection_errors.iter().map(|(address, cause)| json!({ "address": address, "why": cause })).collect::<Vec<_>>(),
+        "not_seen": unavailable,
     });
-    (health, with_http(Reply::told(lines.join("\n"), data), view.host.http.as_deref()))
+    (health, with_http_url(Reply::with_data(lines.join("\n"), data), view.host.http.as_deref()))
 }
 
 /// The progress of the reassignment; `None`: there is none.
-fn moving(totals: &Totals) -> Option<String> {
-    let (copied, whole) = (totals.moving_copied, totals.moving_bytes);
+fn reassignment_progress(totals: &PartitionTotals) -> Option<String> {
+    let (copied, total) = (totals.moving_copied, totals.moving_bytes);
     let verb = if totals.moving == 1 { "moves" } else { "move" };
     // Sizes are known later than moves.
-    let far = if whole > 0 { format!(": {} of {} copied", bytes(copied), bytes(whole)) } else { String::new() };
-    (totals.moving > 0).then(|| format!("{} {verb}{far}", count(totals.moving as usize, "partition")))
+    let far =
+        if total > 0 { format!(": {} of {} copied", format_bytes(copied), format_bytes(total)) } else { String::new() };
+    (totals.moving > 0).then(|| format!("{} {verb}{far}", pluralize(totals.moving as usize, "partition")))
 }
 
 /// The parts that are missing, with the right that would show each: in lines, and as data.
-fn not_seen(cluster: &AttachedCluster, attached: &Attached) -> (Vec<String>, Vec<Value>) {
-    let lacking = cluster.inner.watch().beside.lacking.clone();
+fn unavailable_parts(cluster: &AttachedCluster, attached: &AttachedStatus) -> (Vec<String>, Vec<Value>) {
+    let missing_rights = cluster.inner.observed().poll_status.missing_rights.clone();
     let access = &cluster.inner.options.access;
-    let line = |unseen: &Unseen| match lacking.get(&unseen.part) {
+    let line = |unseen: &MissingData| match missing_rights.get(&unseen.kind) {
         Some(right) => {
-            format!("not seen: {}, for want of {right}:\n  {}", unseen.part.words(), right.grant(access))
+            format!("not seen: {}, for want of {right}:\n  {}", unseen.kind.label(), right.grant_command(access))
         }
-        None => format!("not seen: {}, {}", unseen.part.words(), unseen.why),
+        None => format!("not seen: {}, {}", unseen.kind.label(), unseen.reason),
     };
-    let data = |unseen: &Unseen| {
-        let right = lacking.get(&unseen.part);
+    let data = |unseen: &MissingData| {
+        let right = missing_rights.get(&unseen.kind);
         json!({
-            "part": unseen.part.words(),
-            "why": unseen.why,
+            "part": unseen.kind.label(),
+            "why": unseen.reason,
             "right": right.map(ToString::to_string),
-            "grant": right.map(|right| right.grant(access)),
+            "grant": right.map(|right| right.grant_command(access)),
         })
     };
-    (attached.unseen.iter().map(line).collect(), attached.unseen.iter().map(data).collect())
+    (attached.missing.iter().map(line).collect(), attached.missing.iter().map(data).collect())
 }
 
 impl AttachedCluster {
     /// The cluster's health, and a summary.
-    pub fn status(&self) -> (Health, Reply) {
-        tell(self)
+    pub fn status(&self) -> (ClusterHealth, Reply) {
+        cluster_status(self)
     }
 }

@@ -1,13 +1,13 @@
 //! The survey against answers as brokers give them, without a socket.
 
-use super::feed::Feed;
-use super::survey::{Claim, Survey, Wanted};
+use super::feed::ObserverFeed;
+use super::poller::{PollScope, Poller, WatchedPredicate};
 use crate::client::metadata::topic_name;
-use crate::client::{Answer, Call, Machine, Target};
-use crate::common::language::times::kafka;
-use crate::common::picture::observation::{Lag, Observer, Setup};
+use crate::client::{Client, OutgoingRequest, RequestResult, RequestTarget};
+use crate::common::language::timeouts::kafka_defaults;
+use crate::common::picture::observation::{GroupLag, Observer, ObserverConfig};
 use crate::common::picture::view::{
-    BrokerState, ClusterView, EventKind, Part, PartitionRow, PartitionSeverity, ViewRequest, WhyAbout,
+    BrokerState, ClusterView, DataKind, EventKind, ExplainSubject, PartitionRow, PartitionSeverity, ViewRequest,
 };
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{Request, Response};
@@ -29,7 +29,7 @@ use kafka_protocol::protocol::StrBytes;
 use std::sync::Arc;
 
 /// A cluster with a topic. By default it has one partition per broker, with a replica on the next broker.
-struct Cluster {
+struct FakeCluster {
     brokers: i32,
     partitions: i32,
     down: SortedSet<i32>,
@@ -43,19 +43,19 @@ struct Cluster {
     refused: SortedMap<ApiKey, ErrorCode>,
     /// The partition and committed offset of each group. Its place in the order of names selects its coordinator.
     groups: SortedMap<String, (i32, i64)>,
-    asked: Vec<(u64, ApiKey)>,
+    requests: Vec<(u64, ApiKey)>,
 }
 
-impl Cluster {
-    fn new(brokers: i32) -> Cluster {
-        Cluster::with(brokers, brokers)
+impl FakeCluster {
+    fn new(brokers: i32) -> FakeCluster {
+        FakeCluster::with_partitions(brokers, brokers)
     }
 
-    fn with(brokers: i32, partitions: i32) -> Cluster {
+    fn with_partitions(brokers: i32, partitions: i32) -> FakeCluster {
         let (down, refused) = (SortedSet::new(), SortedMap::new());
         let ends = (0..partitions).map(|partition| (partition, 100)).collect();
-        let (groups, asked) = (SortedMap::new(), Vec::new());
-        Cluster {
+        let (groups, requests) = (SortedMap::new(), Vec::new());
+        FakeCluster {
             brokers,
             partitions,
             down,
@@ -65,7 +65,7 @@ impl Cluster {
             controller: None,
             refused,
             groups,
-            asked,
+            requests,
         }
     }
 
@@ -79,13 +79,13 @@ impl Cluster {
     }
 
     fn committed(&self, request: &m::OffsetFetchRequest) -> Response {
-        let group = |asked: &m::offset_fetch_request::OffsetFetchRequestGroup| {
-            let (partition, offset) = self.groups[asked.group_id.0.as_str()];
+        let group = |requested: &m::offset_fetch_request::OffsetFetchRequestGroup| {
+            let (partition, offset) = self.groups[requested.group_id.0.as_str()];
             let partition =
                 OffsetFetchResponsePartitions::default().with_partition_index(partition).with_committed_offset(offset);
             let topic = OffsetFetchResponseTopics::default().with_name(topic_name("orders"));
             OffsetFetchResponseGroup::default()
-                .with_group_id(asked.group_id.clone())
+                .with_group_id(requested.group_id.clone())
                 .with_topics(vec![topic.with_partitions(vec![partition])])
         };
         let groups = request.groups.iter().map(group).collect();
@@ -136,8 +136,8 @@ impl Cluster {
     }
 
     fn offsets(&self, broker: i32, request: &m::ListOffsetsRequest) -> Response {
-        let partition = |asked: &m::list_offsets_request::ListOffsetsPartition| {
-            let number = asked.partition_index;
+        let partition = |requested: &m::list_offsets_request::ListOffsetsPartition| {
+            let number = requested.partition_index;
             let leads = self.partition(number).leader_id.0 == broker;
             let error =
                 if leads || request.replica_id.0 == -2 { ErrorCode::None } else { ErrorCode::NotLeaderOrFollower };
@@ -146,23 +146,23 @@ impl Cluster {
             ListOffsetsPartitionResponse::default()
                 .with_partition_index(number)
                 .with_error_code(error.code())
-                .with_offset(if asked.timestamp == -2 { self.start } else { end })
+                .with_offset(if requested.timestamp == -2 { self.start } else { end })
         };
-        let topic = |asked: &m::list_offsets_request::ListOffsetsTopic| {
-            let partitions = asked.partitions.iter().map(partition).collect();
-            ListOffsetsTopicResponse::default().with_name(asked.name.clone()).with_partitions(partitions)
+        let topic = |requested: &m::list_offsets_request::ListOffsetsTopic| {
+            let partitions = requested.partitions.iter().map(partition).collect();
+            ListOffsetsTopicResponse::default().with_name(requested.name.clone()).with_partitions(partitions)
         };
         Response::ListOffsets(m::ListOffsetsResponse::default().with_topics(request.topics.iter().map(topic).collect()))
     }
 
-    fn answer(&mut self, now_ms: u64, call: &Call) -> Answer {
+    fn respond(&mut self, now_ms: u64, call: &OutgoingRequest) -> RequestResult {
         let broker = match call.to {
-            Target::Broker(broker) | Target::Coordinator(broker) => broker.0,
-            Target::Any => (1..=self.brokers).find(|id| !self.down.contains(id)).unwrap_or(1),
+            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => broker.0,
+            RequestTarget::Any => (1..=self.brokers).find(|id| !self.down.contains(id)).unwrap_or(1),
         };
-        self.asked.push((now_ms, call.request.api()));
+        self.requests.push((now_ms, call.request.api()));
         if self.down.contains(&broker) {
-            return Answer::Failed(format!("kafka:{}: Connection refused (os error 111)", 9_000 + broker));
+            return RequestResult::Failed(format!("kafka:{}: Connection refused (os error 111)", 9_000 + broker));
         }
         let refused = self.refused.get(&call.request.api()).map_or(0, |error| error.code());
         let response = match &call.request {
@@ -176,74 +176,79 @@ impl Cluster {
             }
             Request::DescribeQuorum(_) if self.controller.is_some() => self.quorum(self.controller.unwrap_or(-1)),
             other => {
-                return Answer::Failed(format!(
+                return RequestResult::Failed(format!(
                     "the cluster does not serve {} in a version that we know",
                     other.api().name()
                 ));
             }
         };
-        Answer::Response(Box::new(response))
+        RequestResult::Response(Box::new(response))
     }
 }
 
 /// An observer of the cluster.
-struct Looker {
-    survey: Survey,
-    feed: Feed,
+struct PollerHarness {
+    poller: Poller,
+    feed: ObserverFeed,
     observer: Observer,
     now_ms: u64,
-    cluster: Cluster,
+    cluster: FakeCluster,
     /// The groups in view.
     groups: Option<Vec<Arc<str>>>,
     /// What is waited for.
-    claims: Vec<Claim>,
+    predicates: Vec<WatchedPredicate>,
 }
 
-impl Looker {
-    fn new(cluster: Cluster, budget: u32) -> Looker {
-        let setup = Setup {
+impl PollerHarness {
+    fn new(cluster: FakeCluster, budget: u32) -> PollerHarness {
+        let setup = ObserverConfig {
             name: "prod".to_owned(),
             bootstrap_servers: "kafka:9001".to_owned(),
             can: Default::default(),
             quit_loses: None,
             utc_offset_s: 0,
-            cluster: kafka(),
+            cluster: kafka_defaults(),
             brokers: Vec::new(),
         };
-        let (survey, feed, observer) = (Survey::new(budget), Feed::default(), Observer::from_outside(setup));
-        Looker { survey, feed, observer, now_ms: 1_000, cluster, groups: None, claims: Vec::new() }
+        let (poller, feed, observer) = (Poller::new(budget), ObserverFeed::default(), Observer::for_attached(setup));
+        PollerHarness { poller, feed, observer, now_ms: 1_000, cluster, groups: None, predicates: Vec::new() }
     }
 
     /// Lets time pass, in steps of 50 ms. Every request is answered at once.
-    fn go_on(&mut self, ms: u64) {
+    fn advance(&mut self, ms: u64) {
         let until_ms = self.now_ms + ms;
         while self.now_ms < until_ms {
-            for call in self.survey.turn(self.now_ms).calls {
-                let answer = self.cluster.answer(self.now_ms, &call);
-                self.survey.answer(self.now_ms, call.id, answer);
+            for call in self.poller.poll(self.now_ms).requests {
+                let result = self.cluster.respond(self.now_ms, &call);
+                self.poller.on_result(self.now_ms, call.id, result);
             }
-            self.feed.tell(&mut self.survey, &mut self.observer, self.now_ms, 1_700_000_000_000 + self.now_ms as i64);
-            self.survey.want(self.wanted());
+            self.feed.update_observer(
+                &mut self.poller,
+                &mut self.observer,
+                self.now_ms,
+                1_700_000_000_000 + self.now_ms as i64,
+            );
+            self.poller.set_scope(self.scope());
             self.now_ms += 50;
         }
     }
 
-    fn wanted(&self) -> Wanted {
-        let (partitions, groups) = (self.observer.in_view(), self.groups.clone());
-        let ends = self.observer.read_by(groups.as_deref().unwrap_or(&[]));
-        Wanted { partitions, ends, groups, claims: self.claims.clone(), ..Wanted::default() }
+    fn scope(&self) -> PollScope {
+        let (partitions, groups) = (self.observer.partitions_to_poll(), self.groups.clone());
+        let ends = self.observer.partitions_read_by(groups.as_deref().unwrap_or(&[]));
+        PollScope { partitions, ends, groups, predicates: self.predicates.clone(), ..PollScope::default() }
     }
 
-    fn view(&mut self, why: Option<WhyAbout>) -> ClusterView {
-        self.observer.view(&ViewRequest { why, ..ViewRequest::default() })
+    fn view(&mut self, explain: Option<ExplainSubject>) -> ClusterView {
+        self.observer.view(&ViewRequest { explain, ..ViewRequest::default() })
     }
 }
 
 #[test]
-fn leaders_copies_and_watermarks_are_those_that_brokers_tell() {
-    let mut looker = Looker::new(Cluster::new(3), 20);
-    looker.go_on(3_000);
-    let view = looker.view(None);
+fn leaders_replicas_and_watermarks_match_the_responses() {
+    let mut harness = PollerHarness::new(FakeCluster::new(3), 20);
+    harness.advance(3_000);
+    let view = harness.view(None);
     assert!(view.brokers.iter().all(|card| card.state == BrokerState::Running && card.bytes_in_per_s.is_none()));
     assert_eq!((view.totals.partitions, view.totals.all_in_sync), (3, 3));
     let row = &view.rows.rows[0];
@@ -254,17 +259,17 @@ fn leaders_copies_and_watermarks_are_those_that_brokers_tell() {
     let copies: Vec<_> =
         row.replicas.iter().map(|copy| (copy.broker.0, copy.log_start, copy.log_end, copy.behind)).collect();
     assert_eq!(copies, [(1, 10, Some(100), 0), (2, 10, Some(98), 2)]);
-    assert_eq!(looker.survey.seen.unseen.get(&Part::Copies), None);
+    assert_eq!(harness.poller.remote.unavailable.get(&DataKind::FollowerOffsets), None);
 }
 
 #[test]
 fn rates_come_from_offsets() {
-    let mut looker = Looker::new(Cluster::new(3), 20);
+    let mut harness = PollerHarness::new(FakeCluster::new(3), 20);
     for _ in 0..200 {
-        looker.go_on(50);
-        looker.cluster.ends.values_mut().for_each(|end| *end += 10);
+        harness.advance(50);
+        harness.cluster.ends.values_mut().for_each(|end| *end += 10);
     }
-    let view = looker.view(None);
+    let view = harness.view(None);
     // Ten records every 50 ms in each of three partitions, as of looks that are a second apart.
     let rate = view.totals.records_in_per_s;
     assert!((550..=650).contains(&rate), "{rate} of 600");
@@ -273,220 +278,220 @@ fn rates_come_from_offsets() {
 }
 
 #[test]
-fn a_broker_that_dies_is_told_with_what_came_of_it() {
-    let mut looker = Looker::new(Cluster::new(3), 20);
-    looker.go_on(3_000);
-    looker.cluster.down.insert(2);
-    looker.go_on(2_500);
-    let view = looker.view(None);
+fn a_dead_broker_is_reported_with_its_consequences() {
+    let mut harness = PollerHarness::new(FakeCluster::new(3), 20);
+    harness.advance(3_000);
+    harness.cluster.down.insert(2);
+    harness.advance(2_500);
+    let view = harness.view(None);
     assert_eq!(view.brokers[1].state, BrokerState::Silent { reason: "connection refused".to_owned() });
     assert_eq!(view.rows.rows[0].severity, PartitionSeverity::NoLeader, "its leader does not answer");
-    looker.cluster.has_failed_over = true;
-    looker.go_on(3_000);
-    let view = looker.view(Some(WhyAbout::Broker(BrokerId(2))));
+    harness.cluster.has_failed_over = true;
+    harness.advance(3_000);
+    let view = harness.view(Some(ExplainSubject::Broker(BrokerId(2))));
     assert_eq!((view.totals.no_leader, view.totals.missing_copy), (0, 2));
     let kinds: Vec<EventKind> = view.timeline.events.iter().map(|event| event.kind).collect();
     assert_eq!(kinds, [EventKind::BrokerDied, EventKind::LeaderElected, EventKind::IsrShrunk]);
     assert!(view.timeline.events.iter().all(|event| event.since_ms.is_some_and(|since_ms| since_ms < event.at_ms)));
-    let steps: Vec<String> = view.why.expect("a chain").steps.into_iter().map(|step| step.text).collect();
+    let steps: Vec<String> = view.explanation.expect("a chain").steps.into_iter().map(|step| step.text).collect();
     assert!(
         steps[0].starts_with("Broker 2 does not answer: connection refused (between 22:13:23 and :24)"),
         "{steps:?}"
     );
     assert!(steps.iter().any(|step| step.contains("led by 3, epoch 1")), "{steps:?}");
-    let death = view.situation.last_death.expect("a loss");
+    let death = view.health.last_outage.expect("a loss");
     assert_eq!((death.elected, death.is_clean, death.back_at_ms), (1, true, None));
-    (looker.cluster.down, looker.cluster.has_failed_over) = (SortedSet::new(), false);
-    looker.go_on(4_000);
-    assert_eq!(looker.view(None).brokers[1].state, BrokerState::Running);
+    (harness.cluster.down, harness.cluster.has_failed_over) = (SortedSet::new(), false);
+    harness.advance(4_000);
+    assert_eq!(harness.view(None).brokers[1].state, BrokerState::Running);
 }
 
 #[test]
-fn since_when_a_broker_is_down_is_known_only_if_it_ever_answered() {
-    let mut cluster = Cluster::new(3);
+fn the_downtime_of_a_broker_is_known_only_if_it_ever_responded() {
+    let mut cluster = FakeCluster::new(3);
     cluster.down.insert(2);
-    let mut looker = Looker::new(cluster, 20);
-    looker.go_on(3_000);
-    assert_eq!(looker.feed.found_silent, SortedSet::from([BrokerId(2)]));
-    looker.cluster.down = SortedSet::new();
-    looker.go_on(3_000);
-    looker.cluster.down.insert(2);
-    looker.go_on(3_000);
-    assert!(matches!(looker.view(None).brokers[1].state, BrokerState::Silent { .. }));
-    assert_eq!(looker.feed.found_silent, SortedSet::new(), "it died while somebody looked");
+    let mut harness = PollerHarness::new(cluster, 20);
+    harness.advance(3_000);
+    assert_eq!(harness.feed.silent_from_start, SortedSet::from([BrokerId(2)]));
+    harness.cluster.down = SortedSet::new();
+    harness.advance(3_000);
+    harness.cluster.down.insert(2);
+    harness.advance(3_000);
+    assert!(matches!(harness.view(None).brokers[1].state, BrokerState::Silent { .. }));
+    assert_eq!(harness.feed.silent_from_start, SortedSet::new(), "it died while somebody looked");
 }
 
 #[test]
 fn what_is_refused_is_missing_and_the_rest_is_there() {
-    let mut cluster = Cluster::new(3);
+    let mut cluster = FakeCluster::new(3);
     cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::ClusterAuthorizationFailed);
-    let mut looker = Looker::new(cluster, 20);
-    looker.go_on(3_000);
-    let unseen = &looker.survey.seen.unseen;
-    assert_eq!(unseen[&Part::Quorum].why, "CLUSTER_AUTHORIZATION_FAILED");
-    assert_eq!(unseen[&Part::Quorum].remedy, "Describe on the cluster shows it");
-    assert!(unseen[&Part::Sizes].why.contains("does not serve DescribeLogDirs"));
-    let view = looker.view(None);
+    let mut harness = PollerHarness::new(cluster, 20);
+    harness.advance(3_000);
+    let unseen = &harness.poller.remote.unavailable;
+    assert_eq!(unseen[&DataKind::Quorum].reason, "CLUSTER_AUTHORIZATION_FAILED");
+    assert_eq!(unseen[&DataKind::Quorum].remedy, "Describe on the cluster shows it");
+    assert!(unseen[&DataKind::Sizes].reason.contains("does not serve DescribeLogDirs"));
+    let view = harness.view(None);
     assert_eq!(view.rows.rows[0].high_watermark, Some(100));
-    assert!(view.situation.no_controller_since_ms.is_none(), "whether there is one nobody knows");
-    let asked = looker.cluster.asked.iter().filter(|(_, api)| *api == ApiKey::DescribeLogDirs).count();
-    assert!(asked <= 3, "what a cluster does not have is not asked for again: {asked}");
+    assert!(view.health.no_controller_since_ms.is_none(), "whether there is one nobody knows");
+    let requested = harness.cluster.requests.iter().filter(|(_, api)| *api == ApiKey::DescribeLogDirs).count();
+    assert!(requested <= 3, "what a cluster does not have is not asked for again: {requested}");
 }
 
 #[test]
-fn a_quorum_that_nobody_can_tell_of_has_no_controller() {
-    let mut looker = Looker::new(Cluster { controller: Some(2), ..Cluster::new(3) }, 20);
-    looker.go_on(3_000);
-    assert_eq!(looker.observer.controller(), Some(BrokerId(2)));
-    looker.cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::RequestTimedOut);
-    looker.go_on(12_000);
-    assert_eq!(looker.observer.controller(), None);
-    looker.cluster.refused = SortedMap::new();
-    looker.go_on(6_000);
-    assert_eq!(looker.observer.controller(), Some(BrokerId(2)));
+fn a_quorum_that_cannot_be_described_has_no_controller() {
+    let mut harness = PollerHarness::new(FakeCluster { controller: Some(2), ..FakeCluster::new(3) }, 20);
+    harness.advance(3_000);
+    assert_eq!(harness.observer.controller(), Some(BrokerId(2)));
+    harness.cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::RequestTimedOut);
+    harness.advance(12_000);
+    assert_eq!(harness.observer.controller(), None);
+    harness.cluster.refused = SortedMap::new();
+    harness.advance(6_000);
+    assert_eq!(harness.observer.controller(), Some(BrokerId(2)));
 }
 
 #[test]
-fn whoever_decides_is_a_controller_though_nobody_names_it() {
-    let mut looker = Looker::new(Cluster { controller: Some(3), ..Cluster::new(3) }, 20);
-    looker.go_on(3_000);
-    looker.cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::RequestTimedOut);
-    looker.go_on(12_000);
-    assert!(looker.view(None).situation.no_controller_since_ms.is_some());
-    looker.cluster.down.insert(2);
-    looker.cluster.has_failed_over = true;
-    looker.go_on(4_000);
-    let view = looker.view(None);
-    assert!(view.totals.no_leader == 0 && view.situation.no_controller_since_ms.is_none(), "somebody has elected");
+fn a_leader_election_implies_a_controller() {
+    let mut harness = PollerHarness::new(FakeCluster { controller: Some(3), ..FakeCluster::new(3) }, 20);
+    harness.advance(3_000);
+    harness.cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::RequestTimedOut);
+    harness.advance(12_000);
+    assert!(harness.view(None).health.no_controller_since_ms.is_some());
+    harness.cluster.down.insert(2);
+    harness.cluster.has_failed_over = true;
+    harness.advance(4_000);
+    let view = harness.view(None);
+    assert!(view.totals.no_leader == 0 && view.health.no_controller_since_ms.is_none(), "somebody has elected");
 }
 
 #[test]
 fn a_failure_keeps_its_cause_and_loses_the_address() {
-    for (told, kept) in [
+    for (error, expected) in [
         ("kafka:9001: Connection refused (os error 111)", "connection refused"),
         ("[::1]:9001: it speaks TLS there: security.protocol=SSL", "it speaks TLS there: security.protocol=SSL"),
         ("TLS: it ends", "TLS: it ends"),
         ("no answer in time", "no answer in time"),
     ] {
-        let mut survey = Survey::new(20);
-        let call = survey.turn(0).calls.remove(0);
-        survey.answer(10, call.id, Answer::Failed(told.to_owned()));
-        assert_eq!(survey.nobody.as_deref(), Some(kept));
+        let mut poller = Poller::new(20);
+        let call = poller.poll(0).requests.remove(0);
+        poller.on_result(10, call.id, RequestResult::Failed(error.to_owned()));
+        assert_eq!(poller.bootstrap_error.as_deref(), Some(expected));
     }
 }
 
 #[test]
-fn a_broker_that_tells_nothing_but_that_it_is_there_runs() {
-    let mut looker = Looker::new(Cluster::with(3, 0), 20);
-    looker.go_on(3_000);
-    let states: Vec<BrokerState> = looker.view(None).brokers.into_iter().map(|card| card.state).collect();
+fn a_responding_broker_without_partitions_is_running() {
+    let mut harness = PollerHarness::new(FakeCluster::with_partitions(3, 0), 20);
+    harness.advance(3_000);
+    let states: Vec<BrokerState> = harness.view(None).brokers.into_iter().map(|card| card.state).collect();
     assert_eq!(states, [BrokerState::Running, BrokerState::Running, BrokerState::Running]);
 }
 
 #[test]
-fn what_decides_a_claim_is_asked_anew_and_often_however_seldom_it_is_otherwise() {
-    let mut looker = Looker::new(Cluster::new(3), 20);
-    looker.go_on(5_000);
-    let claim = |number, says: &str| Claim { number, says: says.parse().expect("a predicate") };
-    let start = |looker: &mut Looker| looker.view(None).rows.rows[0].replicas[0].log_start;
-    assert_eq!(start(&mut looker), 10);
-    looker.cluster.start = 49;
-    looker.go_on(5_000);
-    assert_eq!(start(&mut looker), 10, "nobody has asked");
-    looker.claims = vec![claim(1, "log-start orders-0 = 49")];
-    looker.survey.want(looker.wanted());
-    assert!(!looker.survey.is_settled(&looker.wanted()), "whoever wants to know waits for the answer");
-    looker.go_on(100);
-    assert!(looker.survey.is_settled(&looker.wanted()));
-    assert_eq!(start(&mut looker), 49);
-    looker.cluster.start = 60;
-    looker.go_on(2_500);
-    assert_eq!(start(&mut looker), 60, "it is looked at for as long as somebody waits");
+fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
+    let mut harness = PollerHarness::new(FakeCluster::new(3), 20);
+    harness.advance(5_000);
+    let claim = |id, text: &str| WatchedPredicate { id, predicate: text.parse().expect("a predicate") };
+    let start = |harness: &mut PollerHarness| harness.view(None).rows.rows[0].replicas[0].log_start;
+    assert_eq!(start(&mut harness), 10);
+    harness.cluster.start = 49;
+    harness.advance(5_000);
+    assert_eq!(start(&mut harness), 10, "nobody has asked");
+    harness.predicates = vec![claim(1, "log-start orders-0 = 49")];
+    harness.poller.set_scope(harness.scope());
+    assert!(!harness.poller.is_settled(&harness.scope()), "whoever wants to know waits for the answer");
+    harness.advance(100);
+    assert!(harness.poller.is_settled(&harness.scope()));
+    assert_eq!(start(&mut harness), 49);
+    harness.cluster.start = 60;
+    harness.advance(2_500);
+    assert_eq!(start(&mut harness), 60, "it is looked at for as long as somebody waits");
     // The same claim once more is another one: what was answered before does not count.
-    looker.cluster.start = 70;
-    looker.claims = vec![claim(2, "log-start orders-0 = 49")];
-    looker.go_on(100);
-    assert_eq!(start(&mut looker), 70);
+    harness.cluster.start = 70;
+    harness.predicates = vec![claim(2, "log-start orders-0 = 49")];
+    harness.advance(100);
+    assert_eq!(start(&mut harness), 70);
     // Only brokers with a replica are asked.
-    looker.cluster.asked.clear();
-    looker.claims = vec![claim(3, "log-start orders-0 = 70")];
-    looker.survey.want(looker.wanted());
-    let asked = looker.survey.turn(looker.now_ms).calls;
-    let earliest = |call: &&Call| matches!(&call.request, Request::ListOffsets(request) if request.topics[0].partitions[0].timestamp == -2);
-    let mut of: Vec<Target> = asked.iter().filter(earliest).map(|call| call.to).collect();
+    harness.cluster.requests.clear();
+    harness.predicates = vec![claim(3, "log-start orders-0 = 70")];
+    harness.poller.set_scope(harness.scope());
+    let requested = harness.poller.poll(harness.now_ms).requests;
+    let earliest = |call: &&OutgoingRequest| matches!(&call.request, Request::ListOffsets(request) if request.topics[0].partitions[0].timestamp == -2);
+    let mut of: Vec<RequestTarget> = requested.iter().filter(earliest).map(|call| call.to).collect();
     of.sort_unstable();
-    assert_eq!(of, [Target::Broker(BrokerId(1)), Target::Broker(BrokerId(2))]);
+    assert_eq!(of, [RequestTarget::Broker(BrokerId(1)), RequestTarget::Broker(BrokerId(2))]);
 }
 
 #[test]
 fn a_large_cluster_costs_no_more_than_the_budget() {
-    let mut looker = Looker::new(Cluster::new(100), 20);
-    looker.go_on(30_000);
-    let in_view = looker.view(None).rows.rows.iter().take(40).filter(|row| row.high_watermark.is_some()).count();
+    let mut harness = PollerHarness::new(FakeCluster::new(100), 20);
+    harness.advance(30_000);
+    let in_view = harness.view(None).rows.rows.iter().take(40).filter(|row| row.high_watermark.is_some()).count();
     assert_eq!(in_view, 40, "what is in view is known");
-    let asked = looker.cluster.asked.len();
-    assert!((300..=660).contains(&asked), "{asked} requests in 30 s");
+    let requested = harness.cluster.requests.len();
+    assert!((300..=660).contains(&requested), "{requested} requests in 30 s");
     for from_ms in (1_000..28_000).step_by(500) {
-        let stretch = from_ms..from_ms + 3_000;
-        let asked = looker.cluster.asked.iter().filter(|(at_ms, _)| stretch.contains(at_ms)).count();
-        assert!(asked <= 120, "{asked} requests in 3 s from {from_ms} ms on");
+        let window = from_ms..from_ms + 3_000;
+        let requested = harness.cluster.requests.iter().filter(|(at_ms, _)| window.contains(at_ms)).count();
+        assert!(requested <= 120, "{requested} requests in 3 s from {from_ms} ms on");
     }
 }
 
 #[test]
 fn a_large_cluster_opens_within_three_seconds() {
-    let mut looker = Looker::new(Cluster::with(100, 5_000), 20);
-    let want = ViewRequest { row_count: 20, ..ViewRequest::default() };
-    looker.observer.view(&want);
-    looker.go_on(3_000);
-    let view = looker.observer.view(&want);
+    let mut harness = PollerHarness::new(FakeCluster::with_partitions(100, 5_000), 20);
+    let request = ViewRequest { row_count: 20, ..ViewRequest::default() };
+    harness.observer.view(&request);
+    harness.advance(3_000);
+    let view = harness.observer.view(&request);
     assert!(view.brokers.iter().all(|card| card.state == BrokerState::Running));
     let is_known = |row: &PartitionRow| {
         row.replicas.iter().all(|copy| copy.log_end == Some(if copy.behind == 0 { 100 } else { 98 }))
     };
     assert!(view.rows.rows.len() == 20 && view.rows.rows.iter().all(is_known), "{:?}", view.rows.rows);
     // New data in view does not wait for repeated requests.
-    looker.go_on(30_000);
-    let next = ViewRequest { first_row: 2_000, ..want };
-    looker.observer.view(&next);
-    looker.go_on(500);
-    let rows = looker.observer.view(&next).rows.rows;
+    harness.advance(30_000);
+    let next = ViewRequest { first_row: 2_000, ..request };
+    harness.observer.view(&next);
+    harness.advance(500);
+    let rows = harness.observer.view(&next).rows.rows;
     assert!(rows.iter().all(is_known), "{rows:?}");
 }
 
 #[test]
-fn how_far_behind_groups_are_is_asked_as_they_come_into_view() {
-    let mut cluster = Cluster::with(10, 1_000);
+fn group_lag_is_polled_when_groups_come_into_view() {
+    let mut cluster = FakeCluster::with_partitions(10, 1_000);
     cluster.groups = (0..200).map(|number| (format!("readers-{number:03}"), (number * 4, 30))).collect();
     let names: Vec<Arc<str>> = cluster.groups.keys().map(|name| Arc::from(name.as_str())).collect();
-    let mut looker = Looker::new(cluster, 20);
-    looker.go_on(5_000);
+    let mut harness = PollerHarness::new(cluster, 20);
+    harness.advance(5_000);
     for window in [&names[..20], &names[150..170]] {
-        looker.groups = Some(window.to_vec());
-        looker.go_on(4_000);
-        let lags: Vec<Lag> = window.iter().map(|name| looker.observer.lag_of(name)).collect();
-        assert_eq!(lags, [Lag::Records(70); 20]);
+        harness.groups = Some(window.to_vec());
+        harness.advance(4_000);
+        let lags: Vec<GroupLag> = window.iter().map(|name| harness.observer.group_lag(name)).collect();
+        assert_eq!(lags, [GroupLag::Records(70); 20]);
     }
-    assert_eq!(looker.observer.lag_of(&names[100]), Lag::None, "nobody has looked at it");
+    assert_eq!(harness.observer.group_lag(&names[100]), GroupLag::None, "nobody has looked at it");
     // Its committed offset is known, and the log end offset is not: no lag is invented.
-    let (last, now_ms) = (&names[199], looker.now_ms);
+    let (last, now_ms) = (&names[199], harness.now_ms);
     // The 200th group of ten brokers.
     let coordinator = BrokerId(1);
-    let asked = m::OffsetFetchRequest::default().with_groups(vec![
+    let requested = m::OffsetFetchRequest::default().with_groups(vec![
         OffsetFetchRequestGroup::default().with_group_id(m::GroupId(StrBytes::from_string(last.to_string()))),
     ]);
-    let Response::OffsetFetch(told) = looker.cluster.committed(&asked) else { unreachable!("it answers so") };
-    looker.survey.seen.take_committed(now_ms, coordinator, &[], &told);
-    looker.feed.tell(&mut looker.survey, &mut looker.observer, now_ms, 1_700_000_000_000);
-    assert_eq!(looker.observer.lag_of(last), Lag::Awaited);
+    let Response::OffsetFetch(response) = harness.cluster.committed(&requested) else { unreachable!("it answers so") };
+    harness.poller.remote.on_offset_fetch(now_ms, coordinator, &[], &response);
+    harness.feed.update_observer(&mut harness.poller, &mut harness.observer, now_ms, 1_700_000_000_000);
+    assert_eq!(harness.observer.group_lag(last), GroupLag::Pending);
 }
 
 #[test]
-fn a_small_cluster_at_rest_is_asked_seldom() {
-    let mut looker = Looker::new(Cluster::new(3), 20);
-    looker.go_on(60_000);
-    looker.cluster.asked.clear();
-    looker.go_on(60_000);
-    let a_second = looker.cluster.asked.len() as f64 / 60.0;
+fn a_small_idle_cluster_is_polled_rarely() {
+    let mut harness = PollerHarness::new(FakeCluster::new(3), 20);
+    harness.advance(60_000);
+    harness.cluster.requests.clear();
+    harness.advance(60_000);
+    let a_second = harness.cluster.requests.len() as f64 / 60.0;
     assert!(a_second < 6.0, "{a_second} requests a second");
 }

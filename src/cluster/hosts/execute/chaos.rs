@@ -8,18 +8,18 @@
 //! As in the simulator, each seed leaves out some kinds of faults, so that rare combinations of the others occur. Only
 //! the simulator can inject a fault within microseconds of a vote or a write (`sim/faults`).
 
-use super::{Host, Outcome, execute};
-use crate::common::language::predicate::Count;
-use crate::common::language::values::duration_text;
+use super::{CommandResult, Host, try_execute};
+use crate::common::language::predicate::ClusterMetric;
+use crate::common::language::values::duration_argument;
 use crate::common::language::{Reply, parse_line};
-use crate::common::picture::census::Extent;
+use crate::common::picture::cluster_api::ReportScope;
 use crate::engine::prng::Prng;
 use crate::protocol::ids::BrokerId;
 use serde_json::json;
 use std::time::Duration;
 
 /// The faults, and the command that ends each: ONE broker, ANOTHER, and all OTHERS.
-const KINDS: [(&str, &str); 11] = [
+const FAULT_KINDS: [(&str, &str); 11] = [
     ("kill ONE", "start ONE"),
     ("stop ONE", "start ONE"),
     ("suspend ONE", "resume ONE"),
@@ -33,28 +33,28 @@ const KINDS: [(&str, &str); 11] = [
     ("disk slow ONE 100ms", "disk heal ONE"),
 ];
 /// The pause before each fault, and its duration, in milliseconds.
-const REST_MS: (u64, u64) = (100, 1_500);
-const LASTS_MS: (u64, u64) = (200, 4_000);
+const PAUSE_MS: (u64, u64) = (100, 1_500);
+const DURATION_MS: (u64, u64) = (200, 4_000);
 /// A cluster that has not recovered after this long never does: that is reported.
-const RECOVERS_WITHIN: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Random seeds have six digits at most: people read them out and type them again.
-const ANY_SEED_MAX: u64 = 1_000_000;
+const RANDOM_SEED_MAX: u64 = 1_000_000;
 
 /// A fault and its end.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Bout {
-    rest: Duration,
+struct ChaosFault {
+    pause: Duration,
     begin: String,
-    lasts: Duration,
+    duration: Duration,
     /// Empty: it ends by itself.
     end: String,
 }
 
 /// The faults of a seed for these brokers, without end.
-fn bouts(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = Bout> + use<> {
+fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = ChaosFault> + use<> {
     let mut rng = Prng::new(seed);
-    let possible = KINDS.into_iter().filter(|(begin, _)| brokers.len() > 1 || !begin.contains("OTHER"));
+    let possible = FAULT_KINDS.into_iter().filter(|(begin, _)| brokers.len() > 1 || !begin.contains("OTHER"));
     let possible: Vec<_> = possible.collect();
     let mut kinds = possible.clone();
     kinds.retain(|_| rng.chance(2, 3));
@@ -68,46 +68,46 @@ fn bouts(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = Bout> + use<> 
         let named =
             |line: &str| line.replace("ANOTHER", &another).replace("OTHERS", &others).replace("ONE", &one.to_string());
         let mut ms = |(low, high)| Duration::from_millis(rng.range(low, high));
-        Some(Bout { rest: ms(REST_MS), begin: named(begin), lasts: ms(LASTS_MS), end: named(end) })
+        Some(ChaosFault { pause: ms(PAUSE_MS), begin: named(begin), duration: ms(DURATION_MS), end: named(end) })
     })
 }
 
 /// Injects faults for this long.
-pub(super) fn wreak(host: &mut impl Host, seed: Option<u64>, lasts: Duration) -> Outcome {
-    let begun = host.moment();
+pub(super) fn run(host: &mut impl Host, seed: Option<u64>, total: Duration) -> CommandResult {
+    let started_at = host.cluster_time();
     // It is random on a live cluster. In a simulated cluster it is the same in every run.
-    let seed = seed.unwrap_or(begun.0 / 1_000 % ANY_SEED_MAX);
-    let brokers: Vec<BrokerId> = host.list().iter().map(|broker| broker.id).collect();
-    let (heals, mut done, mut planned) = (host.heals(), Vec::new(), Duration::ZERO);
-    await_whole(host, heals, seed, "the beginning")?;
-    for Bout { rest, begin, lasts: its, end } in bouts(seed, &brokers) {
-        let passed = host.moment().since(begun);
+    let seed = seed.unwrap_or(started_at.0 / 1_000 % RANDOM_SEED_MAX);
+    let brokers: Vec<BrokerId> = host.list_brokers().iter().map(|broker| broker.id).collect();
+    let (heals, mut done, mut planned) = (host.heal_count(), Vec::new(), Duration::ZERO);
+    wait_for_recovery(host, heals, seed, "the beginning")?;
+    for ChaosFault { pause, begin, duration, end } in fault_schedule(seed, &brokers) {
+        let passed = host.cluster_time().since(started_at);
         // It also ends where time is paused.
-        if passed.max(planned) + rest + its > lasts || !host.pass(rest, heals) {
+        if passed.max(planned) + pause + duration > total || !host.sleep(pause, heals) {
             break;
         }
-        planned += rest + its;
-        let at = host.moment().since(begun);
-        if say(host, &begin).is_err() {
+        planned += pause + duration;
+        let at = host.cluster_time().since(started_at);
+        if execute_line(host, &begin).is_err() {
             // The host has no disks, or another command has ended that broker.
             continue;
         }
-        let goes_on = host.pass(its, heals);
-        let mended = if end.is_empty() { Ok(()) } else { say(host, &end) };
+        let continues = host.sleep(duration, heals);
+        let healed = if end.is_empty() { Ok(()) } else { execute_line(host, &end) };
         done.push((at, begin));
-        if !goes_on {
+        if !continues {
             break;
         }
         let last = &done[done.len() - 1].1;
-        mended.map_err(|reason| Reply::failed(format!("seed {seed}: after `{last}` `{end}` failed: {reason}")))?;
-        await_whole(host, heals, seed, &format!("`{last}`"))?;
+        healed.map_err(|reason| Reply::failed(format!("seed {seed}: after `{last}` `{end}` failed: {reason}")))?;
+        wait_for_recovery(host, heals, seed, &format!("`{last}`"))?;
     }
-    Ok(told(seed, lasts, &done))
+    Ok(chaos_report(seed, total, &done))
 }
 
-fn say(host: &mut impl Host, line: &str) -> Result<(), String> {
+fn execute_line(host: &mut impl Host, line: &str) -> Result<(), String> {
     let command = parse_line(line).map_err(|error| error.to_string())?;
-    match execute(host, &command) {
+    match try_execute(host, &command) {
         Ok(Reply::Done { .. }) => Ok(()),
         Ok(Reply::Failed { reason, .. }) | Err(Reply::Failed { reason, .. }) => Err(reason),
         Err(Reply::Done { text, .. }) => Err(text),
@@ -115,23 +115,25 @@ fn say(host: &mut impl Host, line: &str) -> Result<(), String> {
 }
 
 /// Waits until every partition has a leader and all replicas in sync, or a command heals the cluster.
-fn await_whole(host: &mut impl Host, heals: u64, seed: u64, after: &str) -> Result<(), Reply> {
-    let looks = RECOVERS_WITHIN.as_millis() / LOOK_EVERY.as_millis();
-    for _ in 0..looks {
-        let counts = [Count::Leaderless, Count::UnderReplicated];
-        let is_whole = host.facts(&Extent::BROKERS, |facts| counts.iter().all(|count| facts.count(*count) == Some(0)));
-        if is_whole || !host.pass(LOOK_EVERY, heals) {
+fn wait_for_recovery(host: &mut impl Host, heals: u64, seed: u64, after: &str) -> Result<(), Reply> {
+    let polls = RECOVERY_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
+    for _ in 0..polls {
+        let counts = [ClusterMetric::Leaderless, ClusterMetric::UnderReplicated];
+        let is_recovered = host.query_cluster(&ReportScope::BROKERS, |cluster| {
+            counts.iter().all(|count| cluster.cluster_metric(*count) == Some(0))
+        });
+        if is_recovered || !host.sleep(POLL_INTERVAL, heals) {
             return Ok(());
         }
     }
-    let patience = duration_text(RECOVERS_WITHIN);
+    let timeout = duration_argument(RECOVERY_TIMEOUT);
     Err(Reply::timed_out(format!(
-        "seed {seed}: {patience} after {after} partitions still lack leaders or in-sync replicas"
+        "seed {seed}: {timeout} after {after} partitions still lack leaders or in-sync replicas"
     )))
 }
 
-fn told(seed: u64, lasts: Duration, done: &[(Duration, String)]) -> Reply {
-    let again = format!("chaos --seed {seed} --for {}", duration_text(lasts));
+fn chaos_report(seed: u64, total: Duration, done: &[(Duration, String)]) -> Reply {
+    let again = format!("chaos --seed {seed} --for {}", duration_argument(total));
     let count = done.len();
     let faults = if count == 1 { "1 fault".to_owned() } else { format!("{count} faults") };
     let mut text = format!("{faults}, all removed. `{again}` repeats them.");
@@ -140,7 +142,7 @@ fn told(seed: u64, lasts: Duration, done: &[(Duration, String)]) -> Reply {
     }
     let ms = |at: &Duration| u64::try_from(at.as_millis()).unwrap_or(u64::MAX);
     let faults: Vec<_> = done.iter().map(|(at, line)| json!({ "at_ms": ms(at), "line": line })).collect();
-    Reply::told(text, json!({ "seed": seed, "faults": faults }))
+    Reply::with_data(text, json!({ "seed": seed, "faults": faults }))
 }
 
 #[cfg(test)]
@@ -153,8 +155,8 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_has_the_same_in_store_again_and_another_one_something_else() {
-        let plan = |seed| bouts(seed, &three()).take(20).collect::<Vec<_>>();
+    fn the_seed_determines_the_faults() {
+        let plan = |seed| fault_schedule(seed, &three()).take(20).collect::<Vec<_>>();
         assert_eq!(plan(7), plan(7));
         assert_ne!(plan(7), plan(8));
     }
@@ -163,15 +165,15 @@ mod tests {
     fn every_line_is_a_command_and_seeds_together_have_every_kind() {
         let mut seen = LargeSet::new();
         for seed in 0..60 {
-            for bout in bouts(seed, &three()).take(20) {
-                for line in [&bout.begin, &bout.end].into_iter().filter(|line| !line.is_empty()) {
+            for fault in fault_schedule(seed, &three()).take(20) {
+                for line in [&fault.begin, &fault.end].into_iter().filter(|line| !line.is_empty()) {
                     parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
                 }
-                seen.insert(bout.begin.split(|letter: char| letter.is_ascii_digit()).next().map(str::to_owned));
+                seen.insert(fault.begin.split(|letter: char| letter.is_ascii_digit()).next().map(str::to_owned));
             }
         }
         // `link cut 1 …` is one of them in three forms, `link delay 1 …` in two.
-        assert_eq!(seen.len(), KINDS.len() - 3, "{seen:?}");
-        assert!(bouts(3, &[BrokerId(1)]).take(50).all(|bout| !bout.begin.contains("OTHER")));
+        assert_eq!(seen.len(), FAULT_KINDS.len() - 3, "{seen:?}");
+        assert!(fault_schedule(3, &[BrokerId(1)]).take(50).all(|fault| !fault.begin.contains("OTHER")));
     }
 }

@@ -1,15 +1,15 @@
 //! Commands that inject and remove faults of links and disks.
 
-use super::{DiskFault, Host, Outcome, about, each, listed, lives, partition_id};
-use crate::common::language::{CertCommand, Command, DiskCommand, LinkCommand, Reply, Who};
-use crate::common::link::CLIENTS;
+use super::{CommandResult, DiskFault, Host, brokers_json, for_each_broker, format_ids, lifecycle, partition_id};
+use crate::common::language::{BrokerSelector, CertCommand, Command, DiskCommand, LinkCommand, Reply};
+use crate::common::link_faults::CLIENTS;
 use crate::protocol::ids::PartitionId;
 use serde_json::json;
 
 /// Carries out `link …`.
-pub(super) fn links(host: &mut impl Host, command: &LinkCommand) -> Outcome {
+pub(super) fn execute_link(host: &mut impl Host, command: &LinkCommand) -> CommandResult {
     let mut ends = command.link().from.iter().chain(&command.link().to).filter(|end| **end != CLIENTS);
-    if let Some(unknown) = ends.find(|id| host.process(**id).is_none()) {
+    if let Some(unknown) = ends.find(|id| host.process_state(**id).is_none()) {
         return Err(Reply::failed(format!("there is no broker {unknown}")));
     }
     host.change_links(command);
@@ -17,7 +17,7 @@ pub(super) fn links(host: &mut impl Host, command: &LinkCommand) -> Outcome {
 }
 
 /// Carries out `disk …`.
-pub(super) fn disks(host: &mut impl Host, command: &DiskCommand) -> Outcome {
+pub(super) fn execute_disk(host: &mut impl Host, command: &DiskCommand) -> CommandResult {
     let (who, fault) = match command {
         DiskCommand::Slow { who, by } => (who, DiskFault::Slow(*by)),
         DiskCommand::Full { who } => (who, DiskFault::Full),
@@ -30,26 +30,34 @@ pub(super) fn disks(host: &mut impl Host, command: &DiskCommand) -> Outcome {
     };
     if fault != DiskFault::None {
         // It would have no effect, and the console would show a fault.
-        host.has_disks()?;
+        host.check_has_disks()?;
     }
-    each(host, who, |host, id| {
+    for_each_broker(host, who, |host, id| {
         host.change_disk(id, fault);
         Ok(())
     })
 }
 
-fn corrupt(host: &mut impl Host, who: &Who, partition: Option<PartitionId>, offset: Option<i64>) -> Outcome {
-    let ids = host.resolve(who)?;
+fn corrupt(
+    host: &mut impl Host,
+    selector: &BrokerSelector,
+    partition: Option<PartitionId>,
+    offset: Option<i64>,
+) -> CommandResult {
+    let ids = host.resolve_brokers(selector)?;
     let damaged: Vec<String> = ids.iter().map(|id| host.corrupt(*id, partition, offset)).collect::<Result<_, _>>()?;
-    let mut data = about(&ids);
+    let mut data = brokers_json(&ids);
     data["damaged"] = json!(damaged);
-    let text =
-        if damaged.iter().all(String::is_empty) { format!("Done on {}.", listed(&ids)) } else { damaged.join("\n") };
-    Ok(Reply::told(text, data))
+    let text = if damaged.iter().all(String::is_empty) {
+        format!("Done on {}.", format_ids(&ids))
+    } else {
+        damaged.join("\n")
+    };
+    Ok(Reply::with_data(text, data))
 }
 
 /// Carries out `cert …`.
-pub(super) fn certificates(host: &mut impl Host, command: &CertCommand) -> Outcome {
+pub(super) fn execute_cert(host: &mut impl Host, command: &CertCommand) -> CommandResult {
     let (who, is_expired) = match command {
         CertCommand::Expire { who } => (who, true),
         CertCommand::Renew { who } => (who, false),
@@ -58,17 +66,17 @@ pub(super) fn certificates(host: &mut impl Host, command: &CertCommand) -> Outco
             return Ok(Reply::done("Every broker has a new certificate."));
         }
     };
-    let ids = host.resolve(who)?;
+    let ids = host.resolve_brokers(who)?;
     host.change_certificates(Some(&ids), is_expired)?;
-    Ok(Reply::told(format!("Done on {}.", listed(&ids)), about(&ids)))
+    Ok(Reply::with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
 }
 
 /// Executes `heal`, and starts brokers that are down.
-pub(super) fn heal(host: &mut impl Host) -> Outcome {
+pub(super) fn heal(host: &mut impl Host) -> CommandResult {
     host.heal();
-    host.forget_undo();
-    if let Ok(down) = host.resolve(&Who::Killed) {
-        lives::start(host, &down)?;
+    host.clear_undo();
+    if let Ok(down) = host.resolve_brokers(&BrokerSelector::Killed) {
+        lifecycle::start_brokers(host, &down)?;
     }
     host.restore_users()?;
     Ok(Reply::done("Every fault has ended."))

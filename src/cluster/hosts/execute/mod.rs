@@ -8,21 +8,21 @@
 
 mod chaos;
 mod faults;
-mod lives;
+mod lifecycle;
 pub mod pipelines;
 mod status;
 mod tap;
 
-pub use status::with_http;
+pub use status::with_http_url;
 
-use crate::cluster::workload::commands::{self, Clients};
-use crate::common::admin::{self, Ask};
-use crate::common::language::predicate::{Checked, Facts};
+use crate::cluster::workload::commands::{self, WorkloadClients};
+use crate::common::admin::{self, Transport};
+use crate::common::language::predicate::{ClusterQuery, PredicateResult};
 use crate::common::language::{
-    ClockCommand, Command, DropCommand, LinkCommand, Partition, Predicate, Reply, TailRecord, TopicCommand,
-    UserCommand, Who,
+    BrokerSelector, ClockCommand, Command, DisplayRecord, DropCommand, LinkCommand, PartitionArg, Predicate, Reply,
+    TopicCommand, UserCommand,
 };
-use crate::common::picture::census::{Choice, Extent};
+use crate::common::picture::cluster_api::{NameFilter, ReportScope};
 use crate::common::picture::view::{BrokerState, Pipelines, ReadRequest};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::time::Instant;
@@ -32,12 +32,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The result of a command, or its failure.
-pub type Outcome = Result<Reply, Reply>;
+pub type CommandResult = Result<Reply, Reply>;
 
 /// What a broker's process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Process {
-    Runs,
+pub enum ProcessState {
+    Running,
     /// It is frozen, and continues later.
     Suspended,
     Ended,
@@ -45,7 +45,7 @@ pub enum Process {
 
 /// How a broker's process is ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ending {
+pub enum StopMode {
     /// Controlled shutdown: it hands its partitions over.
     Stop,
     /// kill −9.
@@ -56,7 +56,7 @@ pub enum Ending {
 
 /// A broker as `broker list` shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Listed {
+pub struct BrokerInfo {
     pub id: BrokerId,
     /// Where it listens.
     pub port: u16,
@@ -71,38 +71,40 @@ pub struct Listed {
 /// What a host can do with its brokers, their links, disks and clocks, without checking whether it makes sense.
 pub trait Host {
     /// Executes commands that only this kind of host has, or refuses them: time, single messages, planted bugs. `None`: it is a command like any other.
-    fn own(&mut self, command: &Command) -> Option<Reply>;
+    fn execute_specific(&mut self, command: &Command) -> Option<Reply>;
 
-    /// The brokers that `who` means now. It waits for a leader that is about to be elected.
+    /// The brokers that a selector means now, or an error message if there is none. It waits for a leader that is
+    /// about to be elected.
     ///
     /// # Errors
     /// If there is none, in words.
-    fn resolve(&mut self, who: &Who) -> Result<Vec<BrokerId>, String>;
-    /// Reads the present facts. Offsets and groups outside the extent cost nothing, and may be out of date.
-    fn facts<T>(&mut self, extent: &Extent, look: impl FnOnce(&dyn Facts) -> T) -> T;
+    fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String>;
+    /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
+    /// date.
+    fn query_cluster<T>(&mut self, scope: &ReportScope, query: impl FnOnce(&dyn ClusterQuery) -> T) -> T;
     /// What clients do with topics.
     fn pipelines(&mut self) -> Pipelines;
     /// Reads existing records, `max` at most, and waits for none.
     ///
     /// # Errors
     /// Why they cannot be read.
-    fn records(&mut self, want: &ReadRequest, max: usize) -> Result<Vec<TailRecord>, String>;
+    fn read_records(&mut self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String>;
     /// Lets time pass until a statement is true, for `within` at most.
-    fn wait(&mut self, predicate: &Predicate, within: Duration) -> Checked;
+    fn wait_until(&mut self, predicate: &Predicate, within: Duration) -> PredicateResult;
 
     /// The newest metadata that a broker has; `None` if none runs.
-    fn image(&mut self) -> Option<Arc<MetadataImage>>;
+    fn metadata_image(&mut self) -> Option<Arc<MetadataImage>>;
     /// What a broker's process does; `None` if there is no such broker.
-    fn process(&mut self, id: BrokerId) -> Option<Process>;
+    fn process_state(&mut self, id: BrokerId) -> Option<ProcessState>;
     /// The id of a broker's log directory, and whether it was a voter when the cluster was made.
-    fn directory(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)>;
+    fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)>;
     /// Every broker, by id.
-    fn list(&mut self) -> Vec<Listed>;
+    fn list_brokers(&mut self) -> Vec<BrokerInfo>;
 
     /// Ends a broker's process; returns when it has ended.
-    fn end(&mut self, id: BrokerId, how: Ending);
+    fn stop_broker(&mut self, id: BrokerId, how: StopMode);
     /// Freezes a broker's process, or lets it continue.
-    fn suspend(&mut self, id: BrokerId, is_suspended: bool);
+    fn set_suspended(&mut self, id: BrokerId, is_suspended: bool);
     /// Ends a broker's process and gives it an empty disk.
     ///
     /// # Errors
@@ -112,7 +114,7 @@ pub trait Host {
     ///
     /// # Errors
     /// If it cannot be started, in words.
-    fn launch(&mut self, id: BrokerId) -> Result<(), String>;
+    fn start_broker(&mut self, id: BrokerId) -> Result<(), String>;
     /// Waits until a broker answers and is unfenced.
     ///
     /// # Errors
@@ -122,19 +124,19 @@ pub trait Host {
     ///
     /// # Errors
     /// If there is no port or folder for it.
-    fn add(&mut self) -> Result<BrokerId, String>;
+    fn add_broker(&mut self) -> Result<BrokerId, String>;
     /// Whether brokers may leave the cluster for good.
     ///
     /// # Errors
     /// Why not.
-    fn allows_removal(&self) -> Result<(), String> {
+    fn check_removal_allowed(&self) -> Result<(), String> {
         Ok(())
     }
     /// Forgets a broker that has ended.
     ///
     /// # Errors
     /// If its folder cannot be removed.
-    fn forget(&mut self, id: BrokerId) -> Result<(), String>;
+    fn forget_broker(&mut self, id: BrokerId) -> Result<(), String>;
 
     /// Begins or ends a fault of links between brokers that exist.
     fn change_links(&mut self, command: &LinkCommand);
@@ -144,7 +146,7 @@ pub trait Host {
     ///
     /// # Errors
     /// Why they do not.
-    fn has_disks(&self) -> Result<(), String> {
+    fn check_has_disks(&self) -> Result<(), String> {
         Ok(())
     }
     /// Begins or ends a fault of a broker's disk.
@@ -162,7 +164,7 @@ pub trait Host {
     /// If they have none.
     fn change_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
         let _ = (ids, is_expired);
-        Err(UNSECURED.to_owned())
+        Err(NOT_SECURED_ERROR.to_owned())
     }
     /// Begins or ends a fault of a user.
     ///
@@ -170,7 +172,7 @@ pub trait Host {
     /// If there is no such user, or the brokers do not do it.
     fn change_user(&mut self, command: &UserCommand) -> Result<(), String> {
         let _ = command;
-        Err(UNSECURED.to_owned())
+        Err(NOT_SECURED_ERROR.to_owned())
     }
     /// Lets every user log in again with the password that its clients have.
     ///
@@ -182,11 +184,11 @@ pub trait Host {
     /// Ends every fault, except that brokers are down, and faults of users.
     fn heal(&mut self);
     /// How often that was done: `chaos` ends when the number rises.
-    fn heals(&mut self) -> u64;
+    fn heal_count(&mut self) -> u64;
     /// The cluster's time.
-    fn moment(&self) -> Instant;
-    /// Lets time pass. Returns false, and earlier, if the cluster was healed more than `heals` times.
-    fn pass(&mut self, time: Duration, heals: u64) -> bool;
+    fn cluster_time(&self) -> Instant;
+    /// Lets time pass. Returns false, and earlier, if the cluster was healed more than `heal_count` times.
+    fn sleep(&mut self, time: Duration, heals: u64) -> bool;
 
     /// The command that undoes the last intervention, which is removed; `None` if there is none.
     ///
@@ -194,19 +196,19 @@ pub trait Host {
     /// Why it cannot be taken back now: time is paused, and it needs time.
     fn take_undo(&mut self) -> Result<Option<Command>, String>;
     /// Forgets what could be undone.
-    fn forget_undo(&mut self);
+    fn clear_undo(&mut self);
 
     /// The clients that commands start.
-    fn clients(&mut self) -> Box<dyn Clients + '_>;
+    fn clients(&mut self) -> Box<dyn WorkloadClients + '_>;
     /// A client for requests to the brokers.
     ///
     /// # Errors
     /// If no broker can be asked.
-    fn asker(&mut self) -> Result<Box<dyn Ask + '_>, String>;
+    fn transport(&mut self) -> Result<Box<dyn Transport + '_>, String>;
 }
 
 /// The error if there are neither certificates nor users.
-pub const UNSECURED: &str = "the cluster is not secured: start it with --secure";
+pub const NOT_SECURED_ERROR: &str = "the cluster is not secured: start it with --secure";
 
 /// A fault of a broker's disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -222,12 +224,12 @@ pub enum DiskFault {
 }
 
 /// Carries out a command.
-pub fn carry_out(host: &mut impl Host, command: &Command) -> Reply {
-    execute(host, command).unwrap_or_else(|failed| failed)
+pub fn execute(host: &mut impl Host, command: &Command) -> Reply {
+    try_execute(host, command).unwrap_or_else(|failed| failed)
 }
 
-fn execute(host: &mut impl Host, command: &Command) -> Outcome {
-    if let Some(reply) = host.own(command) {
+fn try_execute(host: &mut impl Host, command: &Command) -> CommandResult {
+    if let Some(reply) = host.execute_specific(command) {
         return Ok(reply);
     }
     match command {
@@ -238,54 +240,54 @@ fn execute(host: &mut impl Host, command: &Command) -> Outcome {
         | Command::Suspend { who }
         | Command::Resume { who }
         | Command::Start { who }
-        | Command::Restart { who } => lives::change(host, command, who),
-        Command::Broker(command) => lives::brokers(host, command),
-        Command::Link(command) => faults::links(host, command),
+        | Command::Restart { who } => lifecycle::execute_lifecycle(host, command, who),
+        Command::Broker(command) => lifecycle::execute_broker(host, command),
+        Command::Link(command) => faults::execute_link(host, command),
         Command::Drop(drop) => {
             host.drop_next(drop);
             Ok(Reply::done(format!("`{command}` is set.")))
         }
-        Command::Disk(command) => faults::disks(host, command),
-        Command::Clock(ClockCommand::Skew(skew)) => each(host, &skew.who, |host, id| {
+        Command::Disk(command) => faults::execute_disk(host, command),
+        Command::Clock(ClockCommand::Skew(skew)) => for_each_broker(host, &skew.brokers, |host, id| {
             host.skew_clock(id, skew.skew.millis);
             Ok(())
         }),
-        Command::Cert(command) => faults::certificates(host, command),
+        Command::Cert(command) => faults::execute_cert(host, command),
         Command::User(command) if !matches!(command, UserCommand::Scram(_)) => {
             host.change_user(command)?;
             Ok(Reply::done(format!("`{}` is done.", Command::User(command.clone()))))
         }
-        Command::Chaos { seed, lasts } => chaos::wreak(host, *seed, *lasts),
+        Command::Chaos { seed, lasts } => chaos::run(host, *seed, *lasts),
         Command::Heal => faults::heal(host),
         Command::Undo => match host.take_undo()? {
-            Some(undo) => Ok(told_undo(&undo, carry_out(host, &undo))),
+            Some(undo) => Ok(undo_reply(&undo, execute(host, &undo))),
             None => Err(Reply::failed("there is nothing to undo")),
         },
-        Command::Demo => Ok(commands::demo(&mut *host.clients())),
-        Command::Produce(command) => Ok(commands::produce(&mut *host.clients(), command)),
-        Command::Consume(command) => Ok(commands::consume(&mut *host.clients(), command)),
-        Command::Wait { predicate, within } => Ok(wait(host, predicate, *within)),
-        Command::Expect { predicate } => Ok(expect(host, predicate)),
-        Command::Status => Ok(status::tell(host)),
+        Command::Demo => Ok(commands::execute_demo(&mut *host.clients())),
+        Command::Produce(command) => Ok(commands::execute_produce(&mut *host.clients(), command)),
+        Command::Consume(command) => Ok(commands::execute_consume(&mut *host.clients(), command)),
+        Command::Wait { predicate, within } => Ok(execute_wait(host, predicate, *within)),
+        Command::Expect { predicate } => Ok(execute_expect(host, predicate)),
+        Command::Status => Ok(status::execute_status(host)),
         Command::Pipelines { name, tapping } => {
-            let seen = host.pipelines();
-            let read = &mut |want: &ReadRequest, max| host.records(want, max);
-            pipelines::tell(&seen, name.as_deref(), tapping, read)
+            let observed = host.pipelines();
+            let read = &mut |request: &ReadRequest, max| host.read_records(request, max);
+            pipelines::execute_pipelines(&observed, name.as_deref(), tapping, read)
         }
         other => {
             if let Command::Topic(TopicCommand::Delete { name }) = other
-                && host.image().is_some_and(|image| image.topic_by_name(name).is_some())
+                && host.metadata_image().is_some_and(|image| image.topic_by_name(name).is_some())
             {
                 // Before the deletion, so that none of our loads creates it again.
-                host.clients().topic_deleted(name);
+                host.clients().on_topic_deleted(name);
             }
-            if other.calls_all_moves_off() {
-                host.clients().stop_moving();
+            if other.cancels_all_moves() {
+                host.clients().stop_movers();
             }
-            let mut asker = host.asker()?;
-            if let Some((reply, rest)) = admin::moves::begin(other, &mut *asker) {
+            let mut asker = host.transport()?;
+            if let Some((reply, rest)) = admin::reassignment::start(other, &mut *asker) {
                 drop(asker);
-                rest.into_iter().for_each(|mover| host.clients().keep_moving(mover));
+                rest.into_iter().for_each(|mover| host.clients().start_mover(mover));
                 return Ok(reply);
             }
             let reply = admin::run(other, &mut *asker);
@@ -297,55 +299,60 @@ fn execute(host: &mut impl Host, command: &Command) -> Outcome {
 }
 
 /// The reply of `undo`: the command, and its result.
-fn told_undo(undo: &Command, reply: Reply) -> Reply {
+fn undo_reply(undo: &Command, reply: Reply) -> Reply {
     match reply {
         Reply::Done { text, data } => Reply::Done { text: format!("`{undo}`: {text}"), data },
         Reply::Failed { reason, exit_code } => Reply::Failed { reason: format!("`{undo}`: {reason}"), exit_code },
     }
 }
 
-fn wait(host: &mut impl Host, predicate: &Predicate, within: Duration) -> Reply {
-    let Checked { holds, seen } = host.wait(predicate, within);
+fn execute_wait(host: &mut impl Host, predicate: &Predicate, within: Duration) -> Reply {
+    let PredicateResult { holds, observed } = host.wait_until(predicate, within);
     if holds {
-        return Reply::told(format!("{seen}."), json!({ "seen": seen }));
+        return Reply::with_data(format!("{observed}."), json!({ "seen": observed }));
     }
-    Reply::timed_out(format!("{predicate} is still false: {seen}"))
+    Reply::timed_out(format!("{predicate} is still false: {observed}"))
 }
 
 /// The offsets and groups that a condition needs. Leaders, replicas and counts come from the metadata.
-pub(super) fn extent_of(predicate: &Predicate) -> Extent {
+pub(super) fn report_scope(predicate: &Predicate) -> ReportScope {
     match predicate {
         // Applications are distinguished by their groups.
-        Predicate::Applications { .. } => Extent::default(),
+        Predicate::Applications { .. } => ReportScope::default(),
         Predicate::Measure { partition, .. } => {
-            Extent { partitions: Choice::One(partition.topic.clone()), ..Extent::BROKERS }
+            ReportScope { partitions: NameFilter::One(partition.topic.clone()), ..ReportScope::BROKERS }
         }
         other => {
-            let groups = other.group().map_or(Choice::None, |group| Choice::One(group.to_owned()));
-            Extent { groups, ..Extent::BROKERS }
+            let groups = other.group().map_or(NameFilter::None, |group| NameFilter::One(group.to_owned()));
+            ReportScope { groups, ..ReportScope::BROKERS }
         }
     }
 }
 
-fn expect(host: &mut impl Host, predicate: &Predicate) -> Reply {
-    let Checked { holds, seen } = host.facts(&extent_of(predicate), |facts| predicate.check(facts));
+fn execute_expect(host: &mut impl Host, predicate: &Predicate) -> Reply {
+    let PredicateResult { holds, observed } =
+        host.query_cluster(&report_scope(predicate), |cluster| predicate.check(cluster));
     if holds {
-        return Reply::told(format!("{seen}."), json!({ "seen": seen }));
+        return Reply::with_data(format!("{observed}."), json!({ "seen": observed }));
     }
-    Reply::failed(format!("expected {predicate}, but {seen}"))
+    Reply::failed(format!("expected {predicate}, but {observed}"))
 }
 
 /// Applies a change to each of these brokers.
-fn each<H: Host>(host: &mut H, who: &Who, mut act: impl FnMut(&mut H, BrokerId) -> Result<(), String>) -> Outcome {
-    let ids = host.resolve(who)?;
+fn for_each_broker<H: Host>(
+    host: &mut H,
+    selector: &BrokerSelector,
+    mut act: impl FnMut(&mut H, BrokerId) -> Result<(), String>,
+) -> CommandResult {
+    let ids = host.resolve_brokers(selector)?;
     for id in &ids {
         act(host, *id)?;
     }
-    Ok(Reply::told(format!("Done on {}.", listed(&ids)), about(&ids)))
+    Ok(Reply::with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
 }
 
-fn partition_id(host: &mut impl Host, named: &Partition) -> Result<PartitionId, String> {
-    let image = host.image();
+fn partition_id(host: &mut impl Host, named: &PartitionArg) -> Result<PartitionId, String> {
+    let image = host.metadata_image();
     let found = image.as_ref().and_then(|image| {
         let id = PartitionId::new(*image.topic_ids.get(&named.topic)?, named.partition);
         image.partition(id).map(|_| id)
@@ -354,16 +361,16 @@ fn partition_id(host: &mut impl Host, named: &Partition) -> Result<PartitionId, 
 }
 
 /// `1, 2, 3`.
-fn listed(ids: &[BrokerId]) -> String {
+fn format_ids(ids: &[BrokerId]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
 /// `Broker 1 is`, `Brokers 1, 3 are`.
-fn are(ids: &[BrokerId]) -> String {
-    if ids.len() == 1 { format!("Broker {} is", ids[0]) } else { format!("Brokers {} are", listed(ids)) }
+fn brokers_are(ids: &[BrokerId]) -> String {
+    if ids.len() == 1 { format!("Broker {} is", ids[0]) } else { format!("Brokers {} are", format_ids(ids)) }
 }
 
 /// The changed brokers, for programs.
-fn about(ids: &[BrokerId]) -> Value {
+fn brokers_json(ids: &[BrokerId]) -> Value {
     json!({ "brokers": ids.iter().map(|id| id.0).collect::<Vec<_>>() })
 }

@@ -1,16 +1,16 @@
 //! `status`: the health of the cluster in a few lines.
 
-use super::{Host, Listed};
+use super::{BrokerInfo, Host};
 use crate::cluster::hosts::racks;
 use crate::common::language::Reply;
-use crate::common::language::predicate::Count;
-use crate::common::language::values::count;
-use crate::common::picture::census::Extent;
+use crate::common::language::predicate::ClusterMetric;
+use crate::common::language::values::pluralize;
+use crate::common::picture::cluster_api::ReportScope;
 use crate::common::picture::view::BrokerState;
 use serde_json::json;
 
 /// Adds the address of the HTTP API.
-pub fn with_http(status: Reply, url: Option<&str>) -> Reply {
+pub fn with_http_url(status: Reply, url: Option<&str>) -> Reply {
     match (status, url) {
         (Reply::Done { text, mut data }, Some(url)) => {
             data["http"] = json!(url);
@@ -21,29 +21,35 @@ pub fn with_http(status: Reply, url: Option<&str>) -> Reply {
 }
 
 /// Brokers, partitions, faults, and the state of our own records.
-pub(super) fn tell(host: &mut impl Host) -> Reply {
-    let brokers = host.list();
-    let partitions = host.image().map_or(0, |image| image.partitions().count());
-    let (controller, [leaderless, out_of_sync, faults], ledger) = host.facts(&Extent::BROKERS, |facts| {
-        let counts = |wanted: [Count; 3]| wanted.map(|what| facts.count(what).unwrap_or(0));
-        let ledger =
-            facts.count(Count::Acked).map(|acked| (acked, counts([Count::Lost, Count::Duplicated, Count::Reordered])));
-        (facts.controller().flatten(), counts([Count::Leaderless, Count::UnderReplicated, Count::Faults]), ledger)
-    });
-    let is_up = |broker: &&Listed| broker.state == BrokerState::Running;
+pub(super) fn execute_status(host: &mut impl Host) -> Reply {
+    let brokers = host.list_brokers();
+    let partitions = host.metadata_image().map_or(0, |image| image.partitions().count());
+    let (controller, [leaderless, out_of_sync, faults], ledger) =
+        host.query_cluster(&ReportScope::BROKERS, |cluster| {
+            let counts = |wanted: [ClusterMetric; 3]| wanted.map(|what| cluster.cluster_metric(what).unwrap_or(0));
+            let ledger = cluster.cluster_metric(ClusterMetric::Acked).map(|acked| {
+                (acked, counts([ClusterMetric::Lost, ClusterMetric::Duplicated, ClusterMetric::Reordered]))
+            });
+            (
+                cluster.controller().flatten(),
+                counts([ClusterMetric::Leaderless, ClusterMetric::UnderReplicated, ClusterMetric::Faults]),
+                ledger,
+            )
+        });
+    let is_up = |broker: &&BrokerInfo| broker.state == BrokerState::Running;
     let up = brokers.iter().filter(is_up).count();
     let mut lines = vec![match controller {
         Some(id) => format!("{up} of {} brokers are up, {id} is the controller", brokers.len()),
         None => format!("{up} of {} brokers are up, there is no controller", brokers.len()),
     }];
-    let racks = racks::told(brokers.iter().map(|broker| (broker.id, broker.rack.as_deref())));
-    lines.extend(racks.as_ref().map(|(words, _)| words.clone()));
+    let racks = racks::describe(brokers.iter().map(|broker| (broker.id, broker.rack.as_deref())));
+    lines.extend(racks.as_ref().map(|(text, _)| text.clone()));
     let others = brokers.iter().filter(|broker| !is_up(broker));
-    lines.extend(others.map(|broker| format!("broker {}: {}", broker.id, broker.state.words())));
+    lines.extend(others.map(|broker| format!("broker {}: {}", broker.id, broker.state.description())));
     // If no broker answers, the partitions are not known.
-    let is_known = brokers.iter().any(|broker| broker.state.answers());
+    let is_known = brokers.iter().any(|broker| broker.state.is_responsive());
     lines.extend(is_known.then(|| {
-        let partitions = count(partitions, "partition");
+        let partitions = pluralize(partitions, "partition");
         format!("{partitions}, {leaderless} without a leader, {out_of_sync} under-replicated")
     }));
     lines.push(match faults {
@@ -67,5 +73,5 @@ pub(super) fn tell(host: &mut impl Host) -> Reply {
             json!({ "acked": acked, "lost": lost, "duplicated": duplicated, "reordered": reordered })
         }),
     });
-    Reply::told(lines.join("\n"), data)
+    Reply::with_data(lines.join("\n"), data)
 }

@@ -6,65 +6,80 @@
 //!
 //! Invariant: a topic that cannot be read is reported, and does not hide the others.
 //!
-//! Not here: how records are paired (`picture/pipelines/tap.rs`).
+//! Not here: how records are paired (`picture/pipelines/record_pairs.rs`).
 
-use super::Outcome;
-use crate::common::admin::table;
-use crate::common::language::predicate::Does;
-use crate::common::language::{Reply, TailRecord, Tapping};
-use crate::common::picture::pipelines::tap::{Pairs, Passage, Tap, Tapped, newest, pair};
-use crate::common::picture::view::{Application, Edge, Pipelines, ReadRequest, TailFrom};
+use super::CommandResult;
+use crate::common::admin::format_table;
+use crate::common::language::predicate::TopicAccess;
+use crate::common::language::{DisplayRecord, PipelineRecordsArgs, Reply};
+use crate::common::picture::pipelines::record_pairs::{
+    PairingResult, RecordPair, RecordSample, SampledRecord, newest, pair_records,
+};
+use crate::common::picture::view::{Application, PipelineEdge, Pipelines, ReadRequest, TailStart};
 use crate::sorted::Sorting;
 use serde_json::json;
 use std::cmp::Reverse;
 
 /// How many of the newest records of each partition are read.
-const NEWEST: u32 = 50;
+const NEWEST_RECORDS: u32 = 50;
 /// The most written records, and the most records of a topic that were read before them.
 const WRITTEN_MAX: usize = 200;
 const READ_MAX: usize = 20_000;
 /// The most topics that are read, and that are written.
 const TOPICS_MAX: usize = 6;
 /// How far before the written records their input is searched, in milliseconds.
-const BACK_MS: [i64; 3] = [1_000, 8_000, 64_000];
+const LOOKBACK_MS: [i64; 3] = [1_000, 8_000, 64_000];
 /// The most characters of a value in a line.
-const LETTERS: usize = 50;
+const VALUE_CHARS_MAX: usize = 50;
 
 /// Reads the existing records of a topic, up to a number; or why not, in words.
-pub type Read<'a> = &'a mut dyn FnMut(&ReadRequest, usize) -> Result<Vec<TailRecord>, String>;
+pub type RecordReader<'a> = &'a mut dyn FnMut(&ReadRequest, usize) -> Result<Vec<DisplayRecord>, String>;
 
 /// Shows the last records before and after an application.
 ///
 /// # Errors
 /// If there is no such application, or it does not use a topic that is named.
-pub fn tell(pipelines: &Pipelines, one: &Application, wish: &Tapping, read: Read) -> Outcome {
+pub fn execute_tap(
+    pipelines: &Pipelines,
+    one: &Application,
+    options: &PipelineRecordsArgs,
+    read: RecordReader,
+) -> CommandResult {
     let mut notes = Vec::new();
-    let reads = topics(one, Does::Read, &wish.reads, &mut notes)?;
-    let writes = topics(one, Does::Write, &wish.writes, &mut notes)?;
-    let mut tapping = Tapper { read, notes, behind_ms: behind_ms(pipelines, one) };
+    let reads = select_topics(one, TopicAccess::Read, &options.reads, &mut notes)?;
+    let writes = select_topics(one, TopicAccess::Write, &options.writes, &mut notes)?;
+    let mut tapping = RecordSampler { read, notes, lag_ms: lag_ms(pipelines, one) };
     let passages = match (reads.is_empty(), writes.is_empty()) {
-        (_, true) => tapping.read_last(&reads, wish.max),
+        (_, true) => tapping.last_read(&reads, options.max),
         (true, false) => {
-            let written = tapping.written(&writes).into_iter();
-            newest(written.map(|after| Passage { before: None, after: Some(after) }).collect(), wish.max)
+            let written = tapping.last_written(&writes).into_iter();
+            newest(written.map(|after| RecordPair { before: None, after: Some(after) }).collect(), options.max)
         }
-        (false, false) => tapping.both(&reads, &writes, wish.max),
+        (false, false) => tapping.paired_records(&reads, &writes, options.max),
     };
     tapping.notes.extend(writes.iter().filter_map(|topic| {
-        let others: Vec<String> =
-            pipelines.who(Does::Write, topic).into_iter().filter(|name| *name != *one.name).collect();
+        let others: Vec<String> = pipelines
+            .applications_of(TopicAccess::Write, topic)
+            .into_iter()
+            .filter(|name| *name != *one.name)
+            .collect();
         (!others.is_empty()).then(|| format!("{topic} is written by {} too.", others.join(", ")))
     }));
-    let tap = Tap { application: one.name.to_string(), reads, writes, passages, notes: tapping.notes };
+    let tap = RecordSample { application: one.name.to_string(), reads, writes, passages, notes: tapping.notes };
     let data = serde_json::to_value(&tap).unwrap_or_else(|error| json!({ "error": error.to_string() }));
-    Ok(Reply::told(text(&tap), data))
+    Ok(Reply::with_data(format_tap(&tap), data))
 }
 
 /// The topics to read: those that are named, else the busiest ones that pass data on.
-fn topics(one: &Application, does: Does, named: &[String], notes: &mut Vec<String>) -> Result<Vec<String>, Reply> {
-    let verb = if does == Does::Read { "reads" } else { "writes" };
-    let mut edges: Vec<&Edge> = one.edges(does).iter().filter(|edge| !edge.own).collect();
-    let all = |edges: &[&Edge]| edges.iter().map(|edge| edge.topic.to_string()).collect::<Vec<_>>();
+fn select_topics(
+    one: &Application,
+    does: TopicAccess,
+    named: &[String],
+    notes: &mut Vec<String>,
+) -> Result<Vec<String>, Reply> {
+    let verb = if does == TopicAccess::Read { "reads" } else { "writes" };
+    let mut edges: Vec<&PipelineEdge> = one.edges(does).iter().filter(|edge| !edge.own).collect();
+    let all = |edges: &[&PipelineEdge]| edges.iter().map(|edge| edge.topic.to_string()).collect::<Vec<_>>();
     // Clients cannot see which programs write: the user may name the topics.
     let is_known =
         |topic: &&String| one.edges(does).is_empty() || one.edges(does).iter().any(|edge| *edge.topic == **topic);
@@ -82,32 +97,32 @@ fn topics(one: &Application, does: Does, named: &[String], notes: &mut Vec<Strin
     Ok(all(&edges))
 }
 
-struct Tapper<'a> {
-    read: Read<'a>,
+struct RecordSampler<'a> {
+    read: RecordReader<'a>,
     notes: Vec<String>,
     /// How old records are when the application reads them, in milliseconds.
-    behind_ms: i64,
+    lag_ms: i64,
 }
 
 /// How old records are when an application reads them. It follows from the group's lag, because clients fetch ahead.
-fn behind_ms(pipelines: &Pipelines, one: &Application) -> i64 {
-    let of_edge = |edge: &Edge| {
+fn lag_ms(pipelines: &Pipelines, one: &Application) -> i64 {
+    let of_edge = |edge: &PipelineEdge| {
         let topic = pipelines.topics.iter().find(|topic| topic.name == edge.topic)?;
         (edge.waits? * 1_000).checked_div(topic.records_per_s)
     };
-    let behind_ms = one.reads.iter().filter(|edge| !edge.own).filter_map(of_edge).max().unwrap_or(0);
-    i64::try_from(behind_ms).unwrap_or(0)
+    let lag_ms = one.reads.iter().filter(|edge| !edge.own).filter_map(of_edge).max().unwrap_or(0);
+    i64::try_from(lag_ms).unwrap_or(0)
 }
 
-impl Tapper<'_> {
+impl RecordSampler<'_> {
     /// The records of topics, and whether there are more.
-    fn records(&mut self, topics: &[String], from: TailFrom, max: usize) -> (Vec<Tapped>, bool) {
+    fn read_records(&mut self, topics: &[String], from: TailStart, max: usize) -> (Vec<SampledRecord>, bool) {
         let (mut all, mut is_cut) = (Vec::new(), false);
         for topic in topics {
             match (self.read)(&ReadRequest { topic: topic.clone(), from, ..ReadRequest::default() }, max) {
                 Ok(records) => {
                     is_cut |= records.len() >= max;
-                    all.extend(records.into_iter().map(|record| Tapped::of(topic, record)));
+                    all.extend(records.into_iter().map(|record| SampledRecord::from_record(topic, record)));
                 }
                 Err(reason) => {
                     let note = format!("{topic} cannot be read: {reason}.");
@@ -121,45 +136,46 @@ impl Tapper<'_> {
     }
 
     /// The last written records, the newest first.
-    fn written(&mut self, topics: &[String]) -> Vec<Tapped> {
-        let (mut written, _) = self.records(topics, TailFrom::Last(NEWEST), READ_MAX);
+    fn last_written(&mut self, topics: &[String]) -> Vec<SampledRecord> {
+        let (mut written, _) = self.read_records(topics, TailStart::Last(NEWEST_RECORDS), READ_MAX);
         written.order_by_key(|record| Reverse(record.timestamp));
         written.truncate(WRITTEN_MAX);
         written
     }
 
     /// The last records that an application without output has read, without its lag.
-    fn read_last(&mut self, topics: &[String], max: usize) -> Vec<Passage> {
+    fn last_read(&mut self, topics: &[String], max: usize) -> Vec<RecordPair> {
         let mut all = Vec::new();
         for topic in topics {
             let topics = std::slice::from_ref(topic);
-            let (newest, _) = self.records(topics, TailFrom::Last(NEWEST), READ_MAX);
+            let (newest, _) = self.read_records(topics, TailStart::Last(NEWEST_RECORDS), READ_MAX);
             let newest_ms = newest.iter().map(|record| record.timestamp).max();
-            let Some(until_ms) = newest_ms.filter(|_| self.behind_ms > 0).map(|ms| ms - self.behind_ms) else {
+            let Some(until_ms) = newest_ms.filter(|_| self.lag_ms > 0).map(|ms| ms - self.lag_ms) else {
                 all.extend(newest);
                 continue;
             };
-            let (mut read, _) = self.records(topics, TailFrom::Time(until_ms - BACK_MS[0]), READ_MAX);
+            let (mut read, _) = self.read_records(topics, TailStart::Time(until_ms - LOOKBACK_MS[0]), READ_MAX);
             read.retain(|record| record.timestamp <= until_ms);
             all.extend(if read.is_empty() { newest } else { read });
         }
-        newest(all.into_iter().map(|before| Passage { before: Some(before), after: None }).collect(), max)
+        newest(all.into_iter().map(|before| RecordPair { before: Some(before), after: None }).collect(), max)
     }
 
     /// The last written records, each with its input.
-    fn both(&mut self, reads: &[String], writes: &[String], max: usize) -> Vec<Passage> {
-        let written = self.written(writes);
+    fn paired_records(&mut self, reads: &[String], writes: &[String], max: usize) -> Vec<RecordPair> {
+        let written = self.last_written(writes);
         let with_key = written.iter().filter(|record| record.key.is_some()).count();
-        let (mut best, mut is_cut) = (Pairs::default(), false);
+        let (mut best, mut is_cut) = (PairingResult::default(), false);
         if let Some(first_ms) =
             written.iter().filter(|record| record.key.is_some()).map(|record| record.timestamp).min()
         {
-            let first_back_ms = self.behind_ms + self.behind_ms / 4 + BACK_MS[0] / 2;
-            for back_ms in std::iter::once(first_back_ms).chain(BACK_MS) {
-                let (read, is_more) = self.records(reads, TailFrom::Time(first_ms.saturating_sub(back_ms)), READ_MAX);
+            let first_back_ms = self.lag_ms + self.lag_ms / 4 + LOOKBACK_MS[0] / 2;
+            for back_ms in std::iter::once(first_back_ms).chain(LOOKBACK_MS) {
+                let (read, is_more) =
+                    self.read_records(reads, TailStart::Time(first_ms.saturating_sub(back_ms)), READ_MAX);
                 is_cut |= is_more;
-                let found = pair(read, &written, self.behind_ms);
-                let is_better = (found.passages.len(), found.alike) > (best.passages.len(), best.alike);
+                let found = pair_records(read, &written, self.lag_ms);
+                let is_better = (found.passages.len(), found.similarity) > (best.passages.len(), best.similarity);
                 if is_better {
                     best = found;
                 } else if best.passages.len() * 2 > with_key {
@@ -179,19 +195,19 @@ impl Tapper<'_> {
                 }
             });
         }
-        let written = written.into_iter().map(|after| Passage { before: None, after: Some(after) }).collect();
+        let written = written.into_iter().map(|after| RecordPair { before: None, after: Some(after) }).collect();
         let mut passages = newest(written, max.div_ceil(2));
-        let room = max - passages.len();
-        passages.extend(self.read_last(reads, room));
+        let capacity = max - passages.len();
+        passages.extend(self.last_read(reads, capacity));
         passages
     }
 }
 
 /// A value in a line of a table.
-fn short(value: Option<&str>) -> String {
+fn truncate_value(value: Option<&str>) -> String {
     let Some(value) = value else { return "(tombstone)".to_owned() };
     let mut letters = value.chars().map(|letter| if letter.is_control() { ' ' } else { letter });
-    let mut short: String = letters.by_ref().take(LETTERS).collect();
+    let mut short: String = letters.by_ref().take(VALUE_CHARS_MAX).collect();
     if letters.next().is_some() {
         short.pop();
         short.push('…');
@@ -199,23 +215,33 @@ fn short(value: Option<&str>) -> String {
     short
 }
 
-fn text(tap: &Tap) -> String {
-    let cell = |record: &Option<Tapped>| {
+fn format_tap(tap: &RecordSample) -> String {
+    let cell = |record: &Option<SampledRecord>| {
         record.as_ref().map_or_else(
             || "-".to_owned(),
             |record| {
-                format!("{}-{}@{} {}", record.topic, record.partition, record.offset, short(record.value.as_deref()))
+                format!(
+                    "{}-{}@{} {}",
+                    record.topic,
+                    record.partition,
+                    record.offset,
+                    truncate_value(record.value.as_deref())
+                )
             },
         )
     };
-    let row = |passage: &Passage| {
+    let row = |passage: &RecordPair| {
         let key = passage.before.as_ref().or(passage.after.as_ref()).and_then(|record| record.key.as_deref());
-        vec![key.map_or_else(|| "-".to_owned(), |key| short(Some(key))), cell(&passage.before), cell(&passage.after)]
+        vec![
+            key.map_or_else(|| "-".to_owned(), |key| truncate_value(Some(key))),
+            cell(&passage.before),
+            cell(&passage.after),
+        ]
     };
     let rows: Vec<Vec<String>> = tap.passages.iter().map(row).collect();
     let table = match rows.is_empty() {
         true => format!("No records have passed {}.", tap.application),
-        false => table(&["KEY", "READ", "WRITTEN"], &rows),
+        false => format_table(&["KEY", "READ", "WRITTEN"], &rows),
     };
     tap.notes.iter().cloned().chain([table]).collect::<Vec<_>>().join("\n")
 }
@@ -223,95 +249,99 @@ fn text(tap: &Tap) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::view::PipedTopic;
+    use crate::common::picture::view::PipelineTopic;
     use std::sync::Arc;
 
     fn application(reads: &[&str], writes: &[&str]) -> Application {
-        let edges =
-            |topics: &[&str]| topics.iter().map(|topic| Edge { topic: Arc::from(*topic), ..Edge::default() }).collect();
+        let edges = |topics: &[&str]| {
+            topics.iter().map(|topic| PipelineEdge { topic: Arc::from(*topic), ..PipelineEdge::default() }).collect()
+        };
         Application { name: Arc::from("enrich"), reads: edges(reads), writes: edges(writes), ..Application::default() }
     }
 
     /// A record of a key every 10 ms in `orders`; `slow` has them 20 s later, `other` by other keys.
-    fn records(want: &ReadRequest, max: usize) -> Result<Vec<TailRecord>, String> {
-        let (late_ms, prefix) = match want.topic.as_str() {
+    fn records(request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+        let (late_ms, prefix) = match request.topic.as_str() {
             "orders" => (0, "eu"),
             "slow" => (20_000, "eu"),
             "other" => (0, "us"),
             topic => return Err(format!("there is no topic {topic}")),
         };
-        let one = |offset: i64| TailRecord {
+        let one = |offset: i64| DisplayRecord {
             offset,
             timestamp_ms: offset * 10 + late_ms,
             key: Some(format!("{prefix}-{offset}")),
             value: Some("{\n}".to_owned()),
-            ..TailRecord::default()
+            ..DisplayRecord::default()
         };
         let end = if late_ms > 0 { 8_000 } else { 10_000 };
-        let first = match want.from {
-            TailFrom::Last(count) => end - i64::from(count),
-            TailFrom::Time(time_ms) => (time_ms - late_ms) / 10,
+        let first = match request.from {
+            TailStart::Last(count) => end - i64::from(count),
+            TailStart::Time(time_ms) => (time_ms - late_ms) / 10,
             _ => 0,
         };
         Ok((first.max(0)..end).take(max).map(one).collect())
     }
 
-    fn tap(one: &Application, wish: Tapping) -> Result<Tap, String> {
-        tap_of(&Pipelines::default(), one, wish)
+    fn tap(one: &Application, options: PipelineRecordsArgs) -> Result<RecordSample, String> {
+        tap_of(&Pipelines::default(), one, options)
     }
 
-    fn tap_of(seen: &Pipelines, one: &Application, wish: Tapping) -> Result<Tap, String> {
-        match tell(seen, one, &wish, &mut records) {
+    fn tap_of(observed: &Pipelines, one: &Application, options: PipelineRecordsArgs) -> Result<RecordSample, String> {
+        match execute_tap(observed, one, &options, &mut records) {
             Ok(Reply::Done { data, .. }) => Ok(serde_json::from_value(data).expect("a tap")),
             Ok(other) | Err(other) => Err(format!("{other:?}")),
         }
     }
 
-    fn offsets(tap: &Tap) -> Vec<(Option<i64>, Option<i64>)> {
-        let offset = |record: &Option<Tapped>| record.as_ref().map(|record| record.offset);
+    fn offsets(tap: &RecordSample) -> Vec<(Option<i64>, Option<i64>)> {
+        let offset = |record: &Option<SampledRecord>| record.as_ref().map(|record| record.offset);
         tap.passages.iter().map(|passage| (offset(&passage.before), offset(&passage.after))).collect()
     }
 
     #[test]
     fn what_was_read_long_before_is_found() {
-        let wish = Tapping { max: 2, ..Tapping::default() };
-        let found = tap(&application(&["orders"], &["slow"]), wish.clone()).expect("records");
+        let options = PipelineRecordsArgs { max: 2, ..PipelineRecordsArgs::default() };
+        let found = tap(&application(&["orders"], &["slow"]), options.clone()).expect("records");
         assert_eq!(offsets(&found), [(Some(7_999), Some(7_999)), (Some(7_998), Some(7_998))]);
         assert_eq!(found.notes, [""; 0]);
-        let found = tap(&application(&["orders"], &["other"]), wish).expect("records");
+        let found = tap(&application(&["orders"], &["other"]), options).expect("records");
         assert_eq!(offsets(&found), [(None, Some(9_999)), (Some(9_999), None)]);
         assert!(found.notes[0].contains("other keys"), "{:?}", found.notes);
     }
 
     #[test]
-    fn who_is_behind_is_shown_what_he_has_and_not_what_waits() {
+    fn a_lagging_application_shows_the_records_it_has_read() {
         let mut sink = application(&["orders"], &[]);
         sink.reads[0].waits = Some(500);
-        let orders = PipedTopic { name: Arc::from("orders"), records_per_s: 100, ..PipedTopic::default() };
-        let seen = Pipelines { topics: vec![orders], ..Pipelines::default() };
-        let found = tap_of(&seen, &sink, Tapping { max: 1, ..Tapping::default() }).expect("records");
+        let orders = PipelineTopic { name: Arc::from("orders"), records_per_s: 100, ..PipelineTopic::default() };
+        let observed = Pipelines { topics: vec![orders], ..Pipelines::default() };
+        let found = tap_of(&observed, &sink, PipelineRecordsArgs { max: 1, ..PipelineRecordsArgs::default() })
+            .expect("records");
         assert_eq!(offsets(&found), [(Some(9_499), None)]);
     }
 
     #[test]
-    fn topics_can_be_chosen_and_what_fails_is_told() {
+    fn topics_can_be_chosen_and_failures_are_reported() {
         let both = application(&["orders", "gone"], &["slow"]);
-        let found = tap(&both, Tapping::default()).expect("records");
+        let found = tap(&both, PipelineRecordsArgs::default()).expect("records");
         assert!(found.notes.iter().any(|note| note.contains("no topic gone")), "{:?}", found.notes);
-        assert_eq!(found.passages.len(), Tapping::default().max);
-        let of = |topic: &str| Tapping { reads: vec![topic.to_owned()], ..Tapping::default() };
+        assert_eq!(found.passages.len(), PipelineRecordsArgs::default().max);
+        let of = |topic: &str| PipelineRecordsArgs { reads: vec![topic.to_owned()], ..PipelineRecordsArgs::default() };
         assert_eq!(tap(&both, of("orders")).expect("records").notes, [""; 0]);
         let refused = tap(&both, of("others")).expect_err("it does not read that");
         assert!(refused.contains("reads no others: it reads orders, gone"), "{refused}");
-        let unseen = Tapping { writes: vec!["slow".to_owned()], max: 1, ..Tapping::default() };
+        let unseen = PipelineRecordsArgs { writes: vec!["slow".to_owned()], max: 1, ..PipelineRecordsArgs::default() };
         let found = tap(&application(&["orders"], &[]), unseen).expect("records");
         assert_eq!(offsets(&found), [(Some(7_999), Some(7_999))], "somebody knows what it writes");
     }
 
     #[test]
     fn a_record_takes_a_line() {
-        let found = tap(&application(&[], &["orders"]), Tapping { max: 1, ..Tapping::default() }).expect("records");
-        assert_eq!(text(&found), "KEY      READ  WRITTEN\neu-9999  -     orders-0@9999 { }");
-        assert_eq!(short(Some(&"x".repeat(LETTERS + 1))).chars().count(), LETTERS);
+        let found =
+            tap(&application(&[], &["orders"]), PipelineRecordsArgs { max: 1, ..PipelineRecordsArgs::default() })
+                .expect("records");
+        assert_eq!(format_tap(&found), "KEY      READ  WRITTEN\neu-9999  -     orders-0@9999 { }");
+        assert_eq!(truncate_value(Some(&"x".repeat(VALUE_CHARS_MAX + 1))).chars().count(), VALUE_CHARS_MAX);
     }
 }

@@ -7,22 +7,22 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
+use crate::cluster::hosts::live::ack_audit::UnackedBatches;
 use crate::cluster::hosts::live::conn::Connection;
 use crate::cluster::hosts::live::faults::DiskFaults;
-use crate::cluster::hosts::live::history::{Ended, HostFact};
+use crate::cluster::hosts::live::history::{ExitReason, HostEvent};
 use crate::cluster::hosts::live::host::BrokerHost;
-use crate::cluster::hosts::live::mailbox::{Control, End, Item, Mailbox};
-use crate::cluster::hosts::live::messages::{ClientAnswer, ClientRequest};
-use crate::cluster::hosts::live::receipts::Written;
+use crate::cluster::hosts::live::mailbox::{ControlMessage, ExitMode, Mailbox, MailboxItem};
 use crate::cluster::hosts::live::service::Service;
-use crate::cluster::hosts::live::status::{Phase, Status};
+use crate::cluster::hosts::live::status::{BrokerPhase, BrokerStatus};
+use crate::cluster::hosts::live::wire_capture::{CapturedRequest, CapturedResponse};
 use crate::cluster::store::{
-    BrokerStore, Crash, MemoryStore, Notify, StoreError, StoreNote, StoreOptions, panic_message,
+    BrokerStore, CrashKind, MemoryStore, StoreError, StoreEvent, StoreListener, StoreOptions, panic_message,
 };
-use crate::common::picture::tally::Tally;
+use crate::common::picture::client_counters::ClientCounters;
 use crate::engine::broker::Broker;
 use crate::engine::config::BrokerConfig;
-use crate::engine::io::{Ctx, Effect, Input, LogInfo, LogRead, RequestToken, Sequences};
+use crate::engine::io::{Ctx, Effect, Input, LogInfo, LogRead, RequestToken, SequenceCounters};
 use crate::engine::observe::{Event, EventKind};
 use crate::engine::prng::Prng;
 use crate::engine::quota::image::QuotaImage;
@@ -37,21 +37,21 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 /// How often the broker's own timers are checked, whatever else there is to do.
-const LOOK_AT_TIME: Duration = Duration::from_millis(2);
+const TIMER_CHECK_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Where a broker's store is.
-pub enum Home {
+pub enum StoreLocation {
     Directory(PathBuf),
     /// In memory, kept by the host.
     Memory(Box<MemoryStore>),
 }
 
 /// What a broker starts with.
-pub struct LifeSetup {
+pub struct BrokerSetup {
     /// The broker's configuration.
     pub config: BrokerConfig,
     /// Its store.
-    pub home: Home,
+    pub location: StoreLocation,
     pub options: StoreOptions,
     pub host: Arc<BrokerHost>,
     /// Its mailbox, empty.
@@ -59,9 +59,9 @@ pub struct LifeSetup {
     /// Its connections.
     pub service: Arc<Service>,
     /// Its state, for other threads.
-    pub status: Arc<Status>,
+    pub status: Arc<BrokerStatus>,
     /// Its counters from before the restart.
-    pub seqs: Sequences,
+    pub seqs: SequenceCounters,
     /// Its randomness.
     pub rng: Prng,
     /// By how much its wall clock is wrong, in milliseconds.
@@ -73,34 +73,35 @@ pub struct LifeSetup {
 }
 
 /// What an ended broker leaves.
-pub struct LifeEnd {
-    pub how: Ended,
+pub struct BrokerExit {
+    pub how: ExitReason,
     /// Its store, if that was in memory.
     pub memory: Option<MemoryStore>,
     /// Its counters.
-    pub seqs: Sequences,
+    pub seqs: SequenceCounters,
     /// What is left of its logs.
     pub logs: Vec<LogInfo>,
 }
 
 /// Runs a broker. Call on a thread of its own; `ready` is called once it takes part.
-pub fn live(setup: LifeSetup, ready: impl FnOnce()) -> LifeEnd {
-    let LifeSetup { config, home, options, host, mailbox, service, status, seqs, rng, skew_ms, disk, cause } = setup;
-    let notify: Notify = {
+pub fn run_broker(setup: BrokerSetup, ready: impl FnOnce()) -> BrokerExit {
+    let BrokerSetup { config, location, options, host, mailbox, service, status, seqs, rng, skew_ms, disk, cause } =
+        setup;
+    let notify: StoreListener = {
         let mailbox = Arc::clone(&mailbox);
-        Arc::new(move |note| mailbox.push(Item::Store(note)))
+        Arc::new(move |note| mailbox.push(MailboxItem::Store(note)))
     };
-    let opened = catch_unwind(AssertUnwindSafe(|| match home {
-        Home::Directory(directory) => BrokerStore::open(&directory, options, notify),
-        Home::Memory(store) => Ok(BrokerStore::in_memory(*store, &options, notify)),
+    let opened = catch_unwind(AssertUnwindSafe(|| match location {
+        StoreLocation::Directory(directory) => BrokerStore::open(&directory, options, notify),
+        StoreLocation::Memory(store) => Ok(BrokerStore::in_memory(*store, &options, notify)),
     }));
     let opened = opened.unwrap_or_else(|panic| Err(StoreError::Failed { reason: panic_message(panic.as_ref()) }));
     let store = match opened {
         Ok(store) => store,
         Err(error) => {
-            let how = crashed(&error);
-            host.tell_caused(HostFact::BrokerEnded { broker: config.broker, how: how.clone() }, cause);
-            return LifeEnd { how, memory: None, seqs, logs: Vec::new() };
+            let how = crash_reason(&error);
+            host.emit_with_cause(HostEvent::BrokerEnded { broker: config.broker, how: how.clone() }, cause);
+            return BrokerExit { how, memory: None, seqs, logs: Vec::new() };
         }
     };
     let control = store.control();
@@ -109,7 +110,7 @@ pub fn live(setup: LifeSetup, ready: impl FnOnce()) -> LifeEnd {
     control.set_disk_failing(disk.is_failing);
     status.set_store(control);
     let id = config.broker;
-    let mut life = Life {
+    let mut thread = BrokerThread {
         id,
         broker: None,
         store: Some(store),
@@ -120,71 +121,71 @@ pub fn live(setup: LifeSetup, ready: impl FnOnce()) -> LifeEnd {
         service,
         status,
         skew_ms,
-        awaited: HashMap::new(),
-        held: VecDeque::new(),
+        in_flight: HashMap::new(),
+        blocked: VecDeque::new(),
         effects: Vec::new(),
-        written: Written::default(),
-        tally: Tally::default(),
+        written: UnackedBatches::default(),
+        tally: ClientCounters::default(),
         persisted: None,
         failure: None,
         is_done: false,
         quotas: Arc::default(),
     };
     let outcome = catch_unwind(AssertUnwindSafe(|| {
-        if let Err(how) = life.begin(config, cause) {
+        if let Err(how) = thread.recover(config, cause) {
             return how;
         }
-        life.host.tell_caused(HostFact::BrokerRunning { broker: life.id }, cause);
+        thread.host.emit_with_cause(HostEvent::BrokerRunning { broker: thread.id }, cause);
         ready();
-        let finish = life.run();
-        if matches!(finish, Finish::ClientRequest(End::Close)) {
-            life.write_down();
+        let finish = thread.run();
+        if matches!(finish, ExitCause::Requested(ExitMode::Close)) {
+            thread.checkpoint();
         }
         finish
     }));
     let finish = match outcome {
         Ok(finish) => finish,
-        Err(panic) => Finish::Crash(panic_message(panic.as_ref())),
+        Err(panic) => ExitCause::Crash(panic_message(panic.as_ref())),
     };
-    life.end(finish)
+    thread.exit(finish)
 }
 
 /// Why the loop ended.
-enum Finish {
-    ClientRequest(End),
-    Done,
+enum ExitCause {
+    Requested(ExitMode),
+    ShutdownComplete,
     Crash(String),
 }
 
 /// A request on its way to the broker.
-struct Held {
+struct PendingRequest {
     token: RequestToken,
     connection: ConnectionId,
     header: RequestHeader,
     request: Request,
 }
 
-struct Life {
+struct BrokerThread {
     id: BrokerId,
     /// `None` only before it has recovered.
     broker: Option<Broker>,
     /// `None` only after its end.
     store: Option<BrokerStore>,
-    seqs: Sequences,
+    seqs: SequenceCounters,
     rng: Prng,
     host: Arc<BrokerHost>,
     mailbox: Arc<Mailbox>,
     service: Arc<Service>,
-    status: Arc<Status>,
+    status: Arc<BrokerStatus>,
     skew_ms: Arc<AtomicI64>,
-    awaited: HashMap<RequestToken, Arc<Connection>>,
+    in_flight: HashMap<RequestToken, Arc<Connection>>,
     /// Produce requests that wait until the store has room, in order.
-    held: VecDeque<Held>,
+    blocked: VecDeque<PendingRequest>,
     effects: Vec<Effect>,
     /// What it has written and not acknowledged yet, while receipts are on.
-    written: Written,
+    written: UnackedBatches,
     /// What its clients write and read.
-    tally: Tally,
+    tally: ClientCounters,
     /// Persisted at once, and reported next.
     persisted: Option<u64>,
     failure: Option<String>,
@@ -193,69 +194,69 @@ struct Life {
     quotas: Arc<QuotaImage>,
 }
 
-impl Life {
-    fn begin(&mut self, config: BrokerConfig, cause: Option<EventId>) -> Result<(), Finish> {
-        self.host.join(self.id, Arc::clone(&self.mailbox));
-        let recovered = Broker::recover(config, self.parts(cause).1);
-        self.broker = Some(recovered.map_err(|error| Finish::Crash(error.to_string()))?);
-        self.carry_out();
-        self.settle();
-        self.publish();
+impl BrokerThread {
+    fn recover(&mut self, config: BrokerConfig, cause: Option<EventId>) -> Result<(), ExitCause> {
+        self.host.add_broker(self.id, Arc::clone(&self.mailbox));
+        let recovered = Broker::recover(config, self.broker_and_ctx(cause).1);
+        self.broker = Some(recovered.map_err(|error| ExitCause::Crash(error.to_string()))?);
+        self.execute_effects();
+        self.report_persisted();
+        self.publish_status();
         Ok(())
     }
 
-    fn run(&mut self) -> Finish {
+    fn run(&mut self) -> ExitCause {
         let mut items = Vec::new();
-        let mut hears_first = false;
+        let mut inputs_first = false;
         loop {
             let wake = self.broker().next_wake();
-            self.mailbox.take(&mut items, wake.map(|wake| wake.at), &self.host.clock);
-            let mut looked_at = Instant::now();
+            self.mailbox.receive(&mut items, wake.map(|wake| wake.at), &self.host.clock);
+            let mut checked_at = Instant::now();
             for item in items.drain(..) {
-                if let Some(end) = self.listen() {
-                    return Finish::ClientRequest(end);
+                if let Some(end) = self.handle_controls() {
+                    return ExitCause::Requested(end);
                 }
-                self.handle(item);
-                self.hear_urgent();
-                if looked_at.elapsed() >= LOOK_AT_TIME {
+                self.handle_item(item);
+                self.handle_urgent();
+                if checked_at.elapsed() >= TIMER_CHECK_INTERVAL {
                     self.wake_if_due();
-                    looked_at = Instant::now();
+                    checked_at = Instant::now();
                 }
                 if let Some(reason) = self.failure.take() {
-                    return Finish::Crash(reason);
+                    return ExitCause::Crash(reason);
                 }
                 if self.is_done {
-                    return Finish::Done;
+                    return ExitCause::ShutdownComplete;
                 }
             }
-            if let Some(end) = self.listen() {
-                return Finish::ClientRequest(end);
+            if let Some(end) = self.handle_controls() {
+                return ExitCause::Requested(end);
             }
-            if !self.host.clock.is_paused() && !self.status.is_suspended() && self.is_due() {
+            if !self.host.clock.is_paused() && !self.status.is_suspended() && self.is_timer_due() {
                 // Only once: there may always be new inputs.
-                hears_first = !hears_first && self.mailbox.has_items();
-                if !hears_first {
+                inputs_first = !inputs_first && self.mailbox.has_items();
+                if !inputs_first {
                     self.step(None, Input::Wake);
                 }
             }
             if self.is_done {
-                return Finish::Done;
+                return ExitCause::ShutdownComplete;
             }
-            self.publish();
+            self.publish_status();
         }
     }
 
     /// Stores what the next start would have to find out.
-    fn write_down(&mut self) {
-        let (broker, cx) = self.parts(None);
+    fn checkpoint(&mut self) {
+        let (broker, cx) = self.broker_and_ctx(None);
         broker.as_mut().expect("recovered before anything else").close(cx);
-        self.carry_out();
+        self.execute_effects();
     }
 
     /// Processes urgent inputs first.
-    fn hear_urgent(&mut self) {
+    fn handle_urgent(&mut self) {
         for item in self.mailbox.take_urgent() {
-            self.handle(item);
+            self.handle_item(item);
         }
     }
 
@@ -264,17 +265,17 @@ impl Life {
     }
 
     /// Handles snapshots and ends, which wait for nothing.
-    fn listen(&mut self) -> Option<End> {
+    fn handle_controls(&mut self) -> Option<ExitMode> {
         for control in self.mailbox.take_controls() {
             match control {
-                Control::End(end) => return Some(end),
-                Control::Look(look) => {
+                ControlMessage::Exit(end) => return Some(end),
+                ControlMessage::Inspect(inspect) => {
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
-                        look(broker, store);
+                        inspect(broker, store);
                     }
                 }
-                Control::Snapshot { scope, reply } => {
-                    self.service.add_accounts(self.tally.take(self.host.clock.now()));
+                ControlMessage::Snapshot { scope, reply } => {
+                    self.service.add_accounts(self.tally.take_reports(self.host.clock.now()));
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
                         // The caller may have given up.
                         drop(reply.send(broker.snapshot(&scope, store, self.host.clock.now())));
@@ -285,13 +286,13 @@ impl Life {
         None
     }
 
-    fn handle(&mut self, item: Item) {
+    fn handle_item(&mut self, item: MailboxItem) {
         match item {
-            Item::Request { connection, token, header, mut request } => {
-                let is_lost = self.host.takes_client_drop(self.id, false, request.api().name());
-                if self.host.wire.is_on() {
-                    let asked = ClientRequest { header: &header, request: &request };
-                    self.host.wire.request(self.host.clock.now(), self.id, connection.id, asked, is_lost);
+            MailboxItem::Request { connection, token, header, mut request } => {
+                let is_lost = self.host.should_drop_client_message(self.id, false, request.api().name());
+                if self.host.wire.is_enabled() {
+                    let captured = CapturedRequest { header: &header, request: &request };
+                    self.host.wire.record_request(self.host.clock.now(), self.id, connection.id, captured, is_lost);
                 }
                 if is_lost {
                     return connection.close(true);
@@ -304,102 +305,102 @@ impl Life {
                 scale_waits(&mut request, self.host.clock.speed_permille());
                 let id = connection.id;
                 if let Some(broker) = &self.broker {
-                    self.tally.asked((id, token), &header, &request, broker.image(), self.host.clock.now());
+                    self.tally.on_request((id, token), &header, &request, broker.image(), self.host.clock.now());
                 }
-                self.awaited.insert(token, connection);
-                let held = Held { token, connection: id, header, request };
-                if matches!(held.request, Request::Produce(_)) && !(self.held.is_empty() && self.has_room()) {
-                    self.held.push_back(held);
+                self.in_flight.insert(token, connection);
+                let pending = PendingRequest { token, connection: id, header, request };
+                if matches!(pending.request, Request::Produce(_)) && !(self.blocked.is_empty() && self.has_capacity()) {
+                    self.blocked.push_back(pending);
                 } else {
-                    self.request(held);
+                    self.handle_request(pending);
                 }
             }
-            Item::ConnectionOpened { connection, arrival } => {
+            MailboxItem::ConnectionOpened { connection, arrival } => {
                 self.step(None, Input::ConnectionOpened { connection, arrival });
             }
-            Item::ConnectionClosed(connection) => {
+            MailboxItem::ConnectionClosed(connection) => {
                 let id = connection.id;
-                for token in connection.awaited() {
-                    self.awaited.remove(&token);
+                for token in connection.in_flight_tokens() {
+                    self.in_flight.remove(&token);
                 }
-                self.held.retain(|held| held.connection != id);
+                self.blocked.retain(|pending| pending.connection != id);
                 self.tally.closed(id);
                 self.step(None, Input::ConnectionClosed(id));
             }
-            Item::Peer { from, message } => {
-                if self.host.wire.is_on() {
+            MailboxItem::Peer { from, message } => {
+                if self.host.wire.is_enabled() {
                     self.host.wire.peer_arrived(self.host.clock.now(), from, self.id, &message);
                 }
                 self.step(message.cause, Input::Peer { from, message });
             }
-            Item::LinkDown { peer, cause } => self.step(cause, Input::LinkDown { peer }),
-            Item::Store(StoreNote::Persisted { seq }) => self.step(None, Input::Persisted { seq }),
-            Item::Store(StoreNote::HasRoom) => {
-                self.step(None, Input::StoreHasRoom);
-                while !self.held.is_empty() && self.has_room() {
-                    if let Some(held) = self.held.pop_front() {
-                        self.request(held);
+            MailboxItem::LinkDown { peer, cause } => self.step(cause, Input::LinkDown { peer }),
+            MailboxItem::Store(StoreEvent::Persisted { seq }) => self.step(None, Input::Persisted { seq }),
+            MailboxItem::Store(StoreEvent::HasCapacity) => {
+                self.step(None, Input::StoreHasCapacity);
+                while !self.blocked.is_empty() && self.has_capacity() {
+                    if let Some(pending) = self.blocked.pop_front() {
+                        self.handle_request(pending);
                     }
                 }
             }
-            Item::Store(StoreNote::Failed { reason }) => self.storage_failed(reason),
-            Item::ControlledShutdown { cause } => self.step(cause, Input::ControlledShutdown),
+            MailboxItem::Store(StoreEvent::Failed { reason }) => self.on_storage_failed(reason),
+            MailboxItem::ControlledShutdown { cause } => self.step(cause, Input::ControlledShutdown),
         }
     }
 
-    fn has_room(&self) -> bool {
-        self.store.as_ref().is_some_and(BrokerStore::has_room_for_clients)
+    fn has_capacity(&self) -> bool {
+        self.store.as_ref().is_some_and(BrokerStore::has_client_capacity)
     }
 
-    fn request(&mut self, held: Held) {
-        let Held { token, connection, header, request } = held;
-        let began = self.broker().times_requests().then(Instant::now);
+    fn handle_request(&mut self, pending: PendingRequest) {
+        let PendingRequest { token, connection, header, request } = pending;
+        let began = self.broker().needs_request_times().then(Instant::now);
         self.step(None, Input::Request { token, connection, header, request });
         if let (Some(began), Some(broker)) = (began, &mut self.broker) {
             let took = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);
-            broker.request_took(self.host.clock.now(), connection, took);
+            broker.record_request_time(self.host.clock.now(), connection, took);
         }
     }
 
-    fn storage_failed(&mut self, reason: String) {
+    fn on_storage_failed(&mut self, reason: String) {
         self.seqs.event += 1;
         let id = EventId { broker: self.id, seq: self.seqs.event };
         let kind = EventKind::StorageFailed { reason: reason.clone() };
         if self.host.history.add_event(Event { id, cause: None, at: self.host.clock.now(), kind }) {
-            self.host.history.wake();
+            self.host.history.notify_waiters();
         }
         self.failure = Some(reason);
     }
 
-    fn is_due(&self) -> bool {
+    fn is_timer_due(&self) -> bool {
         let now = self.host.clock.now();
         self.broker().next_wake().is_some_and(|wake| wake.at <= now)
     }
 
     fn wake_if_due(&mut self) {
-        if self.is_due() {
+        if self.is_timer_due() {
             self.step(None, Input::Wake);
         }
     }
 
     fn step(&mut self, cause: Option<EventId>, input: Input) {
-        let (broker, cx) = self.parts(cause);
+        let (broker, cx) = self.broker_and_ctx(cause);
         broker.as_mut().expect("recovered before anything else").step(cx, input);
-        self.carry_out();
-        self.settle();
+        self.execute_effects();
+        self.report_persisted();
     }
 
     /// Reports writes that were persisted at once, until no more follow.
-    fn settle(&mut self) {
+    fn report_persisted(&mut self) {
         while let Some(seq) = self.persisted.take() {
-            let (broker, cx) = self.parts(None);
+            let (broker, cx) = self.broker_and_ctx(None);
             broker.as_mut().expect("recovered before anything else").step(cx, Input::Persisted { seq });
-            self.carry_out();
+            self.execute_effects();
         }
     }
 
     /// The broker, and the context of a step.
-    fn parts(&mut self, cause: Option<EventId>) -> (&mut Option<Broker>, Ctx<'_>) {
+    fn broker_and_ctx(&mut self, cause: Option<EventId>) -> (&mut Option<Broker>, Ctx<'_>) {
         let clock = &self.host.clock;
         let (now, wall) = (clock.now(), clock.wall(self.skew_ms.load(Ordering::Relaxed)));
         let store = self.store.as_mut().expect("open until the end");
@@ -407,9 +408,9 @@ impl Life {
         (&mut self.broker, cx)
     }
 
-    fn carry_out(&mut self) {
+    fn execute_effects(&mut self) {
         let mut effects = std::mem::take(&mut self.effects);
-        let mut has_told = false;
+        let mut has_events = false;
         for effect in effects.drain(..) {
             match effect {
                 Effect::Persist { seq, sync } => {
@@ -419,9 +420,9 @@ impl Life {
                 }
                 Effect::Respond { token, response } => self.respond(token, &response),
                 Effect::NoResponse { token } => {
-                    if let Some(connection) = self.awaited.remove(&token) {
-                        self.count(connection.id, token, None);
-                        connection.answer(token, None);
+                    if let Some(connection) = self.in_flight.remove(&token) {
+                        self.record_response(connection.id, token, None);
+                        connection.respond(token, None);
                     }
                 }
                 Effect::Send { to, message } => self.host.send(self.id, to, message),
@@ -438,110 +439,110 @@ impl Life {
                     if let EventKind::AuthenticationFailed { error, .. } = &event.kind {
                         self.host.jwks.on_login_error(*error);
                     }
-                    if self.host.receipts.is_on() {
-                        self.written.hear(&event.kind);
+                    if self.host.ack_audit.is_enabled() {
+                        self.written.on_event(&event.kind);
                     }
-                    has_told |= self.host.history.add_event(event);
+                    has_events |= self.host.history.add_event(event);
                 }
                 Effect::ShutdownComplete => self.is_done = true,
             }
         }
         self.effects = effects;
-        if has_told {
-            self.host.history.wake();
+        if has_events {
+            self.host.history.notify_waiters();
         }
     }
 
     fn respond(&mut self, token: RequestToken, response: &Response) {
-        let Some(connection) = self.awaited.remove(&token) else { return };
-        let is_lost = self.host.takes_client_drop(self.id, true, response.api().name());
-        if self.host.wire.is_on()
+        let Some(connection) = self.in_flight.remove(&token) else { return };
+        let is_lost = self.host.should_drop_client_message(self.id, true, response.api().name());
+        if self.host.wire.is_enabled()
             && let Some(header) = connection.header_of(token)
         {
-            let told = ClientAnswer { header: &header, response };
-            self.host.wire.response(self.host.clock.now(), self.id, connection.id, told, is_lost);
+            let reported = CapturedResponse { header: &header, response };
+            self.host.wire.record_response(self.host.clock.now(), self.id, connection.id, reported, is_lost);
         }
         if is_lost {
             // A response that is lost takes its connection with it: nothing after it could arrive.
             return connection.close(true);
         }
-        if let (Response::Produce(told), true) = (response, self.host.receipts.is_on())
+        if let (Response::Produce(reported), true) = (response, self.host.ack_audit.is_enabled())
             && let (Some(broker), Some(store)) = (&self.broker, &self.store)
         {
-            self.written.acknowledge(&self.host.receipts, (broker, store), told);
+            self.written.acknowledge(&self.host.ack_audit, (broker, store), reported);
         }
         if matches!(response, Response::SaslAuthenticate(_)) && self.broker().is_logged_in(connection.id) {
             connection.login.complete();
         }
-        self.count(connection.id, token, Some(response));
-        connection.answer(token, Some(response));
+        self.record_response(connection.id, token, Some(response));
+        connection.respond(token, Some(response));
     }
 
-    fn count(&mut self, connection: ConnectionId, token: RequestToken, response: Option<&Response>) {
+    fn record_response(&mut self, connection: ConnectionId, token: RequestToken, response: Option<&Response>) {
         if let Some(broker) = &self.broker {
-            self.tally.answered((connection, token), response, broker.image(), self.host.clock.now());
+            self.tally.on_response((connection, token), response, broker.image(), self.host.clock.now());
         }
     }
 
     fn close_connection(&self, id: ConnectionId) {
         let connection = self.service.connections().get(&id).cloned();
         if let Some(connection) = connection {
-            connection.dismiss();
+            connection.close_after_response();
         }
     }
 
-    fn publish(&mut self) {
+    fn publish_status(&mut self) {
         let broker = self.broker();
         if !Arc::ptr_eq(&self.quotas, &broker.image().quotas) {
             let (quotas, windows) = (Arc::clone(&broker.image().quotas), broker.config().cluster.clients.quota);
-            self.service.addresses.follow(&quotas, windows);
+            self.service.addresses.update(&quotas, windows);
             self.quotas = quotas;
         }
         let broker = self.broker();
         if self.status.set_running(broker.is_fenced(), broker.is_active_controller()) {
-            self.host.history.poke();
+            self.host.history.mark_changed();
         }
     }
 
     /// Closes the connections. If the end was requested, the caller has reported it.
-    fn leave(&self, finish: &Finish) {
-        let tell = |how: Ended| Some(self.host.tell(HostFact::BrokerEnded { broker: self.id, how }));
+    fn disconnect(&self, finish: &ExitCause) {
+        let report = |how: ExitReason| Some(self.host.emit(HostEvent::BrokerEnded { broker: self.id, how }));
         match finish {
-            Finish::ClientRequest(End::PowerLoss) => self.service.fall_silent(),
-            Finish::ClientRequest(End::Kill) => self.service.shut(true),
-            Finish::ClientRequest(End::Close) => self.service.shut(false),
-            Finish::Done => self.service.shut(false),
-            Finish::Crash(_) => self.service.shut(true),
+            ExitCause::Requested(ExitMode::PowerLoss) => self.service.fall_silent(),
+            ExitCause::Requested(ExitMode::Kill) => self.service.shut(true),
+            ExitCause::Requested(ExitMode::Close) => self.service.shut(false),
+            ExitCause::ShutdownComplete => self.service.shut(false),
+            ExitCause::Crash(_) => self.service.shut(true),
         }
         let cause = match finish {
-            Finish::ClientRequest(_) => None,
-            Finish::Done => tell(Ended::Stopped),
-            Finish::Crash(message) => tell(Ended::Crashed { message: message.clone() }),
+            ExitCause::Requested(_) => None,
+            ExitCause::ShutdownComplete => report(ExitReason::Stopped),
+            ExitCause::Crash(message) => report(ExitReason::Crashed { message: message.clone() }),
         };
-        self.host.leave(self.id, !matches!(finish, Finish::ClientRequest(End::PowerLoss)), cause);
+        self.host.remove_broker(self.id, !matches!(finish, ExitCause::Requested(ExitMode::PowerLoss)), cause);
     }
 
     /// Ends the broker, as requested or after a failure.
-    fn end(mut self, finish: Finish) -> LifeEnd {
-        self.leave(&finish);
+    fn exit(mut self, finish: ExitCause) -> BrokerExit {
+        self.disconnect(&finish);
         self.mailbox.close();
         let store = self.store.take().expect("open until the end");
         let store_logs = store.logs();
         let (how, ended) = match finish {
-            Finish::Done | Finish::ClientRequest(End::Close) => {
-                (Ended::Stopped, store.close().map(|memory| (store_logs, memory)))
+            ExitCause::ShutdownComplete | ExitCause::Requested(ExitMode::Close) => {
+                (ExitReason::Stopped, store.close().map(|memory| (store_logs, memory)))
             }
-            Finish::ClientRequest(End::Kill) => (Ended::Killed, store.crash(Crash::Kill)),
-            Finish::ClientRequest(End::PowerLoss) => (Ended::PowerLost, store.crash(Crash::PowerLoss)),
-            Finish::Crash(message) => (Ended::Crashed { message }, store.crash(Crash::Kill)),
+            ExitCause::Requested(ExitMode::Kill) => (ExitReason::Killed, store.crash(CrashKind::Kill)),
+            ExitCause::Requested(ExitMode::PowerLoss) => (ExitReason::PowerLost, store.crash(CrashKind::PowerLoss)),
+            ExitCause::Crash(message) => (ExitReason::Crashed { message }, store.crash(CrashKind::Kill)),
         };
         let (how, logs, memory) = match ended {
             Ok((logs, memory)) => (how, logs, memory),
-            Err(error) => (crashed(&error), Vec::new(), None),
+            Err(error) => (crash_reason(&error), Vec::new(), None),
         };
-        self.awaited.clear();
-        self.status.set_phase(Phase::Ended(how.clone()));
-        LifeEnd { how, memory, seqs: self.seqs, logs }
+        self.in_flight.clear();
+        self.status.set_phase(BrokerPhase::Ended(how.clone()));
+        BrokerExit { how, memory, seqs: self.seqs, logs }
     }
 }
 
@@ -561,6 +562,6 @@ fn scale_waits(request: &mut Request, speed_permille: u32) {
     }
 }
 
-fn crashed(error: &StoreError) -> Ended {
-    Ended::Crashed { message: error.to_string() }
+fn crash_reason(error: &StoreError) -> ExitReason {
+    ExitReason::Crashed { message: error.to_string() }
 }

@@ -9,21 +9,21 @@
 //! Not here: opening a connection, which the kernel does, so it works over a cut link too; and closing it: when a
 //! broker's process ends, its connections are reset.
 
-use crate::cluster::hosts::live::flow::Gate;
+use crate::cluster::hosts::live::flow_control::ReadGate;
 use crate::cluster::hosts::live::host::BrokerHost;
-use crate::common::link::{CLIENTS, LinkFaults};
+use crate::common::link_faults::{CLIENTS, LinkFaults};
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// See the module.
+/// The network link between one broker and its clients, with its injected faults.
 pub struct ClientLink {
     host: Arc<BrokerHost>,
     broker: BrokerId,
     is_faulty: AtomicBool,
     is_outbound_stopped: AtomicBool,
-    inbound: Gate,
+    inbound: ReadGate,
 }
 
 impl ClientLink {
@@ -34,20 +34,20 @@ impl ClientLink {
             broker,
             is_faulty: AtomicBool::new(false),
             is_outbound_stopped: AtomicBool::new(false),
-            inbound: Gate::default(),
+            inbound: ReadGate::default(),
         };
-        link.look_again();
+        link.reload_faults();
         link
     }
 
     /// Reads the faults again.
-    pub fn look_again(&self) {
+    pub fn reload_faults(&self) {
         let (inbound, outbound) =
             self.host.with_links(|links| (links.faults((CLIENTS, self.broker)), links.faults((self.broker, CLIENTS))));
         let healthy = LinkFaults::default();
         self.is_faulty.store(inbound != healthy || outbound != healthy, Ordering::SeqCst);
         self.is_outbound_stopped.store(outbound.is_stopped(), Ordering::SeqCst);
-        self.inbound.set_shut(inbound.is_stopped());
+        self.inbound.set_closed(inbound.is_stopped());
     }
 
     /// Whether the link may have a fault.
@@ -56,8 +56,8 @@ impl ClientLink {
     }
 
     /// Waits until bytes of clients can arrive.
-    pub async fn may_read(&self) {
-        self.inbound.passed().await;
+    pub async fn wait_readable(&self) {
+        self.inbound.wait_open().await;
     }
 
     /// Whether bytes to clients can leave.
@@ -66,12 +66,12 @@ impl ClientLink {
     }
 
     /// When a client's frame of this size arrives if it is sent now.
-    pub fn arrival(&self, bytes: usize) -> Instant {
+    pub fn request_arrival(&self, bytes: usize) -> Instant {
         self.host.client_arrival((CLIENTS, self.broker), bytes)
     }
 
     /// When a frame of this size reaches its client if it is sent now.
-    pub fn departure(&self, bytes: usize) -> Instant {
+    pub fn response_arrival(&self, bytes: usize) -> Instant {
         self.host.client_arrival((self.broker, CLIENTS), bytes)
     }
 

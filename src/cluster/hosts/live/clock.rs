@@ -1,7 +1,7 @@
 //! The monotonic clock of all brokers, which can be paused and slowed down, and which leaves out the times when the
 //! machine was stalled.
 //!
-//! Invariants: it never goes back. Between two ticks it advances by [`STALL`] at most, so no broker sees the jump after
+//! Invariants: it never goes back. Between two ticks it advances by [`STALL_THRESHOLD`] at most, so no broker sees the jump after
 //! a laptop has slept; a late tick removes the rest permanently. The wall clock is never slowed down.
 //!
 //! Not here: the ticks (the supervisor), and timers (the brokers' threads use [`LiveClock::real_deadline`]).
@@ -11,20 +11,20 @@ use std::sync::{PoisonError, RwLock};
 use std::time::{Duration, Instant as RealInstant, SystemTime, UNIX_EPOCH};
 
 /// How often the supervisor ticks.
-pub const TICK: Duration = Duration::from_millis(50);
+pub const TICK_INTERVAL: Duration = Duration::from_millis(50);
 /// A tick that is late by more than this means that the machine was stalled.
-pub const STALL: Duration = Duration::from_millis(100);
+pub const STALL_THRESHOLD: Duration = Duration::from_millis(100);
 /// Thousandths: as fast as real time.
-const NORMAL: u32 = 1_000;
+const NORMAL_SPEED: u32 = 1_000;
 
 /// The clock of a live cluster.
 #[derive(Debug)]
 pub struct LiveClock {
-    state: RwLock<State>,
+    state: RwLock<ClockState>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct State {
+struct ClockState {
     /// Cluster time at `since`.
     base: Instant,
     /// The real moment from which on cluster time has run at `speed_permille`.
@@ -34,19 +34,19 @@ struct State {
     last_tick: RealInstant,
 }
 
-impl State {
-    fn at(&self, real: RealInstant) -> Instant {
+impl ClockState {
+    fn time_at(&self, real: RealInstant) -> Instant {
         if self.is_paused {
             return self.base;
         }
         // At most what the next tick accepts.
-        let real = real.min(self.last_tick + TICK + STALL);
+        let real = real.min(self.last_tick + TICK_INTERVAL + STALL_THRESHOLD);
         let elapsed = real.saturating_duration_since(self.since);
-        self.base + elapsed * self.speed_permille / NORMAL
+        self.base + elapsed * self.speed_permille / NORMAL_SPEED
     }
 
     fn rebase(&mut self, real: RealInstant) {
-        self.base = self.at(real);
+        self.base = self.time_at(real);
         self.since = real;
     }
 }
@@ -55,10 +55,10 @@ impl Default for LiveClock {
     fn default() -> LiveClock {
         let now = RealInstant::now();
         LiveClock {
-            state: RwLock::new(State {
+            state: RwLock::new(ClockState {
                 base: Instant::ZERO,
                 since: now,
-                speed_permille: NORMAL,
+                speed_permille: NORMAL_SPEED,
                 is_paused: false,
                 last_tick: now,
             }),
@@ -67,11 +67,11 @@ impl Default for LiveClock {
 }
 
 impl LiveClock {
-    fn read(&self) -> State {
+    fn read(&self) -> ClockState {
         *self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn change<R>(&self, change: impl FnOnce(&mut State, RealInstant) -> R) -> R {
+    fn update<R>(&self, change: impl FnOnce(&mut ClockState, RealInstant) -> R) -> R {
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
         let now = RealInstant::now();
         change(&mut state, now)
@@ -79,7 +79,7 @@ impl LiveClock {
 
     /// Cluster time now.
     pub fn now(&self) -> Instant {
-        self.read().at(RealInstant::now())
+        self.read().time_at(RealInstant::now())
     }
 
     /// Wall time now, `skew_ms` milliseconds off.
@@ -95,13 +95,13 @@ impl LiveClock {
             return None;
         }
         let real = RealInstant::now();
-        let left = at.since(state.at(real));
-        Some(real + left * NORMAL / state.speed_permille)
+        let left = at.since(state.time_at(real));
+        Some(real + left * NORMAL_SPEED / state.speed_permille)
     }
 
     /// Pauses or resumes time. False if nothing changes.
     pub fn set_paused(&self, is_paused: bool) -> bool {
-        self.change(|state, now| {
+        self.update(|state, now| {
             let changes = state.is_paused != is_paused;
             if changes {
                 state.rebase(now);
@@ -122,7 +122,7 @@ impl LiveClock {
     /// If it is zero: that is what pausing is for.
     pub fn set_speed(&self, permille: u32) {
         assert!(permille > 0, "time that does not run is paused");
-        self.change(|state, now| {
+        self.update(|state, now| {
             state.rebase(now);
             state.speed_permille = permille;
         });
@@ -133,11 +133,11 @@ impl LiveClock {
         self.read().speed_permille
     }
 
-    /// To be called each [`TICK`]. Returns how long the machine was stalled, if it was.
+    /// To be called each [`TICK_INTERVAL`]. Returns how long the machine was stalled, if it was.
     pub fn tick(&self) -> Option<Duration> {
-        self.change(|state, now| {
-            let late = now.saturating_duration_since(state.last_tick).saturating_sub(TICK);
-            let stalled = (late > STALL).then_some(late);
+        self.update(|state, now| {
+            let late = now.saturating_duration_since(state.last_tick).saturating_sub(TICK_INTERVAL);
+            let stalled = (late > STALL_THRESHOLD).then_some(late);
             // `rebase` sees the old tick and so keeps the excess out.
             state.rebase(now);
             state.last_tick = now;
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     /// A clock and the moment that its state calls now.
-    fn state() -> (State, RealInstant) {
+    fn state() -> (ClockState, RealInstant) {
         let clock = LiveClock::default();
         let state = clock.read();
         (state, state.since)
@@ -162,19 +162,19 @@ mod tests {
         let (mut state, start) = state();
         let at = |n: u64| start + Duration::from_millis(n);
         state.last_tick = at(1_000);
-        assert_eq!(state.at(at(100)).as_millis(), 100);
+        assert_eq!(state.time_at(at(100)).as_millis(), 100);
         state.rebase(at(100));
         state.speed_permille = 100;
-        assert_eq!(state.at(at(1_100)).as_millis(), 200);
+        assert_eq!(state.time_at(at(1_100)).as_millis(), 200);
         state.rebase(at(1_100));
         state.is_paused = true;
-        assert_eq!(state.at(at(9_000)).as_millis(), 200);
+        assert_eq!(state.time_at(at(9_000)).as_millis(), 200);
     }
 
     #[test]
     fn a_late_tick_is_taken_out() {
         let clock = LiveClock::default();
-        clock.change(|state, now| {
+        clock.update(|state, now| {
             let ago = now - Duration::from_secs(5);
             (state.since, state.last_tick) = (ago, ago);
         });

@@ -10,24 +10,24 @@
 //!
 //! Not here: the meaning of requests.
 
+use crate::cluster::hosts::live::advertised;
 use crate::cluster::hosts::live::client_link::ClientLink;
-use crate::cluster::hosts::live::counts::Requests;
-use crate::cluster::hosts::live::entrance::Way;
-use crate::cluster::hosts::live::history::HostFact;
+use crate::cluster::hosts::live::client_processes::canonical_address;
+use crate::cluster::hosts::live::extra_listener::ListenerEndpoint;
+use crate::cluster::hosts::live::history::HostEvent;
 use crate::cluster::hosts::live::login::{self, LoginState};
-use crate::cluster::hosts::live::mailbox::Item;
-use crate::cluster::hosts::live::owners::plain;
-use crate::cluster::hosts::live::quotas::Mute;
-use crate::cluster::hosts::live::sealed::Sealed;
-use crate::cluster::hosts::live::second_name;
+use crate::cluster::hosts::live::mailbox::MailboxItem;
+use crate::cluster::hosts::live::quotas::ChannelMute;
+use crate::cluster::hosts::live::request_metrics::RequestMetrics;
 use crate::cluster::hosts::live::service::Service;
+use crate::cluster::hosts::live::tls::TlsSession;
 use crate::engine::io::RequestToken;
 use crate::engine::time::Instant;
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{EncodeError, EncodedFrame, RequestHeader, Response, encode_response};
 use crate::protocol::frame::{FrameSplitter, LENGTH_SIZE};
 use crate::protocol::ids::ConnectionId;
-use crate::protocol::versions::answer_to_unserved;
+use crate::protocol::versions::unsupported_version_response;
 use bytes::{Buf, Bytes, BytesMut};
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -43,62 +43,62 @@ const MAX_REQUESTS: usize = 256;
 /// A connection with more unsent bytes of responses reads no more requests.
 const MAX_UNSENT_BYTES: usize = 8 * 1024 * 1024;
 /// Responses up to this size are written by the thread that made them.
-const DIRECT_BYTES: usize = 64 * 1024;
+const DIRECT_WRITE_BYTES: usize = 64 * 1024;
 /// A frame that claims more than this has to be within the budget before more of it is read.
-const CLAIM_BYTES: usize = 1024 * 1024;
+const LARGE_FRAME_BYTES: usize = 1024 * 1024;
 /// What Linux takes in one vectored write.
-const MAX_PIECES: usize = 1024;
+const MAX_IO_SLICES: usize = 1024;
 /// A frame up to this size is copied out of the buffer that it was read into: what is kept of it, in the tail of a log, would keep all of
 /// the buffer.
 const COPY_BYTES: usize = 4 * 1024;
 /// How long a refused client has to read the reason.
-const DISMISSED: Duration = Duration::from_millis(100);
-/// A client that announces a frame of more than [`CLAIM_BYTES`] and sends nothing for this long is disconnected.
-const CLAIM_PATIENCE: Duration = Duration::from_secs(30);
+const CLOSE_DELAY: Duration = Duration::from_millis(100);
+/// A client that announces a frame of more than [`LARGE_FRAME_BYTES`] and sends nothing for this long is disconnected.
+const LARGE_FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 
-enum Reply {
-    Awaited,
+enum ResponseState {
+    Pending,
     Ready(Option<EncodedFrame>),
 }
 
-struct Slot {
+struct ResponseSlot {
     token: RequestToken,
     /// When it arrived, in real time.
-    came: std::time::Instant,
+    received_at: std::time::Instant,
     /// Its response may be larger than any other.
     is_fetch: bool,
     /// It is a SASL message without a header, and so is its response.
     is_raw: bool,
     header: Option<RequestHeader>,
-    reply: Reply,
+    reply: ResponseState,
     _bytes: Option<OwnedSemaphorePermit>,
 }
 
 #[derive(Default)]
-struct State {
-    slots: VecDeque<Slot>,
+struct ConnectionState {
+    slots: VecDeque<ResponseSlot>,
     /// Pieces to be written; the first may be partly written.
     out: VecDeque<Bytes>,
     out_bytes: usize,
     /// Responses that a faulty link delays, in order, with the times at which they have passed it.
-    late: VecDeque<(Instant, EncodedFrame)>,
+    delayed: VecDeque<(Instant, EncodedFrame)>,
     /// When the last request that a faulty link has delayed arrives.
-    late_until: Instant,
+    delayed_until: Instant,
     /// The encoding error that ended the connection.
-    unsayable: Option<EncodeError>,
+    encode_error: Option<EncodeError>,
 }
 
-impl State {
-    fn set_out(&mut self, frame: EncodedFrame) {
+impl ConnectionState {
+    fn enqueue(&mut self, frame: EncodedFrame) {
         self.out_bytes += frame.size();
-        self.out.extend(frame.pieces);
+        self.out.extend(frame.chunks);
     }
 
     /// Moves responses that have passed the link to the output.
-    fn let_out_the_late(&mut self, now: Instant) {
-        while self.late.front().is_some_and(|(at, _)| *at <= now) {
-            if let Some((_, frame)) = self.late.pop_front() {
-                self.set_out(frame);
+    fn release_delayed(&mut self, now: Instant) {
+        while self.delayed.front().is_some_and(|(at, _)| *at <= now) {
+            if let Some((_, frame)) = self.delayed.pop_front() {
+                self.enqueue(frame);
             }
         }
     }
@@ -111,23 +111,23 @@ pub struct Connection {
     stream: TcpStream,
     link: Arc<ClientLink>,
     /// The listener that the client uses, if that is not the plain one.
-    way: Option<Way>,
+    endpoint: Option<ListenerEndpoint>,
     /// TLS, if the listener speaks it.
-    sealed: Option<Box<Sealed>>,
+    tls: Option<Box<TlsSession>>,
     pub login: LoginState,
-    requests: Arc<Requests>,
-    mute: Mute,
-    state: Mutex<State>,
-    since: std::time::Instant,
+    requests: Arc<RequestMetrics>,
+    mute: ChannelMute,
+    state: Mutex<ConnectionState>,
+    opened_at: std::time::Instant,
     /// When something was read or written last, in milliseconds since then.
     active_ms: AtomicU64,
     /// There is data to write that the broker's thread could not write.
-    to_write: Notify,
+    write_needed: Notify,
     /// A response was written: there is room for another request.
-    answered: Notify,
+    response_sent: Notify,
     is_closed: AtomicBool,
     /// Its broker ends it: nothing more is read.
-    is_dismissed: AtomicBool,
+    is_closing: AtomicBool,
     closed: Notify,
 }
 
@@ -138,47 +138,47 @@ impl Connection {
         peer: SocketAddr,
         stream: TcpStream,
         link: Arc<ClientLink>,
-        requests: Arc<Requests>,
-        way: Option<Way>,
+        requests: Arc<RequestMetrics>,
+        endpoint: Option<ListenerEndpoint>,
     ) -> Connection {
         Connection {
             id,
             peer,
             stream,
             link,
-            sealed: way.as_ref().and_then(Way::seal).map(Box::new),
-            login: LoginState::new(way.as_ref().is_some_and(Way::has_login)),
-            way,
+            tls: endpoint.as_ref().and_then(ListenerEndpoint::tls_session).map(Box::new),
+            login: LoginState::new(endpoint.as_ref().is_some_and(ListenerEndpoint::has_login)),
+            endpoint,
             requests,
-            mute: Mute::default(),
+            mute: ChannelMute::default(),
             state: Mutex::default(),
-            since: std::time::Instant::now(),
+            opened_at: std::time::Instant::now(),
             active_ms: AtomicU64::new(0),
-            to_write: Notify::new(),
-            answered: Notify::new(),
+            write_needed: Notify::new(),
+            response_sent: Notify::new(),
             is_closed: AtomicBool::new(false),
-            is_dismissed: AtomicBool::new(false),
+            is_closing: AtomicBool::new(false),
             closed: Notify::new(),
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, ConnectionState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn note_activity(&self) {
-        let passed = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
+    fn record_activity(&self) {
+        let passed = u64::try_from(self.opened_at.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.active_ms.store(passed, Ordering::Relaxed);
     }
 
     /// Lets delayed responses check the clock again.
     pub fn wake_writer(&self) {
-        self.to_write.notify_one();
+        self.write_needed.notify_one();
     }
 
     /// The step that the client has to complete before it is served; `None`: there is none left.
     fn pending_step(&self) -> Option<&'static str> {
-        if self.sealed.as_ref().is_some_and(|sealed| sealed.is_handshaking()) {
+        if self.tls.as_ref().is_some_and(|tls| tls.is_handshaking()) {
             return Some("TLS handshake");
         }
         self.login.is_pending().then_some("login")
@@ -190,12 +190,12 @@ impl Connection {
     }
 
     /// Its two ends, the client's first. `listens` is where its broker does.
-    pub fn ends(&self, listens: SocketAddr) -> (SocketAddr, SocketAddr) {
-        (plain(self.peer), plain(self.stream.local_addr().unwrap_or(listens)))
+    pub fn socket_addrs(&self, listens: SocketAddr) -> (SocketAddr, SocketAddr) {
+        (canonical_address(self.peer), canonical_address(self.stream.local_addr().unwrap_or(listens)))
     }
 
     /// The requests that wait for their answers.
-    pub fn awaited(&self) -> Vec<RequestToken> {
+    pub fn in_flight_tokens(&self) -> Vec<RequestToken> {
         self.lock().slots.iter().map(|slot| slot.token).collect()
     }
 
@@ -207,25 +207,26 @@ impl Connection {
     }
 
     /// Answers a request; `None`: it has no response. The connection closes if the version cannot express the response.
-    pub fn answer(&self, token: RequestToken, response: Option<&Response>) {
-        let asked = self.way.as_ref().zip(response);
-        let renamed = asked.and_then(|(way, response)| second_name::told(&way.entrance, response));
+    pub fn respond(&self, token: RequestToken, response: Option<&Response>) {
+        let endpoint_response = self.endpoint.as_ref().zip(response);
+        let renamed = endpoint_response
+            .and_then(|(endpoint, response)| advertised::rewrite_addresses(&endpoint.listener, response));
         let response = renamed.as_ref().or(response);
         let mut state = self.lock();
         let Ok(at) = state.slots.binary_search_by_key(&token, |slot| slot.token) else { return };
         let slot = &mut state.slots[at];
         let header = slot.header.take();
         if let Some(header) = &header {
-            self.requests.answered(header.api, slot.came);
+            self.requests.record_response(header.api, slot.received_at);
         }
         let encoded = match slot.is_raw {
             true => Ok(response.and_then(login::raw_response)),
             false => response.zip(header).map(|(response, header)| encode_response(&header, response)).transpose(),
         };
         match encoded {
-            Ok(frame) => slot.reply = Reply::Ready(frame),
+            Ok(frame) => slot.reply = ResponseState::Ready(frame),
             Err(error) => {
-                state.unsayable = Some(error);
+                state.encode_error = Some(error);
                 drop(state);
                 return self.close(false);
             }
@@ -236,39 +237,39 @@ impl Connection {
     }
 
     /// Sends the responses that are ready, in the order of the requests.
-    fn send_ready(&self, mut state: MutexGuard<'_, State>) {
+    fn send_ready(&self, mut state: MutexGuard<'_, ConnectionState>) {
         let was_idle = state.out.is_empty();
-        while matches!(state.slots.front(), Some(Slot { reply: Reply::Ready(_), .. })) {
-            if let Some(Slot { reply: Reply::Ready(Some(frame)), .. }) = state.slots.pop_front() {
-                if self.link.is_faulty() || !state.late.is_empty() {
-                    let before = state.late.back().map_or(Instant::ZERO, |(at, _)| *at);
-                    let at = self.link.departure(frame.size()).max(before);
-                    state.late.push_back((at, frame));
+        while matches!(state.slots.front(), Some(ResponseSlot { reply: ResponseState::Ready(_), .. })) {
+            if let Some(ResponseSlot { reply: ResponseState::Ready(Some(frame)), .. }) = state.slots.pop_front() {
+                if self.link.is_faulty() || !state.delayed.is_empty() {
+                    let before = state.delayed.back().map_or(Instant::ZERO, |(at, _)| *at);
+                    let at = self.link.response_arrival(frame.size()).max(before);
+                    state.delayed.push_back((at, frame));
                 } else {
-                    state.set_out(frame);
+                    state.enqueue(frame);
                 }
             }
         }
         let mut is_left = !state.out.is_empty();
-        if was_idle && is_left && state.out_bytes <= DIRECT_BYTES && self.link.may_write() {
+        if was_idle && is_left && state.out_bytes <= DIRECT_WRITE_BYTES && self.link.may_write() {
             // An error shows again to the task that writes, which closes the connection.
             is_left = !matches!(self.write_some(&mut state), Ok(true));
         }
-        is_left |= !state.late.is_empty();
+        is_left |= !state.delayed.is_empty();
         drop(state);
         if is_left {
-            self.to_write.notify_one();
+            self.write_needed.notify_one();
         }
-        self.answered.notify_one();
+        self.response_sent.notify_one();
     }
 
     /// Writes what the socket takes. True when nothing is left.
-    fn write_some(&self, state: &mut State) -> io::Result<bool> {
+    fn write_some(&self, state: &mut ConnectionState) -> io::Result<bool> {
         while !state.out.is_empty() {
-            let slices: Vec<IoSlice> = state.out.iter().take(MAX_PIECES).map(|piece| IoSlice::new(piece)).collect();
-            let written = match &self.sealed {
+            let slices: Vec<IoSlice> = state.out.iter().take(MAX_IO_SLICES).map(|piece| IoSlice::new(piece)).collect();
+            let written = match &self.tls {
                 None => self.stream.try_write_vectored(&slices),
-                Some(sealed) => sealed.try_write_vectored(&self.stream, &slices),
+                Some(tls) => tls.try_write_vectored(&self.stream, &slices),
             };
             let mut written = match written {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
@@ -276,7 +277,7 @@ impl Connection {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(false),
                 Err(error) => return Err(error),
             };
-            self.note_activity();
+            self.record_activity();
             state.out_bytes -= written;
             while let Some(piece) = state.out.front_mut() {
                 if written < piece.len() {
@@ -287,39 +288,39 @@ impl Connection {
                 state.out.pop_front();
             }
         }
-        self.sealed.as_ref().map_or(Ok(true), |sealed| sealed.flush(&self.stream))
+        self.tls.as_ref().map_or(Ok(true), |tls| tls.flush(&self.stream))
     }
 
     /// Reads input into a buffer. `Ok(0)`: the client has ended.
     fn read_some(&self, buffer: &mut BytesMut) -> io::Result<usize> {
-        let Some(sealed) = &self.sealed else { return self.stream.try_read_buf(buffer) };
-        let read = sealed.try_read(&self.stream, buffer);
-        if sealed.wants_write() {
+        let Some(tls) = &self.tls else { return self.stream.try_read_buf(buffer) };
+        let read = tls.try_read(&self.stream, buffer);
+        if tls.wants_write() {
             // A part of the TLS handshake.
-            self.to_write.notify_one();
+            self.write_needed.notify_one();
         }
         read
     }
 
     /// The announcement to the broker before its first request; `None`: there is none.
-    fn announcement(&self) -> Option<Item> {
-        let certificate = self.sealed.as_ref().and_then(|sealed| sealed.client());
-        let arrival = self.way.as_ref()?.arrival(self.peer.ip(), certificate)?;
-        Some(Item::ConnectionOpened { connection: self.id, arrival })
+    fn opened_event(&self) -> Option<MailboxItem> {
+        let certificate = self.tls.as_ref().and_then(|tls| tls.client_subject());
+        let arrival = self.endpoint.as_ref()?.connection_info(self.peer.ip(), certificate)?;
+        Some(MailboxItem::ConnectionOpened { connection: self.id, arrival })
     }
 
     /// Its client has used up a quota: nothing more is read from it for some milliseconds.
     pub fn mute(&self, milliseconds: u64) {
-        self.mute.begin(self.link.now(), milliseconds);
+        self.mute.mute_for(self.link.now(), milliseconds);
     }
 
     /// Ends the connection after the last response. One that logs in is closed a moment later, as in Kafka
     /// (`connection.failed.authentication.delay.ms`): a client that gets both at once may miss the reason.
-    pub fn dismiss(&self) {
-        if self.way.is_none() {
+    pub fn close_after_response(&self) {
+        if self.endpoint.is_none() {
             return self.close(false);
         }
-        self.is_dismissed.store(true, Ordering::SeqCst);
+        self.is_closing.store(true, Ordering::SeqCst);
         self.closed.notify_one();
     }
 
@@ -329,8 +330,8 @@ impl Connection {
             return;
         }
         let socket = socket2::SockRef::from(&self.stream);
-        if let Some(sealed) = self.sealed.as_ref().filter(|_| !with_reset) {
-            sealed.take_leave(&self.stream);
+        if let Some(tls) = self.tls.as_ref().filter(|_| !with_reset) {
+            tls.send_close_notify(&self.stream);
         }
         // Errors come from a socket that is already closed.
         if with_reset {
@@ -340,8 +341,8 @@ impl Connection {
         }
         self.closed.notify_waiters();
         self.closed.notify_one();
-        self.to_write.notify_one();
-        self.answered.notify_one();
+        self.write_needed.notify_one();
+        self.response_sent.notify_one();
     }
 
     fn is_closed(&self) -> bool {
@@ -352,77 +353,77 @@ impl Connection {
     /// behind a Fetch that waits.
     fn is_full(&self, is_fetch: bool) -> bool {
         let state = self.lock();
-        state.slots.len() + state.late.len() >= MAX_REQUESTS
+        state.slots.len() + state.delayed.len() >= MAX_REQUESTS
             || state.out_bytes >= MAX_UNSENT_BYTES
             || is_fetch && state.slots.iter().any(|slot| slot.is_fetch)
     }
 
     /// When a request arrives that is sent now; `None`: at once.
-    fn arrival(&self, bytes: usize) -> Option<Instant> {
+    fn delayed_arrival(&self, bytes: usize) -> Option<Instant> {
         let mut state = self.lock();
-        if state.late_until == Instant::ZERO && !self.link.is_faulty() {
+        if state.delayed_until == Instant::ZERO && !self.link.is_faulty() {
             return None;
         }
-        let at = self.link.arrival(bytes).max(state.late_until);
+        let at = self.link.request_arrival(bytes).max(state.delayed_until);
         let is_late = at > self.link.now();
-        state.late_until = if is_late { at } else { Instant::ZERO };
+        state.delayed_until = if is_late { at } else { Instant::ZERO };
         is_late.then_some(at)
     }
 }
 
 /// Serves a connection until it ends.
-pub async fn serve(service: Arc<Service>, connection: Arc<Connection>) {
+pub async fn serve_connection(service: Arc<Service>, connection: Arc<Connection>) {
     service.connections().insert(connection.id, Arc::clone(&connection));
-    let writing = write(&connection);
-    let reading = read(&service, &connection);
-    let is_delayed = || service.gate.is_shut() || connection.link.is_faulty() || !connection.lock().slots.is_empty();
+    let writing = write_loop(&connection);
+    let reading = read_loop(&service, &connection);
+    let is_delayed = || service.gate.is_closed() || connection.link.is_faulty() || !connection.lock().slots.is_empty();
     let outcome = tokio::select! {
         outcome = reading => outcome,
-        outcome = writing => outcome.map_err(Trouble::from),
-        () = idled(&service, &connection) => Ok(()),
+        outcome = writing => outcome.map_err(CloseReason::from),
+        () = wait_idle_timeout(&service, &connection) => Ok(()),
         step = login::timed_out(login::TIMEOUT, || connection.pending_step(), is_delayed) => {
-            Err(Trouble::Hostile(format!("it has not completed the {step} within {} s", login::TIMEOUT.as_secs())))
+            Err(CloseReason::InvalidInput(format!("it has not completed the {step} within {} s", login::TIMEOUT.as_secs())))
         }
         () = connection.closed.notified() => Ok(()),
     };
-    if connection.is_dismissed.load(Ordering::SeqCst) && !connection.is_closed() {
-        connection.to_write.notify_one();
+    if connection.is_closing.load(Ordering::SeqCst) && !connection.is_closed() {
+        connection.write_needed.notify_one();
         tokio::select! {
-            _ = write(&connection) => {}
+            _ = write_loop(&connection) => {}
             () = connection.closed.notified() => {}
-            () = tokio::time::sleep(DISMISSED) => {}
+            () = tokio::time::sleep(CLOSE_DELAY) => {}
         }
     }
     service.connections().remove(&connection.id);
-    let unsayable = connection.lock().unsayable.take().map(|error| error.to_string());
+    let encode_error = connection.lock().encode_error.take().map(|error| error.to_string());
     let reason = match outcome {
-        Err(Trouble::Hostile(reason)) => Some(reason),
-        _ => unsayable,
+        Err(CloseReason::InvalidInput(reason)) => Some(reason),
+        _ => encode_error,
     };
     if let Some(reason) = reason {
-        service.host.tell(HostFact::ClientRefused { peer: connection.peer, reason });
+        service.host.emit(HostEvent::ClientRefused { peer: connection.peer, reason });
     }
     connection.close(false);
-    let late_until = connection.lock().late_until;
-    let is_late = late_until > connection.link.now();
-    let closed = Item::ConnectionClosed(connection);
+    let delayed_until = connection.lock().delayed_until;
+    let is_late = delayed_until > connection.link.now();
+    let closed = MailboxItem::ConnectionClosed(connection);
     if is_late {
-        service.mailbox.push_at(late_until, closed);
+        service.mailbox.push_at(delayed_until, closed);
     } else {
         service.mailbox.push_all(&mut vec![closed], &service.host.clock);
     }
 }
 
 /// Ends when a connection has been idle for too long. It is not idle while its client waits for a response, and time does not count while the broker is paused.
-async fn idled(service: &Service, connection: &Connection) {
+async fn wait_idle_timeout(service: &Service, connection: &Connection) {
     let Some(idle_max) = service.idle_max else { return std::future::pending().await };
     loop {
-        let active = connection.since + Duration::from_millis(connection.active_ms.load(Ordering::Relaxed));
+        let active = connection.opened_at + Duration::from_millis(connection.active_ms.load(Ordering::Relaxed));
         let over = active + idle_max;
         if std::time::Instant::now() < over {
             tokio::time::sleep_until(over.into()).await;
-        } else if service.gate.is_shut() || !connection.lock().slots.is_empty() {
-            connection.note_activity();
+        } else if service.gate.is_closed() || !connection.lock().slots.is_empty() {
+            connection.record_activity();
         } else {
             return;
         }
@@ -430,34 +431,38 @@ async fn idled(service: &Service, connection: &Connection) {
 }
 
 /// Why a connection ends before its client wants it to.
-enum Trouble {
+enum CloseReason {
     /// A usual error of the network, which is not reported.
     Io,
     /// The input is invalid.
-    Hostile(String),
+    InvalidInput(String),
 }
 
-impl From<io::Error> for Trouble {
-    fn from(error: io::Error) -> Trouble {
+impl From<io::Error> for CloseReason {
+    fn from(error: io::Error) -> CloseReason {
         // An error of TLS.
-        if error.kind() == io::ErrorKind::InvalidData { Trouble::Hostile(error.to_string()) } else { Trouble::Io }
+        if error.kind() == io::ErrorKind::InvalidData {
+            CloseReason::InvalidInput(error.to_string())
+        } else {
+            CloseReason::Io
+        }
     }
 }
 
-async fn write(connection: &Connection) -> io::Result<()> {
+async fn write_loop(connection: &Connection) -> io::Result<()> {
     let link = &connection.link;
     loop {
-        connection.to_write.notified().await;
+        connection.write_needed.notified().await;
         if connection.is_closed() {
             return Ok(());
         }
         while link.may_write() {
             let (is_done, next) = {
                 let mut state = connection.lock();
-                state.let_out_the_late(link.now());
-                (connection.write_some(&mut state)?, state.late.front().map(|(at, _)| *at))
+                state.release_delayed(link.now());
+                (connection.write_some(&mut state)?, state.delayed.front().map(|(at, _)| *at))
             };
-            connection.answered.notify_one();
+            connection.response_sent.notify_one();
             if !is_done {
                 connection.stream.writable().await?;
                 continue;
@@ -466,7 +471,7 @@ async fn write(connection: &Connection) -> io::Result<()> {
             let Some(moment) = next.and_then(|at| link.real_deadline(at)) else { break };
             tokio::select! {
                 () = tokio::time::sleep_until(moment.into()) => {}
-                () = connection.to_write.notified() => {}
+                () = connection.write_needed.notified() => {}
             }
             if connection.is_closed() {
                 return Ok(());
@@ -475,18 +480,20 @@ async fn write(connection: &Connection) -> io::Result<()> {
     }
 }
 
-async fn read(service: &Service, connection: &Arc<Connection>) -> Result<(), Trouble> {
+async fn read_loop(service: &Service, connection: &Arc<Connection>) -> Result<(), CloseReason> {
     let mut buffer = BytesMut::new();
     let mut items = Vec::new();
     let mut claimed = None;
     let mut is_new = true;
     loop {
-        while let Some(frame) =
-            connection.splitter(service).next(&mut buffer).map_err(|error| Trouble::Hostile(error.to_string()))?
+        while let Some(frame) = connection
+            .splitter(service)
+            .next_frame(&mut buffer)
+            .map_err(|error| CloseReason::InvalidInput(error.to_string()))?
         {
-            if connection.mute.is_on() {
+            if connection.mute.is_muted() {
                 service.mailbox.push_all(&mut items, &service.host.clock);
-                connection.mute.over(&connection.link).await;
+                connection.mute.wait_unmuted(&connection.link).await;
             }
             let is_of = |api: ApiKey| frame.starts_with(&api.key().to_be_bytes());
             let is_fetch = is_of(ApiKey::Fetch);
@@ -496,42 +503,42 @@ async fn read(service: &Service, connection: &Arc<Connection>) -> Result<(), Tro
                 None if frame.len() <= COPY_BYTES && !is_of(ApiKey::Produce) => None,
                 None => {
                     // Processing the requests that were read makes room.
-                    if !service.budget.has_room(frame.len()) {
+                    if !service.budget.has_capacity(frame.len()) {
                         service.mailbox.push_all(&mut items, &service.host.clock);
                     }
-                    service.budget.take(frame.len()).await
+                    service.budget.acquire(frame.len()).await
                 }
             };
             await_responses(service, connection, &mut items, || connection.is_full(is_fetch)).await?;
-            take_frame(service, connection, frame, bytes, &mut items)?;
+            handle_frame(service, connection, frame, bytes, &mut items)?;
             // During a login, the response decides the format and the size limit of the next frame.
             let is_undecided = || connection.login.is_pending() && !connection.lock().slots.is_empty();
             await_responses(service, connection, &mut items, is_undecided).await?;
         }
         service.mailbox.push_all(&mut items, &service.host.clock);
         let length = buffer.first_chunk::<LENGTH_SIZE>().map_or(0, |length| u32::from_be_bytes(*length) as usize);
-        if claimed.is_none() && length > CLAIM_BYTES {
-            claimed = service.budget.claim(length).await;
+        if claimed.is_none() && length > LARGE_FRAME_BYTES {
+            claimed = service.budget.reserve(length).await;
         }
-        let room = connection.splitter(service).room(&buffer, claimed.is_some());
-        let room = room.map_err(|error| Trouble::Hostile(error.to_string()))?;
+        let capacity = connection.splitter(service).read_capacity(&buffer, claimed.is_some());
+        let capacity = capacity.map_err(|error| CloseReason::InvalidInput(error.to_string()))?;
         if buffer.is_empty() {
             // An idle client needs no buffer.
             buffer = BytesMut::new();
         }
         loop {
-            service.gate.passed().await;
-            connection.link.may_read().await;
-            readable(connection, claimed.is_some()).await?;
-            service.gate.passed().await;
-            connection.link.may_read().await;
-            buffer.reserve(room);
+            service.gate.wait_open().await;
+            connection.link.wait_readable().await;
+            wait_readable(connection, claimed.is_some()).await?;
+            service.gate.wait_open().await;
+            connection.link.wait_readable().await;
+            buffer.reserve(capacity);
             match connection.read_some(&mut buffer) {
                 Ok(0) => return Ok(()),
                 Ok(_) => {
-                    connection.note_activity();
+                    connection.record_activity();
                     if std::mem::take(&mut is_new) {
-                        items.extend(connection.announcement());
+                        items.extend(connection.opened_event());
                     }
                     break;
                 }
@@ -546,50 +553,54 @@ async fn read(service: &Service, connection: &Arc<Connection>) -> Result<(), Tro
 async fn await_responses(
     service: &Service,
     connection: &Connection,
-    items: &mut Vec<Item>,
+    items: &mut Vec<MailboxItem>,
     has_to_wait: impl Fn() -> bool,
-) -> Result<(), Trouble> {
+) -> Result<(), CloseReason> {
     while has_to_wait() {
         service.mailbox.push_all(items, &service.host.clock);
-        connection.answered.notified().await;
+        connection.response_sent.notified().await;
         if connection.is_closed() {
-            return Err(Trouble::Io);
+            return Err(CloseReason::Io);
         }
     }
     Ok(())
 }
 
 /// Waits until the client has sent something, with a limit if it owes data.
-async fn readable(connection: &Connection, is_owed: bool) -> Result<(), Trouble> {
+async fn wait_readable(connection: &Connection, is_owed: bool) -> Result<(), CloseReason> {
     if !is_owed {
         return Ok(connection.stream.readable().await?);
     }
-    match tokio::time::timeout(CLAIM_PATIENCE, connection.stream.readable()).await {
+    match tokio::time::timeout(LARGE_FRAME_TIMEOUT, connection.stream.readable()).await {
         Ok(outcome) => Ok(outcome?),
-        Err(_) => Err(Trouble::Hostile(format!("nothing came of a long request for {} s", CLAIM_PATIENCE.as_secs()))),
+        Err(_) => Err(CloseReason::InvalidInput(format!(
+            "nothing came of a long request for {} s",
+            LARGE_FRAME_TIMEOUT.as_secs()
+        ))),
     }
 }
 
-fn take_frame(
+fn handle_frame(
     service: &Service,
     connection: &Arc<Connection>,
     frame: Bytes,
     bytes: Option<OwnedSemaphorePermit>,
-    items: &mut Vec<Item>,
-) -> Result<(), Trouble> {
-    let (token, came) = (service.host.next_token(), std::time::Instant::now());
-    let arrival = connection.arrival(frame.len());
+    items: &mut Vec<MailboxItem>,
+) -> Result<(), CloseReason> {
+    let (token, received_at) = (service.host.next_token(), std::time::Instant::now());
+    let arrival = connection.delayed_arrival(frame.len());
     let frame = if frame.len() <= COPY_BYTES { Bytes::copy_from_slice(&frame) } else { frame };
     let is_raw = connection.login.is_raw();
     match connection.login.decode(frame) {
         Ok((header, request)) => {
             let header = RequestHeader { client_host: Some(connection.peer.ip()), ..header };
-            service.requests.add(header.api);
+            service.requests.record_request(header.api);
             let is_fetch = header.api == ApiKey::Fetch;
-            let (header_kept, reply) = (Some(header.clone()), Reply::Awaited);
-            let slot = Slot { token, came, is_fetch, is_raw, header: header_kept, reply, _bytes: bytes };
+            let (stored_header, reply) = (Some(header.clone()), ResponseState::Pending);
+            let slot =
+                ResponseSlot { token, received_at, is_fetch, is_raw, header: stored_header, reply, _bytes: bytes };
             connection.lock().slots.push_back(slot);
-            let item = Item::Request { connection: Arc::clone(connection), token, header, request };
+            let item = MailboxItem::Request { connection: Arc::clone(connection), token, header, request };
             match arrival {
                 None => items.push(item),
                 Some(at) => {
@@ -600,10 +611,19 @@ fn take_frame(
             }
         }
         Err(error) => {
-            let answer = answer_to_unserved(&error).ok_or_else(|| Trouble::Hostile(error.to_string()))?;
+            let response =
+                unsupported_version_response(&error).ok_or_else(|| CloseReason::InvalidInput(error.to_string()))?;
             let mut state = connection.lock();
-            let reply = Reply::Ready(Some(answer));
-            state.slots.push_back(Slot { token, came, is_fetch: false, is_raw, header: None, reply, _bytes: bytes });
+            let reply = ResponseState::Ready(Some(response));
+            state.slots.push_back(ResponseSlot {
+                token,
+                received_at,
+                is_fetch: false,
+                is_raw,
+                header: None,
+                reply,
+                _bytes: bytes,
+            });
             connection.send_ready(state);
         }
     }
@@ -613,7 +633,7 @@ fn take_frame(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::hosts::live::flow::UNIT;
+    use crate::cluster::hosts::live::flow_control::PERMIT_BYTES;
     use crate::cluster::hosts::live::host::BrokerHost;
     use crate::protocol::ids::BrokerId;
     use kafka_protocol::messages::ElectLeadersResponse;
@@ -624,19 +644,19 @@ mod tests {
         Arc::new(ClientLink::new(Arc::new(BrokerHost::for_tests()), BrokerId(1)))
     }
 
-    fn a_service(idle_max: Option<Duration>) -> Service {
+    fn test_service(idle_max: Option<Duration>) -> Service {
         let host = Arc::new(BrokerHost::for_tests());
-        Service::new(host, Arc::default(), healthy_link(), UNIT, FrameSplitter::default(), idle_max)
+        Service::new(host, Arc::default(), healthy_link(), PERMIT_BYTES, FrameSplitter::default(), idle_max)
     }
 
-    fn awaited(token: RequestToken, is_fetch: bool, header: Option<RequestHeader>) -> Slot {
-        Slot {
+    fn pending_slot(token: RequestToken, is_fetch: bool, header: Option<RequestHeader>) -> ResponseSlot {
+        ResponseSlot {
             token,
-            came: std::time::Instant::now(),
+            received_at: std::time::Instant::now(),
             is_fetch,
             is_raw: false,
             header,
-            reply: Reply::Awaited,
+            reply: ResponseState::Pending,
             _bytes: None,
         }
     }
@@ -650,57 +670,57 @@ mod tests {
 
     /// Their answers would wait in memory, each as large as the client likes.
     #[tokio::test]
-    async fn a_fetch_waits_for_the_answer_to_the_one_before_and_nothing_else_does() {
+    async fn only_a_fetch_waits_for_the_response_to_the_previous_fetch() {
         let (connection, _client) = connected().await;
         let token = RequestToken(1);
-        let slot = awaited(token, true, None);
+        let slot = pending_slot(token, true, None);
         connection.lock().slots.push_back(slot);
         assert!(connection.is_full(true) && !connection.is_full(false));
-        connection.answer(token, None);
+        connection.respond(token, None);
         assert!(!connection.is_full(true));
     }
 
     #[tokio::test]
-    async fn records_that_wait_for_their_copies_keep_no_question_waiting() {
+    async fn an_exhausted_memory_budget_does_not_block_small_requests() {
         let (connection, mut client) = connected().await;
         let connection = Arc::new(connection);
-        let service = a_service(None);
-        let _all_there_is = service.budget.take(UNIT).await;
+        let service = test_service(None);
+        let _all_there_is = service.budget.acquire(PERMIT_BYTES).await;
         client.write_all(&[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 9, 0xFF, 0xFF]).expect("written");
-        let is_asked = async {
+        let is_read = async {
             while connection.lock().slots.is_empty() {
                 tokio::task::yield_now().await;
             }
         };
         tokio::select! {
-            _ = read(&service, &connection) => panic!("the connection stays"),
-            asked = tokio::time::timeout(Duration::from_secs(30), is_asked) => asked.expect("it is read"),
+            _ = read_loop(&service, &connection) => panic!("the connection stays"),
+            result = tokio::time::timeout(Duration::from_secs(30), is_read) => result.expect("it is read"),
         }
     }
 
     #[tokio::test]
-    async fn an_idle_connection_is_closed_unless_its_client_waits_for_an_answer() {
+    async fn an_idle_connection_is_closed_unless_a_request_is_in_flight() {
         let (connection, _client) = connected().await;
         let idle_max = Some(Duration::from_millis(1));
-        let service = a_service(idle_max);
+        let service = test_service(idle_max);
         let token = RequestToken(1);
-        let slot = awaited(token, false, None);
+        let slot = pending_slot(token, false, None);
         connection.lock().slots.push_back(slot);
-        let has_been_looked_at = async {
+        let was_checked = async {
             while connection.active_ms.load(Ordering::Relaxed) == 0 {
                 tokio::task::yield_now().await;
             }
         };
         tokio::select! {
-            () = idled(&service, &connection) => panic!("its client waits"),
-            () = has_been_looked_at => {}
+            () = wait_idle_timeout(&service, &connection) => panic!("its client waits"),
+            () = was_checked => {}
         }
-        connection.answer(token, None);
-        idled(&service, &connection).await;
+        connection.respond(token, None);
+        wait_idle_timeout(&service, &connection).await;
     }
 
     #[tokio::test]
-    async fn an_answer_that_its_version_cannot_say_ends_the_connection_and_no_more() {
+    async fn a_response_that_cannot_be_encoded_closes_only_its_connection() {
         let (connection, mut client) = connected().await;
         let token = RequestToken(1);
         let header = RequestHeader {
@@ -710,14 +730,14 @@ mod tests {
             client_id: None,
             client_host: None,
         };
-        let slot = awaited(token, false, Some(header));
+        let slot = pending_slot(token, false, Some(header));
         connection.lock().slots.push_back(slot);
         let response = Response::ElectLeaders(ElectLeadersResponse::default().with_error_code(7));
-        connection.answer(token, Some(&response));
+        connection.respond(token, Some(&response));
         assert!(connection.is_closed());
-        assert_eq!(connection.lock().unsayable.as_ref().map(|error| error.version), Some(0));
-        let mut said = Vec::new();
-        client.read_to_end(&mut said).expect("closed in the usual way");
-        assert!(said.is_empty());
+        assert_eq!(connection.lock().encode_error.as_ref().map(|error| error.version), Some(0));
+        let mut received = Vec::new();
+        client.read_to_end(&mut received).expect("closed in the usual way");
+        assert!(received.is_empty());
     }
 }

@@ -10,7 +10,7 @@
 //! Not here: the source of events.
 
 use crate::cluster::hosts::event_json::describe;
-use crate::cluster::hosts::live::{Ended, Fact, FactKind, FaultSort, HostFact, LiveCluster};
+use crate::cluster::hosts::live::{ClusterEvent, ClusterEventKind, ExitReason, FaultCategory, HostEvent, LiveCluster};
 use crate::engine::observe::EventKind;
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, TopicId};
@@ -22,42 +22,47 @@ use std::time::Duration;
 
 /// Writes facts with the names of their topics, even if a topic was deleted in the meantime.
 #[derive(Debug, Default)]
-pub struct Lines {
+pub struct JsonEventEncoder {
     /// Of all topics seen so far.
     names: LargeMap<TopicId, String>,
 }
 
-impl Lines {
-    /// Passes each fact and its line (`None`: it has none) to `take`, until that has enough.
-    pub fn tell(&mut self, cluster: &LiveCluster, facts: &[Fact], take: impl FnMut(&Fact, Option<Value>) -> bool) {
-        self.tell_with(|| cluster.topic_names(), facts, take);
+impl JsonEventEncoder {
+    /// Passes each event and its JSON line (`None`: it has none) to `emit`, until that returns false.
+    pub fn encode(
+        &mut self,
+        cluster: &LiveCluster,
+        events: &[ClusterEvent],
+        emit: impl FnMut(&ClusterEvent, Option<Value>) -> bool,
+    ) {
+        self.encode_with(|| cluster.topic_names(), events, emit);
     }
 
-    fn tell_with(
+    fn encode_with(
         &mut self,
-        ask: impl Fn() -> SortedMap<TopicId, String>,
-        facts: &[Fact],
-        mut take: impl FnMut(&Fact, Option<Value>) -> bool,
+        fetch_names: impl Fn() -> SortedMap<TopicId, String>,
+        events: &[ClusterEvent],
+        mut emit: impl FnMut(&ClusterEvent, Option<Value>) -> bool,
     ) {
         // The brokers are asked once for all names that are missing: a topic may be gone.
-        let asked = OnceCell::new();
-        for fact in facts {
-            if let FactKind::Broker(EventKind::TopicCreated { topic, id, .. }) = &fact.kind {
+        let fetched = OnceCell::new();
+        for event in events {
+            if let ClusterEventKind::Broker(EventKind::TopicCreated { topic, id, .. }) = &event.kind {
                 // No broker knows its name yet when its first leaders are reported.
                 self.names.insert(*id, topic.clone());
             }
-            let line = match &fact.kind {
-                FactKind::Broker(kind) => to_json((fact.id, fact.cause, fact.at), kind, &|topic| {
+            let line = match &event.kind {
+                ClusterEventKind::Broker(kind) => to_json((event.id, event.cause, event.at), kind, &|topic| {
                     let known = self.names.get(&topic);
-                    known.or_else(|| asked.get_or_init(&ask).get(&topic)).map(String::as_str)
+                    known.or_else(|| fetched.get_or_init(&fetch_names).get(&topic)).map(String::as_str)
                 }),
-                FactKind::Host(host) => Some(host_to_json(fact.id, fact.cause, fact.at, host)),
+                ClusterEventKind::Host(host) => Some(host_to_json(event.id, event.cause, event.at, host)),
             };
-            if !take(fact, line) {
+            if !emit(event, line) {
                 break;
             }
         }
-        self.names.extend(asked.into_inner().into_iter().flatten());
+        self.names.extend(fetched.into_inner().into_iter().flatten());
     }
 }
 
@@ -67,12 +72,12 @@ fn to_json<'n>(
     kind: &EventKind,
     name_of: &dyn Fn(TopicId) -> Option<&'n str>,
 ) -> Option<Value> {
-    if !kind.is_fact() {
+    if !kind.is_state_change() {
         return None;
     }
     let (name, mut line) = describe(kind, name_of);
     line["at_ms"] = json!(at.as_millis());
-    line["broker"] = broker(id.broker);
+    line["broker"] = broker_json(id.broker);
     line["event"] = json!(name);
     line["id"] = id_text(id);
     // A rebalance has a cause in words.
@@ -82,12 +87,12 @@ fn to_json<'n>(
     Some(line)
 }
 
-/// The line of an event of the host itself. `event` is always `host`, and `fact` is the name. `what` has all in one string, for programs from before there were
+/// The line of an event of the host itself. `event` is always `host`, and `event` is the name. `what` has all in one string, for programs from before there were
 /// fields.
-pub fn host_to_json(id: EventId, cause: Option<EventId>, at: Instant, fact: &HostFact) -> Value {
-    let (name, fields) = describe_host(fact);
+pub fn host_to_json(id: EventId, cause: Option<EventId>, at: Instant, event: &HostEvent) -> Value {
+    let (name, fields) = describe_host(event);
     let mut line = json!({
-        "at_ms": at.as_millis(), "event": "host", "fact": name, "id": id_text(id), "what": what_field(fact),
+        "at_ms": at.as_millis(), "event": "host", "fact": name, "id": id_text(id), "what": what_field(event),
     });
     if let Some(cause) = cause {
         line["cause"] = id_text(cause);
@@ -99,90 +104,92 @@ pub fn host_to_json(id: EventId, cause: Option<EventId>, at: Instant, fact: &Hos
 }
 
 /// A fact's name and fields; `subject` is the broker that it is about, as in the brokers' own events.
-fn describe_host(fact: &HostFact) -> (&'static str, Value) {
+fn describe_host(event: &HostEvent) -> (&'static str, Value) {
     let millis = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    match fact {
-        HostFact::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
-        HostFact::BrokerRunning { broker } => ("broker_running", json!({"subject": broker})),
-        HostFact::BrokerStopping { broker } => ("broker_stopping", json!({"subject": broker})),
-        HostFact::BrokerEnded { broker, how } => {
+    match event {
+        HostEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
+        HostEvent::BrokerRunning { broker } => ("broker_running", json!({"subject": broker})),
+        HostEvent::BrokerStopping { broker } => ("broker_stopping", json!({"subject": broker})),
+        HostEvent::BrokerEnded { broker, how } => {
             let (how, reason) = match how {
-                Ended::Stopped => ("stopped", None),
-                Ended::Killed => ("killed", None),
-                Ended::PowerLost => ("power_lost", None),
-                Ended::Crashed { message } => ("crashed", Some(message)),
+                ExitReason::Stopped => ("stopped", None),
+                ExitReason::Killed => ("killed", None),
+                ExitReason::PowerLost => ("power_lost", None),
+                ExitReason::Crashed { message } => ("crashed", Some(message)),
             };
             ("broker_ended", json!({"subject": broker, "how": how, "reason": reason}))
         }
-        HostFact::Suspended { broker } => ("broker_suspended", json!({"subject": broker})),
-        HostFact::Resumed { broker } => ("broker_resumed", json!({"subject": broker})),
-        HostFact::Wiped { broker } => ("broker_wiped", json!({"subject": broker})),
-        HostFact::FaultBegan { sort, text, brokers } => {
-            ("fault_began", json!({"sort": fault(*sort), "text": text, "brokers": brokers}))
+        HostEvent::Suspended { broker } => ("broker_suspended", json!({"subject": broker})),
+        HostEvent::Resumed { broker } => ("broker_resumed", json!({"subject": broker})),
+        HostEvent::Wiped { broker } => ("broker_wiped", json!({"subject": broker})),
+        HostEvent::FaultBegan { sort, text, brokers } => {
+            ("fault_began", json!({"sort": fault_name(*sort), "text": text, "brokers": brokers}))
         }
-        HostFact::FaultEnded { text, broker } => ("fault_ended", json!({"subject": broker, "text": text})),
-        HostFact::MachineStalled { by } => ("machine_stalled", json!({"by_ms": millis(by)})),
-        HostFact::Paused { is_paused } => (if *is_paused { "paused" } else { "went_on" }, json!({})),
-        HostFact::Speed { permille } => ("speed", json!({"speed": f64::from(*permille) / 1_000.0})),
-        HostFact::ClientRefused { peer, reason } => {
+        HostEvent::FaultEnded { text, broker } => ("fault_ended", json!({"subject": broker, "text": text})),
+        HostEvent::MachineStalled { by } => ("machine_stalled", json!({"by_ms": millis(by)})),
+        HostEvent::Paused { is_paused } => (if *is_paused { "paused" } else { "went_on" }, json!({})),
+        HostEvent::Speed { permille } => ("speed", json!({"speed": f64::from(*permille) / 1_000.0})),
+        HostEvent::ClientRefused { peer, reason } => {
             ("client_refused", json!({"peer": peer.to_string(), "reason": reason}))
         }
-        HostFact::Warning { text } => ("warning", json!({"text": text})),
+        HostEvent::Warning { text } => ("warning", json!({"text": text})),
     }
 }
 
 /// The field `what`. It has the form of Rust's debug output, with names that do not change.
-fn what_field(fact: &HostFact) -> String {
-    let id = |broker: &BrokerId| format!("BrokerId({broker})");
-    let (name, fields) = match fact {
-        HostFact::BrokerStarting { broker } => ("BrokerStarting", format!("broker: {}", id(broker))),
-        HostFact::BrokerRunning { broker } => ("BrokerRunning", format!("broker: {}", id(broker))),
-        HostFact::BrokerStopping { broker } => ("BrokerStopping", format!("broker: {}", id(broker))),
-        HostFact::BrokerEnded { broker, how } => {
+fn what_field(event: &HostEvent) -> String {
+    let id = |broker_json: &BrokerId| format!("BrokerId({broker_json})");
+    let (name, fields) = match event {
+        HostEvent::BrokerStarting { broker: broker_json } => ("BrokerStarting", format!("broker: {}", id(broker_json))),
+        HostEvent::BrokerRunning { broker: broker_json } => ("BrokerRunning", format!("broker: {}", id(broker_json))),
+        HostEvent::BrokerStopping { broker: broker_json } => ("BrokerStopping", format!("broker: {}", id(broker_json))),
+        HostEvent::BrokerEnded { broker: broker_json, how } => {
             let how = match how {
-                Ended::Stopped => "Stopped".to_owned(),
-                Ended::Killed => "Killed".to_owned(),
-                Ended::PowerLost => "PowerLost".to_owned(),
-                Ended::Crashed { message } => format!("Crashed {{ message: {message:?} }}"),
+                ExitReason::Stopped => "Stopped".to_owned(),
+                ExitReason::Killed => "Killed".to_owned(),
+                ExitReason::PowerLost => "PowerLost".to_owned(),
+                ExitReason::Crashed { message } => format!("Crashed {{ message: {message:?} }}"),
             };
-            ("BrokerEnded", format!("broker: {}, how: {how}", id(broker)))
+            ("BrokerEnded", format!("broker: {}, how: {how}", id(broker_json)))
         }
-        HostFact::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
-        HostFact::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
-        HostFact::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
-        HostFact::FaultBegan { sort, text, brokers } => {
+        HostEvent::Suspended { broker: broker_json } => ("Suspended", format!("broker: {}", id(broker_json))),
+        HostEvent::Resumed { broker: broker_json } => ("Resumed", format!("broker: {}", id(broker_json))),
+        HostEvent::Wiped { broker: broker_json } => ("Wiped", format!("broker: {}", id(broker_json))),
+        HostEvent::FaultBegan { sort, text, brokers } => {
             let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
-            let sort: String = fault(*sort).split('_').map(capitalized).collect();
+            let sort: String = fault_name(*sort).split('_').map(capitalized).collect();
             let brokers = brokers.iter().map(id).collect::<Vec<_>>().join(", ");
             ("FaultBegan", format!("sort: {sort}, text: {text:?}, brokers: [{brokers}]"))
         }
-        HostFact::FaultEnded { text, broker } => {
-            let broker = broker.as_ref().map_or_else(|| "None".to_owned(), |broker| format!("Some({})", id(broker)));
-            ("FaultEnded", format!("text: {text:?}, broker: {broker}"))
+        HostEvent::FaultEnded { text, broker: broker_json } => {
+            let broker_json = broker_json
+                .as_ref()
+                .map_or_else(|| "None".to_owned(), |broker_json| format!("Some({})", id(broker_json)));
+            ("FaultEnded", format!("text: {text:?}, broker: {broker_json}"))
         }
-        HostFact::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
-        HostFact::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),
-        HostFact::Speed { permille } => ("Speed", format!("permille: {permille}")),
-        HostFact::ClientRefused { peer, reason } => ("ClientRefused", format!("peer: {peer}, reason: {reason:?}")),
-        HostFact::Warning { text } => ("Warning", format!("text: {text:?}")),
+        HostEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
+        HostEvent::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),
+        HostEvent::Speed { permille } => ("Speed", format!("permille: {permille}")),
+        HostEvent::ClientRefused { peer, reason } => ("ClientRefused", format!("peer: {peer}, reason: {reason:?}")),
+        HostEvent::Warning { text } => ("Warning", format!("text: {text:?}")),
     };
     format!("{name} {{ {fields} }}")
 }
 
-fn fault(sort: FaultSort) -> &'static str {
+fn fault_name(sort: FaultCategory) -> &'static str {
     match sort {
-        FaultSort::LinkCut => "link_cut",
-        FaultSort::LinkSlow => "link_slow",
-        FaultSort::LinkLossy => "link_lossy",
-        FaultSort::DiskSlow => "disk_slow",
-        FaultSort::DiskFault => "disk_fault",
-        FaultSort::Clock => "clock",
-        FaultSort::Access => "access",
+        FaultCategory::LinkCut => "link_cut",
+        FaultCategory::LinkSlow => "link_slow",
+        FaultCategory::LinkLossy => "link_lossy",
+        FaultCategory::DiskSlow => "disk_slow",
+        FaultCategory::DiskFault => "disk_fault",
+        FaultCategory::Clock => "clock",
+        FaultCategory::Access => "access",
     }
 }
 
 /// The host's own events have no broker.
-fn broker(broker: BrokerId) -> Value {
+fn broker_json(broker: BrokerId) -> Value {
     if broker == EventId::HOST { Value::Null } else { json!(broker) }
 }
 
@@ -192,7 +199,7 @@ fn id_text(id: EventId) -> Value {
 }
 
 /// The sentence for records that a disk has lost, which people see too.
-pub fn loss_in_words(event: &Value) -> Option<String> {
+pub fn format_data_loss(event: &Value) -> Option<String> {
     let (broker, partition) = (&event["broker"], event["partition"].as_str().unwrap_or("a partition"));
     let offsets = || match (event["from"].as_i64(), event["until"].as_i64()) {
         (Some(from), Some(until)) => format!("offsets {from} to {}", until - 1),
@@ -200,16 +207,16 @@ pub fn loss_in_words(event: &Value) -> Option<String> {
     };
     let verb =
         |certain: &'static str, perhaps: &'static str| if event["is_certain"] == true { certain } else { perhaps };
-    let why = event["reason"].as_str().unwrap_or_default();
+    let reason = event["reason"].as_str().unwrap_or_default();
     match event["event"].as_str()? {
         "log_damaged" => {
-            Some(format!("broker {broker} {} {} of {partition}: {why}", verb("lacks", "may lack"), offsets()))
+            Some(format!("broker {broker} {} {} of {partition}: {reason}", verb("lacks", "may lack"), offsets()))
         }
         "leads_with_loss" => {
             let are = verb("are", "may be");
             Some(format!("{} of {partition} {are} lost: no other replica is complete", offsets()))
         }
-        "store_damaged" => Some(format!("the store of broker {broker} is damaged: {why}")),
+        "store_damaged" => Some(format!("the store of broker {broker} is damaged: {reason}")),
         _ => None,
     }
 }
@@ -228,7 +235,7 @@ mod tests {
     );
 
     #[test]
-    fn a_fact_is_a_line_with_names_for_ids() {
+    fn an_event_is_a_json_line_with_topic_names() {
         let orders = TopicId(Uuid::from_u128(7));
         let names = |topic| (topic == orders).then_some("orders");
         let kind = EventKind::LeaderElected {
@@ -242,8 +249,8 @@ mod tests {
             "partition": "orders-0", "leader": 3, "leader_epoch": 4, "reason": "in_sync",
         });
         assert_eq!(to_json(HEAD, &kind, &names), Some(expected));
-        let gone = EventKind::NotEnoughReplicas { partition: PartitionId::new(TopicId(Uuid::from_u128(8)), 1) };
-        let line = to_json(HEAD, &gone, &names).expect("a fact");
+        let deleted = EventKind::NotEnoughReplicas { partition: PartitionId::new(TopicId(Uuid::from_u128(8)), 1) };
+        let line = to_json(HEAD, &deleted, &names).expect("a fact");
         assert_eq!(line["partition"], json!(format!("{}-1", Uuid::from_u128(8).simple())));
     }
 
@@ -252,19 +259,19 @@ mod tests {
         let orders = TopicId(Uuid::from_u128(7));
         let partition = PartitionId::new(orders, 0);
         let (leader, reason) = (Some(BrokerId(3)), ElectionReason::Created);
-        let told = [
+        let kinds = [
             EventKind::TopicCreated { topic: "orders".to_owned(), id: orders, partitions: 1 },
             EventKind::LeaderElected { partition, leader, leader_epoch: 0, reason },
         ];
-        let fact = |(number, kind): (u64, EventKind)| {
+        let event = |(number, kind): (u64, EventKind)| {
             let (id, cause, at) = HEAD;
-            Fact { number, id, cause, at, kind: FactKind::Broker(kind) }
+            ClusterEvent { number, id, cause, at, kind: ClusterEventKind::Broker(kind) }
         };
-        let facts: Vec<Fact> = (1..).zip(told).map(fact).collect();
-        let (mut lines, mut partitions) = (Lines::default(), Vec::new());
+        let events: Vec<ClusterEvent> = (1..).zip(kinds).map(event).collect();
+        let (mut lines, mut partitions) = (JsonEventEncoder::default(), Vec::new());
         // Read one by one, as they happen, and no broker has applied anything.
-        for fact in facts {
-            lines.tell_with(SortedMap::new, &[fact], |_, line| {
+        for event in events {
+            lines.encode_with(SortedMap::new, &[event], |_, line| {
                 partitions.push(line.expect("a fact")["partition"].clone());
                 true
             });
@@ -273,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rebalance_tells_its_cause_in_words() {
+    fn a_rebalance_has_its_cause_as_text() {
         let (group, cause) = ("billing".to_owned(), "a member joined".to_owned());
         let kind = EventKind::Group(GroupEvent::Rebalancing { group, generation: 2, cause });
         assert_eq!(to_json(HEAD, &kind, &|_| None).expect("a fact")["cause"], json!("a member joined"));
@@ -287,14 +294,14 @@ mod tests {
     #[test]
     fn what_the_host_does_has_fields_beside_its_old_string() {
         let (id, at) = (EventId { broker: EventId::HOST, seq: 3 }, Instant::from_millis(7));
-        let line = host_to_json(id, None, at, &HostFact::BrokerStarting { broker: BrokerId(1) });
+        let line = host_to_json(id, None, at, &HostEvent::BrokerStarting { broker: BrokerId(1) });
         let expected = json!({
             "at_ms": 7, "event": "host", "fact": "broker_starting", "id": "0:3", "subject": 1,
             "what": "BrokerStarting { broker: BrokerId(1) }",
         });
         assert_eq!(line, expected);
-        let how = Ended::Crashed { message: "no space".to_owned() };
-        let line = host_to_json(id, Some(id), at, &HostFact::BrokerEnded { broker: BrokerId(2), how });
+        let how = ExitReason::Crashed { message: "no space".to_owned() };
+        let line = host_to_json(id, Some(id), at, &HostEvent::BrokerEnded { broker: BrokerId(2), how });
         assert_eq!(
             (&line["how"], &line["reason"], &line["cause"]),
             (&json!("crashed"), &json!("no space"), &json!("0:3"))
@@ -304,23 +311,23 @@ mod tests {
     #[test]
     fn the_field_what_keeps_its_text() {
         let (one, text) = (BrokerId(1), || "a \"b\"".to_owned());
-        for (fact, what) in [
-            (HostFact::BrokerStarting { broker: one }, "BrokerStarting { broker: BrokerId(1) }"),
+        for (event, what) in [
+            (HostEvent::BrokerStarting { broker: one }, "BrokerStarting { broker: BrokerId(1) }"),
             (
-                HostFact::BrokerEnded { broker: one, how: Ended::Crashed { message: text() } },
+                HostEvent::BrokerEnded { broker: one, how: ExitReason::Crashed { message: text() } },
                 r#"BrokerEnded { broker: BrokerId(1), how: Crashed { message: "a \"b\"" } }"#,
             ),
             (
-                HostFact::FaultBegan { sort: FaultSort::LinkCut, text: text(), brokers: vec![one, BrokerId(2)] },
+                HostEvent::FaultBegan { sort: FaultCategory::LinkCut, text: text(), brokers: vec![one, BrokerId(2)] },
                 r#"FaultBegan { sort: LinkCut, text: "a \"b\"", brokers: [BrokerId(1), BrokerId(2)] }"#,
             ),
             (
-                HostFact::FaultEnded { text: text(), broker: Some(one) },
+                HostEvent::FaultEnded { text: text(), broker: Some(one) },
                 r#"FaultEnded { text: "a \"b\"", broker: Some(BrokerId(1)) }"#,
             ),
-            (HostFact::MachineStalled { by: Duration::from_millis(1_200) }, "MachineStalled { by: 1.2s }"),
+            (HostEvent::MachineStalled { by: Duration::from_millis(1_200) }, "MachineStalled { by: 1.2s }"),
         ] {
-            assert_eq!(what_field(&fact), what);
+            assert_eq!(what_field(&event), what);
         }
     }
 }

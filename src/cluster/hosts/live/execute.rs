@@ -5,22 +5,25 @@
 //!
 //! Not here: the commands and their replies (`hosts/execute`), and the brokers' processes (`supervisor.rs`).
 
-use crate::cluster::hosts::execute::{DiskFault, Ending, Host, Listed, Process, carry_out, extent_of, with_http};
+use crate::cluster::hosts::execute::{
+    BrokerInfo, DiskFault, Host, ProcessState, StopMode, execute, report_scope, with_http_url,
+};
 use crate::cluster::hosts::live::handle::LiveCluster;
-use crate::cluster::hosts::live::history::Ended;
-use crate::cluster::hosts::live::status::Phase;
+use crate::cluster::hosts::live::history::ExitReason;
+use crate::cluster::hosts::live::status::BrokerPhase;
 use crate::cluster::hosts::live::supervisor::is_alive;
 use crate::cluster::hosts::options::Durability;
-use crate::cluster::workload::commands::Clients;
-use crate::common::admin::Ask;
-use crate::common::admin::accounts::{self, ITERATIONS};
-use crate::common::admin::remote::Remote;
-use crate::common::language::predicate::{Checked, Facts};
+use crate::cluster::workload::commands::WorkloadClients;
+use crate::common::admin::Transport;
+use crate::common::admin::scram_users::{self, DEFAULT_ITERATIONS};
+use crate::common::admin::tcp_transport::TcpTransport;
+use crate::common::language::predicate::{ClusterQuery, PredicateResult};
 use crate::common::language::{
-    Command, DropCommand, Execute, Far, LinkCommand, Predicate, Reply, TailRecord, UserCommand, Who, pin,
+    BrokerSelector, Command, CommandExecutor, DisplayRecord, DropCommand, LinkCommand, Predicate, Reply, RunLimit,
+    UserCommand, resolve_selector,
 };
-use crate::common::picture::census::Extent;
-use crate::common::picture::deeds::Deed;
+use crate::common::picture::cluster_api::ReportScope;
+use crate::common::picture::command_history::HistoryEntry;
 use crate::common::picture::view::{BrokerCard, NewPassword, Pipelines, ReadRequest};
 use crate::engine::controller::image::MetadataImage;
 use crate::protocol::ids::{BrokerId, DirectoryId, PartitionId};
@@ -29,45 +32,49 @@ use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A broker that is still fenced after this long is reported.
-const START_PATIENCE: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a command waits for an election, in real time.
-const ELECTION_PATIENCE: Duration = Duration::from_secs(10);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long it takes until the first rates are known, in real time.
-const RATES_PATIENCE: Duration = Duration::from_millis(1_500);
+const RATES_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How often a predicate is checked while no event arrives.
-const LOOK_AGAIN: Duration = Duration::from_millis(25);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// The error of a command that needs time while time is paused.
-pub(super) const PAUSED: &str = "paused: `run` continues";
+pub(super) const PAUSED_ERROR: &str = "paused: `run` continues";
 
-impl Execute for LiveCluster {
+impl CommandExecutor for LiveCluster {
     fn execute(&self, command: Command) -> Reply {
         let supervisor = &self.inner;
-        if command.needs_time() && supervisor.host.clock.is_paused() {
-            return Reply::failed(PAUSED);
+        if command.needs_running_clock() && supervisor.host.clock.is_paused() {
+            return Reply::failed(PAUSED_ERROR);
         }
         let mut host = self.clone();
-        let command = match pin(command, |who| host.resolve(who)) {
+        let command = match resolve_selector(command, |selector| host.resolve_brokers(selector)) {
             Ok(command) => command,
             Err(reason) => return Reply::failed(reason),
         };
         let began = supervisor.host.clock.now();
-        let reply = carry_out(&mut host, &command);
+        let reply = execute(&mut host, &command);
         if command == Command::Status {
             let url = supervisor.host.watch().observer.http().map(str::to_owned);
-            return with_http(reply, url.as_deref());
+            return with_http_url(reply, url.as_deref());
         }
         if !reply.is_done() {
             return reply;
         }
-        supervisor.faults().settle_undo(&command);
-        let takes_part = !matches!(command, Command::Undo | Command::Run { .. } | Command::Resume { .. });
-        if let Some(undo) = command.undo().filter(|_| takes_part) {
+        supervisor.faults().drop_obsolete_undo(&command);
+        let is_undoable = !matches!(command, Command::Undo | Command::Run { .. } | Command::Resume { .. });
+        if let Some(undo) = command.undo().filter(|_| is_undoable) {
             supervisor.faults().push_undo(undo);
         }
-        if !command.is_question() {
+        if !command.is_query() {
             let so_far = |moment: crate::engine::time::Instant| Duration::from_millis(moment.as_millis());
-            let until = so_far(supervisor.host.clock.now());
-            supervisor.faults().remember(Deed { at: so_far(began), until, command: command.without_secrets() });
+            let ended_at = so_far(supervisor.host.clock.now());
+            supervisor.faults().record_command(HistoryEntry {
+                started_at: so_far(began),
+                ended_at,
+                command: command.redacted(),
+            });
         }
         reply
     }
@@ -78,9 +85,9 @@ impl Execute for LiveCluster {
         recording.ok_or("nothing is recorded: a cluster is with a console, or with --http")?.to_bytes()
     }
 
-    fn diary(&self) -> Result<Vec<Value>, String> {
+    fn recent_events(&self) -> Result<Vec<Value>, String> {
         self.inner.refresh_groups(Some(Vec::new()));
-        Ok(self.inner.host.watch().observer.diary())
+        Ok(self.inner.host.watch().observer.event_log_json())
     }
 }
 
@@ -88,21 +95,21 @@ impl LiveCluster {
     /// Lets a user log in with a password.
     pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
         if self.inner.host.clock.is_paused() {
-            return Reply::failed(PAUSED);
+            return Reply::failed(PAUSED_ERROR);
         }
-        match self.clone().asker() {
-            Ok(mut asker) => accounts::set(new, ITERATIONS, &mut *asker),
+        match self.clone().transport() {
+            Ok(mut transport) => scram_users::run_set_password(new, DEFAULT_ITERATIONS, &mut *transport),
             Err(reason) => Reply::failed(reason),
         }
     }
 
-    fn pause(&self, is_paused: bool) -> Reply {
+    fn execute_pause(&self, is_paused: bool) -> Reply {
         let state = if is_paused { "paused" } else { "running" };
         let already = if self.inner.set_paused(is_paused) { "" } else { " already" };
         Reply::done(format!("The cluster is{already} {state}."))
     }
 
-    fn speed(&self, permille: u32) -> Reply {
+    fn execute_speed(&self, permille: u32) -> Reply {
         if !(100..=1_000).contains(&permille) {
             return Reply::unavailable("a live cluster runs at 1 to 0.1: slower worlds are simulated ones");
         }
@@ -111,26 +118,26 @@ impl LiveCluster {
     }
 
     /// Checks the cluster until a condition holds, for `within` at most.
-    fn look<T>(&self, within: Duration, mut look: impl FnMut(&LiveCluster) -> (bool, T)) -> T {
+    fn poll_until<T>(&self, within: Duration, mut check: impl FnMut(&LiveCluster) -> (bool, T)) -> T {
         let until = Instant::now() + within;
-        let mut seen = self.inner.host.history.changes();
+        let mut version = self.inner.host.history.version();
         loop {
-            let (is_so, found) = look(self);
+            let (is_done, found) = check(self);
             let left = until.saturating_duration_since(Instant::now());
-            if is_so || left.is_zero() {
+            if is_done || left.is_zero() {
                 return found;
             }
-            seen = self.inner.host.history.wait(seen, left.min(LOOK_AGAIN));
+            version = self.inner.host.history.wait_for_change(version, left.min(POLL_INTERVAL));
         }
     }
 }
 
 impl Host for LiveCluster {
-    fn own(&mut self, command: &Command) -> Option<Reply> {
+    fn execute_specific(&mut self, command: &Command) -> Option<Reply> {
         Some(match command {
-            Command::Pause => self.pause(true),
-            Command::Run { far: Far::On } => self.pause(false),
-            Command::Speed { speed } => self.speed(speed.permille),
+            Command::Pause => self.execute_pause(true),
+            Command::Run { far: RunLimit::Unlimited } => self.execute_pause(false),
+            Command::Speed { speed } => self.execute_speed(speed.permille),
             Command::Run { .. } | Command::Step { .. } | Command::Rewind { .. } | Command::Branch => {
                 Reply::unavailable("only a simulated world can be stepped and rewound: `kafkarium up --sim` has one")
             }
@@ -144,72 +151,72 @@ impl Host for LiveCluster {
         })
     }
 
-    fn resolve(&mut self, who: &Who) -> Result<Vec<BrokerId>, String> {
-        let is_elected = match who {
-            Who::Controller | Who::CoordinatorOf(_) => true,
-            Who::LeaderOf(partition) => self.inner.host.watch().observer.partition_id(partition).is_some(),
-            Who::Ids(_) | Who::Killed => false,
+    fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        let is_elected = match selector {
+            BrokerSelector::Controller | BrokerSelector::CoordinatorOf(_) => true,
+            BrokerSelector::LeaderOf(partition) => self.inner.host.watch().observer.partition_id(partition).is_some(),
+            BrokerSelector::Ids(_) | BrokerSelector::Killed => false,
         };
-        let patience = if is_elected { ELECTION_PATIENCE } else { Duration::ZERO };
-        let ids = self.look(patience, |cluster| {
-            if !matches!(who, Who::Ids(_)) {
-                cluster.inner.refresh_extent(&Extent::BROKERS);
+        let timeout = if is_elected { ELECTION_TIMEOUT } else { Duration::ZERO };
+        let ids = self.poll_until(timeout, |cluster| {
+            if !matches!(selector, BrokerSelector::Ids(_)) {
+                cluster.inner.refresh_scope(&ReportScope::BROKERS);
             }
-            let found = cluster.inner.host.watch().observer.resolve(who);
+            let found = cluster.inner.host.watch().observer.resolve_brokers(selector);
             (found.is_ok() || cluster.inner.host.clock.is_paused(), found)
         })?;
         if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
     }
 
-    fn facts<T>(&mut self, extent: &Extent, look: impl FnOnce(&dyn Facts) -> T) -> T {
-        self.inner.refresh_extent(extent);
-        look(&self.inner.host.watch().observer)
+    fn query_cluster<T>(&mut self, scope: &ReportScope, check: impl FnOnce(&dyn ClusterQuery) -> T) -> T {
+        self.inner.refresh_scope(scope);
+        check(&self.inner.host.watch().observer)
     }
 
     fn pipelines(&mut self) -> Pipelines {
-        self.look(RATES_PATIENCE, |cluster| {
+        self.poll_until(RATES_TIMEOUT, |cluster| {
             cluster.inner.refresh_groups(None);
             let watch = cluster.inner.host.watch();
-            (watch.observer.knows_rates(), watch.observer.pipelines(0))
+            (watch.observer.has_client_rates(), watch.observer.pipelines(0))
         })
     }
 
-    fn records(&mut self, want: &ReadRequest, max: usize) -> Result<Vec<TailRecord>, String> {
+    fn read_records(&mut self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         if self.inner.host.clock.is_paused() {
-            return Err(PAUSED.to_owned());
+            return Err(PAUSED_ERROR.to_owned());
         }
-        self.inner.workload.look(want, max)
+        self.inner.workload.read_existing(request, max)
     }
 
-    fn wait(&mut self, predicate: &Predicate, within: Duration) -> Checked {
-        self.look(within, |cluster| {
-            let verdict = cluster.clone().facts(&extent_of(predicate), |facts| predicate.check(facts));
+    fn wait_until(&mut self, predicate: &Predicate, within: Duration) -> PredicateResult {
+        self.poll_until(within, |cluster| {
+            let verdict = cluster.clone().query_cluster(&report_scope(predicate), |query| predicate.check(query));
             (verdict.holds, verdict)
         })
     }
 
-    fn image(&mut self) -> Option<Arc<MetadataImage>> {
-        self.inner.refresh_extent(&Extent::BROKERS);
+    fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
+        self.inner.refresh_scope(&ReportScope::BROKERS);
         Some(Arc::clone(self.inner.host.watch().observer.image()))
     }
 
-    fn process(&mut self, id: BrokerId) -> Option<Process> {
+    fn process_state(&mut self, id: BrokerId) -> Option<ProcessState> {
         self.inner.slots().get(&id).map(|slot| match (is_alive(slot), slot.status.is_suspended()) {
-            (false, _) => Process::Ended,
-            (true, true) => Process::Suspended,
-            (true, false) => Process::Runs,
+            (false, _) => ProcessState::Ended,
+            (true, true) => ProcessState::Suspended,
+            (true, false) => ProcessState::Running,
         })
     }
 
-    fn directory(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
+    fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
         let directory = self.inner.slots().get(&id)?.member.directory;
         Some((directory, self.inner.roster().voters().contains_key(&id)))
     }
 
-    fn list(&mut self) -> Vec<Listed> {
-        self.inner.refresh_extent(&Extent::BROKERS);
-        let cards = self.inner.host.watch().observer.cards(1);
-        let listed = |card: &BrokerCard| Listed {
+    fn list_brokers(&mut self) -> Vec<BrokerInfo> {
+        self.inner.refresh_scope(&ReportScope::BROKERS);
+        let cards = self.inner.host.watch().observer.broker_cards(1);
+        let listed = |card: &BrokerCard| BrokerInfo {
             id: card.id,
             port: card.port,
             state: card.state.clone(),
@@ -220,15 +227,15 @@ impl Host for LiveCluster {
         cards.iter().map(listed).collect()
     }
 
-    fn end(&mut self, id: BrokerId, how: Ending) {
+    fn stop_broker(&mut self, id: BrokerId, how: StopMode) {
         match how {
-            Ending::Stop => self.inner.stop(id),
-            Ending::Kill => self.inner.kill(id),
-            Ending::PowerLoss => self.inner.power_loss(id),
+            StopMode::Stop => self.inner.stop(id),
+            StopMode::Kill => self.inner.kill(id),
+            StopMode::PowerLoss => self.inner.power_loss(id),
         };
     }
 
-    fn suspend(&mut self, id: BrokerId, is_suspended: bool) {
+    fn set_suspended(&mut self, id: BrokerId, is_suspended: bool) {
         if is_suspended {
             self.inner.suspend(id)
         } else {
@@ -241,33 +248,35 @@ impl Host for LiveCluster {
         self.inner.wipe(id).map_err(|error| format!("broker {id}: {error}"))
     }
 
-    fn launch(&mut self, id: BrokerId) -> Result<(), String> {
-        self.inner.revive(id).map(drop).map_err(|error| error.to_string())
+    fn start_broker(&mut self, id: BrokerId) -> Result<(), String> {
+        self.inner.restart(id).map(drop).map_err(|error| error.to_string())
     }
 
     fn wait_serving(&mut self, id: BrokerId) -> Result<(), Reply> {
-        if LiveCluster::wait_serving(self, id, START_PATIENCE) {
+        if LiveCluster::wait_serving(self, id, START_TIMEOUT) {
             return Ok(());
         }
         let phase = self.inner.slots().get(&id).map(|slot| slot.status.phase());
         Err(match phase {
-            Some(Phase::Ended(Ended::Crashed { message })) => Reply::failed(format!("broker {id} crashed: {message}")),
-            Some(Phase::Ended(_)) | None => Reply::failed(format!("broker {id} was ended before it was up")),
+            Some(BrokerPhase::Ended(ExitReason::Crashed { message })) => {
+                Reply::failed(format!("broker {id} crashed: {message}"))
+            }
+            Some(BrokerPhase::Ended(_)) | None => Reply::failed(format!("broker {id} was ended before it was up")),
             _ => Reply::timed_out(format!(
                 "broker {id} runs and is still fenced after {} s: is there a controller?",
-                START_PATIENCE.as_secs()
+                START_TIMEOUT.as_secs()
             )),
         })
     }
 
-    fn add(&mut self) -> Result<BrokerId, String> {
-        let id = self.inner.add().map_err(|error| error.to_string())?;
-        self.launch(id)?;
+    fn add_broker(&mut self) -> Result<BrokerId, String> {
+        let id = self.inner.add_broker().map_err(|error| error.to_string())?;
+        self.start_broker(id)?;
         Ok(id)
     }
 
-    fn forget(&mut self, id: BrokerId) -> Result<(), String> {
-        self.inner.forget(id).map(drop).map_err(|error| error.to_string())
+    fn forget_broker(&mut self, id: BrokerId) -> Result<(), String> {
+        self.inner.remove_broker(id).map(drop).map_err(|error| error.to_string())
     }
 
     fn change_links(&mut self, command: &LinkCommand) {
@@ -278,7 +287,7 @@ impl Host for LiveCluster {
         self.inner.drop_next(command);
     }
 
-    fn has_disks(&self) -> Result<(), String> {
+    fn check_has_disks(&self) -> Result<(), String> {
         if self.inner.options.durability == Durability::Memory {
             return Err("the brokers use no disk in mode `memory` (--ephemeral)".to_owned());
         }
@@ -318,47 +327,47 @@ impl Host for LiveCluster {
         self.inner.heal();
     }
 
-    fn heals(&mut self) -> u64 {
-        self.inner.faults().heals
+    fn heal_count(&mut self) -> u64 {
+        self.inner.faults().heal_count
     }
 
-    fn moment(&self) -> crate::engine::time::Instant {
+    fn cluster_time(&self) -> crate::engine::time::Instant {
         self.inner.host.clock.now()
     }
 
-    fn pass(&mut self, time: Duration, heals: u64) -> bool {
-        !self.look(time, |cluster| {
-            let is_healed = cluster.inner.faults().heals > heals;
+    fn sleep(&mut self, time: Duration, heals: u64) -> bool {
+        !self.poll_until(time, |cluster| {
+            let is_healed = cluster.inner.faults().heal_count > heals;
             (is_healed, is_healed)
         })
     }
 
     fn take_undo(&mut self) -> Result<Option<Command>, String> {
         let mut faults = self.inner.faults();
-        let needs_time = faults.next_undo().is_some_and(Command::needs_time);
+        let needs_time = faults.next_undo().is_some_and(Command::needs_running_clock);
         if needs_time && self.inner.host.clock.is_paused() {
-            return Err(PAUSED.to_owned());
+            return Err(PAUSED_ERROR.to_owned());
         }
         Ok(faults.pop_undo())
     }
 
-    fn forget_undo(&mut self) {
-        self.inner.faults().forget_undo();
+    fn clear_undo(&mut self) {
+        self.inner.faults().clear_undo();
     }
 
-    fn clients(&mut self) -> Box<dyn Clients + '_> {
+    fn clients(&mut self) -> Box<dyn WorkloadClients + '_> {
         Box::new(&self.inner.workload)
     }
 
-    fn asker(&mut self) -> Result<Box<dyn Ask + '_>, String> {
+    fn transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
         // While the cluster is watched, the known controller is recent.
-        let watching = self.inner.watching.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
+        let watching = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
         if watching.is_none() {
-            self.inner.refresh_extent(&Extent::BROKERS);
+            self.inner.refresh_scope(&ReportScope::BROKERS);
         }
         let controller = self.inner.host.watch().observer.controller();
-        let servers = self.inner.own_servers_from(controller);
-        let remote = Remote::new(&servers, "kafkarium").map_err(|error| error.to_string())?;
+        let servers = self.inner.internal_servers_from(controller);
+        let remote = TcpTransport::new(&servers, "kafkarium").map_err(|error| error.to_string())?;
         Ok(Box::new(remote))
     }
 }

@@ -6,7 +6,7 @@
 //! Not here: the effects of faults (`link.rs`, `store`, `supervisor.rs`).
 
 use crate::common::language::Command;
-use crate::common::picture::deeds::Deed;
+use crate::common::picture::command_history::HistoryEntry;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 use crate::sorted::SortedMap;
@@ -14,8 +14,8 @@ use std::time::Duration;
 
 /// How many interventions can be undone.
 const UNDO_DEPTH: usize = 100;
-/// How many deeds are remembered: a longer demo has no use.
-const DEEDS_MAX: usize = 10_000;
+/// The most commands that the history keeps.
+const HISTORY_MAX: usize = 10_000;
 
 /// The faults of a broker's disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -28,9 +28,9 @@ pub struct DiskFaults {
     pub is_failing: bool,
 }
 
-/// See the module.
+/// The active disk and user faults of a live cluster, its undo stack and its command history.
 #[derive(Debug, Default)]
-pub struct Faults {
+pub struct FaultState {
     disks: SortedMap<BrokerId, DiskFaults>,
     /// Users whose clients cannot log in, each with its fault.
     pub users: SortedMap<String, &'static str>,
@@ -38,12 +38,12 @@ pub struct Faults {
     since: SortedMap<String, Instant>,
     undo: Vec<Command>,
     /// What was done, the oldest first.
-    deeds: Vec<Deed>,
+    history: Vec<HistoryEntry>,
     /// How often everything was healed.
-    pub heals: u64,
+    pub heal_count: u64,
 }
 
-impl Faults {
+impl FaultState {
     /// The faults of a broker's disk.
     pub fn disk_of(&self, id: BrokerId) -> DiskFaults {
         self.disks.get(&id).copied().unwrap_or_default()
@@ -66,18 +66,18 @@ impl Faults {
     }
 
     /// When a fault began; `now` if it is new.
-    pub fn since(&mut self, name: &str, now: Instant) -> Instant {
+    pub fn started_at(&mut self, name: &str, now: Instant) -> Instant {
         *self.since.entry(name.to_owned()).or_insert(now)
     }
 
     /// Forgets the beginnings of faults that have ended.
-    pub fn keep_only(&mut self, names: &[String]) {
+    pub fn retain_active(&mut self, names: &[String]) {
         self.since.retain(|name, _| names.contains(name));
     }
 
     /// Forgets the undo commands whose effect a command already had.
-    pub fn settle_undo(&mut self, done: &Command) {
-        self.undo.retain(|undo| !done.settles(undo));
+    pub fn drop_obsolete_undo(&mut self, done: &Command) {
+        self.undo.retain(|undo| !done.completes_undo(undo));
     }
 
     /// Adds the command that undoes an intervention.
@@ -93,16 +93,16 @@ impl Faults {
         self.undo.pop()
     }
 
-    /// Stores a deed.
-    pub fn remember(&mut self, deed: Deed) {
-        if self.deeds.len() < DEEDS_MAX {
-            self.deeds.push(deed);
+    /// Adds a command to the history.
+    pub fn record_command(&mut self, entry: HistoryEntry) {
+        if self.history.len() < HISTORY_MAX {
+            self.history.push(entry);
         }
     }
 
     /// What was done, the oldest first.
-    pub fn deeds(&self) -> &[Deed] {
-        &self.deeds
+    pub fn history(&self) -> &[HistoryEntry] {
+        &self.history
     }
 
     /// The command that undoes the last intervention.
@@ -111,7 +111,7 @@ impl Faults {
     }
 
     /// Forgets what could be undone.
-    pub fn forget_undo(&mut self) {
+    pub fn clear_undo(&mut self) {
         self.undo.clear();
     }
 }

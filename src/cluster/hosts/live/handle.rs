@@ -6,16 +6,16 @@
 //! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
 
 use crate::cluster::hosts::data_dir::DataDir;
-use crate::cluster::hosts::live::history::{Ended, Fact, FactKind, HostFact};
+use crate::cluster::hosts::live::history::{ClusterEvent, ClusterEventKind, ExitReason, HostEvent};
 use crate::cluster::hosts::live::jwks;
-use crate::cluster::hosts::live::status::Phase;
+use crate::cluster::hosts::live::status::BrokerPhase;
 use crate::cluster::hosts::live::supervisor::{StartError, Supervisor};
 use crate::cluster::hosts::options::ClusterOptions;
-use crate::common::admin::dial::access::RegistryAccess;
+use crate::common::admin::net::config::RegistryConfig;
 use crate::common::language::Command;
-use crate::common::picture::deeds::Deed;
-use crate::common::schemas::registry::Registry;
-use crate::engine::observe::{EventKind, Scope};
+use crate::common::picture::command_history::HistoryEntry;
+use crate::common::schemas::registry::SchemaRegistry;
+use crate::engine::observe::{EventKind, SnapshotScope};
 use crate::protocol::ids::{BrokerId, TopicId};
 use crate::sorted::SortedMap;
 use std::io;
@@ -25,25 +25,25 @@ use std::time::Duration;
 /// Why a cluster is not ready.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
-pub struct NotReady {
+pub struct NotReadyError {
     /// Which broker has which problem.
     pub reason: String,
     /// Every broker that has not ended serves: waiting longer changes nothing.
     pub is_final: bool,
     /// Whether any broker serves.
-    pub serves: bool,
+    pub any_serving: bool,
 }
 
-/// See the module.
+/// A handle to a running cluster whose brokers are threads of this process with real ports.
 #[derive(Clone)]
 pub struct LiveCluster {
     pub(super) inner: Arc<Supervisor>,
 }
 
-impl NotReady {
+impl NotReadyError {
     /// Whether there is a cluster all the same: a broker has ended, and the others serve. It can be given a new disk.
     pub fn is_partial(&self) -> bool {
-        self.is_final && self.serves
+        self.is_final && self.any_serving
     }
 }
 
@@ -71,7 +71,7 @@ impl LiveCluster {
         let inner = Supervisor::start(options, data)?;
         jwks::start_refresh(&inner.host, &inner.config)?;
         if let Some(text) = inner.options.open_plaintext_warning() {
-            inner.host.tell(HostFact::Warning { text });
+            inner.host.emit(HostEvent::Warning { text });
         }
         Ok(LiveCluster { inner })
     }
@@ -85,57 +85,62 @@ impl LiveCluster {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn schemas(&self) -> io::Result<Arc<Registry>> {
+    pub fn open_schema_registry(&self) -> io::Result<Arc<SchemaRegistry>> {
         let replicas = i16::try_from(self.inner.slots().len().min(3)).expect("a small number");
-        Registry::open(&self.inner.own_servers(), replicas).map(Arc::new)
+        SchemaRegistry::open(&self.inner.internal_servers(), replicas).map(Arc::new)
     }
 
     /// Decodes records with the schemas of a registry from now on: its own one, at this address.
     ///
     /// # Errors
     /// If it does not answer.
-    pub fn read_by(&self, registry: RegistryAccess) -> Result<(), String> {
-        self.inner.workload.read_by(registry)
+    pub fn use_schema_registry(&self, registry: RegistryConfig) -> Result<(), String> {
+        self.inner.workload.set_schema_registry(registry)
     }
 
     /// The cluster's data folder.
-    pub fn data(&self) -> &DataDir {
-        self.inner.data()
+    pub fn data_dir(&self) -> &DataDir {
+        self.inner.data_dir()
     }
 
     /// Waits until every broker is unfenced: a produce with acks=all would succeed.
     ///
     /// # Errors
     /// Which brokers are not ready and why, after `limit`, or as soon as all of those have ended.
-    pub fn wait_ready(&self, limit: Duration) -> Result<(), NotReady> {
-        let look = || {
+    pub fn wait_ready(&self, limit: Duration) -> Result<(), NotReadyError> {
+        let find_unready = || {
             let slots = self.inner.slots();
             let unready = slots.iter().filter(|(_, slot)| !slot.status.is_serving());
             unready.map(|(id, slot)| (*id, slot.status.phase(), slot.status.is_suspended())).collect::<Vec<_>>()
         };
-        let has_ended = |(_, phase, _): &(BrokerId, Phase, bool)| matches!(phase, Phase::Ended(_));
-        self.inner.wait_until(limit, || look().iter().all(has_ended));
-        let unready = look();
+        let has_ended = |(_, phase, _): &(BrokerId, BrokerPhase, bool)| matches!(phase, BrokerPhase::Ended(_));
+        self.inner.wait_until(limit, || find_unready().iter().all(has_ended));
+        let unready = find_unready();
         let is_final = unready.iter().all(has_ended);
-        let serves = unready.len() < self.inner.slots().len();
-        let why = |(id, phase, is_suspended): &(BrokerId, Phase, bool)| match phase {
-            Phase::Ended(Ended::Crashed { message }) => format!("broker {id} crashed: {message}"),
-            Phase::Ended(_) => format!("broker {id} is down"),
-            Phase::Starting => format!("broker {id} still recovers its log"),
-            Phase::Running if *is_suspended => format!("broker {id} is suspended"),
-            Phase::Running => format!("broker {id} runs and is still fenced"),
+        let any_serving = unready.len() < self.inner.slots().len();
+        let describe = |(id, phase, is_suspended): &(BrokerId, BrokerPhase, bool)| match phase {
+            BrokerPhase::Ended(ExitReason::Crashed { message }) => format!("broker {id} crashed: {message}"),
+            BrokerPhase::Ended(_) => format!("broker {id} is down"),
+            BrokerPhase::Starting => format!("broker {id} still recovers its log"),
+            BrokerPhase::Running if *is_suspended => format!("broker {id} is suspended"),
+            BrokerPhase::Running => format!("broker {id} runs and is still fenced"),
         };
-        let reasons: Vec<String> = unready.iter().map(why).collect();
-        if reasons.is_empty() { Ok(()) } else { Err(NotReady { reason: reasons.join("; "), is_final, serves }) }
+        let reasons: Vec<String> = unready.iter().map(describe).collect();
+        if reasons.is_empty() {
+            Ok(())
+        } else {
+            Err(NotReadyError { reason: reasons.join("; "), is_final, any_serving })
+        }
     }
 
-    /// Whether a start makes progress: a broker recovers its logs, or the metadata has changed since the fact `seen`, which is updated. New controllers are no
-    /// progress: elections could continue for ever.
-    pub fn is_getting_on(&self, seen: &mut u64) -> bool {
-        let (facts, _) = self.facts_after(*seen);
-        *seen = facts.last().map_or(*seen, |fact| fact.number);
-        let recovers = self.inner.slots().values().any(|slot| slot.status.phase() == Phase::Starting);
-        recovers || facts.iter().any(|fact| matches!(&fact.kind, FactKind::Broker(kind) if is_progress(kind)))
+    /// Whether a start makes progress: a broker recovers its logs, or the metadata has changed since the event
+    /// `last_seen`, which is updated. New controllers are no progress: elections could continue for ever.
+    pub fn is_progressing(&self, last_seen: &mut u64) -> bool {
+        let (events, _) = self.events_after(*last_seen);
+        *last_seen = events.last().map_or(*last_seen, |event| event.number);
+        let recovers = self.inner.slots().values().any(|slot| slot.status.phase() == BrokerPhase::Starting);
+        recovers
+            || events.iter().any(|event| matches!(&event.kind, ClusterEventKind::Broker(kind) if is_progress(kind)))
     }
 
     /// Waits until a broker answers on its port and is unfenced. False if that took longer than `limit`, or it has
@@ -143,20 +148,20 @@ impl LiveCluster {
     pub fn wait_serving(&self, id: BrokerId, limit: Duration) -> bool {
         let is_serving = || self.inner.slots().get(&id).is_some_and(|slot| slot.status.is_serving());
         let has_ended =
-            || self.inner.slots().get(&id).is_none_or(|slot| matches!(slot.status.phase(), Phase::Ended(_)));
+            || self.inner.slots().get(&id).is_none_or(|slot| matches!(slot.status.phase(), BrokerPhase::Ended(_)));
         self.inner.wait_until(limit, || is_serving() || has_ended());
         is_serving()
     }
 
     /// Facts after a number (0: all that are kept), oldest first, and whether some in between are no longer kept.
-    pub fn facts_after(&self, number: u64) -> (Vec<Fact>, bool) {
-        self.inner.host.history.after(number)
+    pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
+        self.inner.host.history.events_after(number)
     }
 
-    /// Waits for up to `limit` until something has changed since `seen` was returned. Returns the value for the next
-    /// call.
-    pub fn wait_change(&self, seen: u64, limit: Duration) -> u64 {
-        self.inner.host.history.wait(seen, limit)
+    /// Waits for up to `limit` until something has changed since `last_seen` was returned. Returns the value for the
+    /// next call.
+    pub fn wait_for_change(&self, last_seen: u64, limit: Duration) -> u64 {
+        self.inner.host.history.wait_for_change(last_seen, limit)
     }
 
     /// Starts the demo workload: a stream of orders with keys, and a group of two readers. False if it runs already. A demo that is recorded from then on
@@ -164,8 +169,12 @@ impl LiveCluster {
     pub fn start_demo_load(&self) -> bool {
         let is_new = self.inner.workload.start_demo();
         if is_new {
-            let at = Duration::from_millis(self.now_ms());
-            self.inner.faults().remember(Deed { at, until: at, command: Command::Demo });
+            let started_at = Duration::from_millis(self.now_ms());
+            self.inner.faults().record_command(HistoryEntry {
+                started_at,
+                ended_at: started_at,
+                command: Command::Demo,
+            });
         }
         is_new
     }
@@ -173,7 +182,7 @@ impl LiveCluster {
     /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest broker's step.
     pub fn topic_names(&self) -> SortedMap<TopicId, String> {
         let ids: Vec<BrokerId> = self.inner.slots().keys().copied().collect();
-        let none = Scope { partitions: Some(Vec::new()), inside: None, groups: Some(Vec::new()) };
+        let none = SnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
         let snapshots = self.inner.snapshots(&ids.into_iter().map(|id| (id, none.clone())).collect());
         let topics = snapshots.iter().flat_map(|snapshot| snapshot.image.topics.iter());
         topics.map(|(id, topic)| (*id, topic.name.clone())).collect()

@@ -4,14 +4,14 @@
 //! Invariants: no broker waits for the provider. Clients cause at most one fetch in [`MIN_INTERVAL`]. If a fetch fails,
 //! the previous keys stay.
 //!
-//! Not here: the request (`security/identity.rs`), and the checks of a token (`engine/access/signed.rs`).
+//! Not here: the request (`security/jwks.rs`), and the checks of a token (`engine/access/jwt.rs`).
 
-use crate::cluster::hosts::live::history::HostFact;
+use crate::cluster::hosts::live::history::HostEvent;
 use crate::cluster::hosts::live::host::BrokerHost;
 use crate::cluster::hosts::live::supervisor::StartError;
-use crate::cluster::security::identity;
+use crate::cluster::security::jwks;
 use crate::engine::access::failure::LoginError;
-use crate::engine::access::signed::SignedTokens;
+use crate::engine::access::jwt::JwtValidator;
 use crate::engine::config::ClusterConfig;
 use std::io;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
@@ -27,14 +27,14 @@ const REFRESH_MS: u64 = 3_600_000;
 #[derive(Default)]
 pub struct Jwks {
     /// `None` until the first refresh: the brokers have the keys of the start.
-    latest: Mutex<Option<Arc<SignedTokens>>>,
+    latest: Mutex<Option<Arc<JwtValidator>>>,
     /// Wakes the thread that fetches. The thread ends when this is dropped.
     refresh: OnceLock<SyncSender<()>>,
 }
 
 impl Jwks {
     /// The keys of the last refresh.
-    pub fn latest(&self) -> Option<Arc<SignedTokens>> {
+    pub fn latest(&self) -> Option<Arc<JwtValidator>> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -51,10 +51,10 @@ impl Jwks {
 ///
 /// # Errors
 /// If they cannot be read, or none is supported.
-pub fn load(config: &ClusterConfig) -> Result<Option<Arc<SignedTokens>>, StartError> {
-    let refused = |reason| StartError::Setting { name: identity::KEYS.to_owned(), reason };
-    let keys = identity::keys(config).map_err(refused)?;
-    if keys.as_ref().is_some_and(SignedTokens::is_empty) {
+pub fn load(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, StartError> {
+    let refused = |reason| StartError::Setting { name: jwks::JWKS_URL_KEY.to_owned(), reason };
+    let keys = jwks::load_keys(config).map_err(refused)?;
+    if keys.as_ref().is_some_and(JwtValidator::is_empty) {
         return Err(refused("the JSON Web Key Set has no key of the types RSA, P-256, P-384 and Ed25519".to_owned()));
     }
     Ok(keys.map(Arc::new))
@@ -65,7 +65,7 @@ pub fn load(config: &ClusterConfig) -> Result<Option<Arc<SignedTokens>>, StartEr
 /// # Errors
 /// If the operating system gives no thread.
 pub fn start_refresh(host: &Arc<BrokerHost>, config: &ClusterConfig) -> io::Result<()> {
-    if config.clients.signed_tokens.is_none() {
+    if config.clients.jwt_validator.is_none() {
         return Ok(());
     }
     let refresh_ms = config.properties.get("sasl.oauthbearer.jwks.endpoint.refresh.ms").and_then(|ms| ms.parse().ok());
@@ -76,15 +76,15 @@ pub fn start_refresh(host: &Arc<BrokerHost>, config: &ClusterConfig) -> io::Resu
     let (host, config) = (Arc::downgrade(host), config.clone());
     let run = move || {
         while requests.recv_timeout(interval - backoff) != Err(RecvTimeoutError::Disconnected) {
-            match (identity::keys(&config), host.upgrade()) {
+            match (jwks::load_keys(&config), host.upgrade()) {
                 (Ok(keys), Some(host)) => {
                     *host.jwks.latest.lock().unwrap_or_else(PoisonError::into_inner) = keys.map(Arc::new);
                 }
                 (Err(reason), Some(host)) => {
                     // The URL may contain a password.
-                    let reason = reason.replace(&config.properties[identity::KEYS], identity::KEYS);
+                    let reason = reason.replace(&config.properties[jwks::JWKS_URL_KEY], jwks::JWKS_URL_KEY);
                     let text = format!("the keys of the identity provider are not refreshed: {reason}");
-                    host.tell(HostFact::Warning { text });
+                    host.emit(HostEvent::Warning { text });
                 }
                 (_, None) => return,
             }

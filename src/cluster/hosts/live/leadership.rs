@@ -7,11 +7,11 @@
 
 use crate::cluster::hosts::execute::Host;
 use crate::cluster::hosts::live::handle::LiveCluster;
-use crate::cluster::hosts::live::history::{FactKind, HostFact};
-use crate::cluster::hosts::live::mailbox::Control;
+use crate::cluster::hosts::live::history::{ClusterEventKind, HostEvent};
+use crate::cluster::hosts::live::mailbox::ControlMessage;
 use crate::cluster::store::BrokerStore;
 use crate::common::admin;
-use crate::common::language::values::Partition;
+use crate::common::language::values::PartitionArg;
 use crate::common::language::{Command, ElectCommand};
 use crate::engine::broker::Broker;
 use crate::engine::controller::image::MetadataImage;
@@ -20,27 +20,27 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 /// A replica that is not in sync after this long is left to the user.
-const PATIENCE: Duration = Duration::from_secs(30);
+const RESTORE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often the metadata is checked.
-const LOOK_AGAIN: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The same while a caller waits for it.
-const LOOK_SOON: Duration = Duration::from_millis(20);
+const FAST_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// If no partition gets a leader for this long, the others have no replica that could lead.
 const SETTLED_AFTER: Duration = Duration::from_millis(250);
 /// A broker that does not answer in this time is busy with something long.
-const ANSWER_TIME: Duration = Duration::from_millis(500);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// The most partitions in one request: the controller decides it in one step, and also has to process heartbeats.
-const AT_ONCE: usize = 500;
+const ELECTION_BATCH_SIZE: usize = 500;
 
 impl LiveCluster {
     /// Waits until every partition has a leader, or no more of them get one. Where there are thousands that takes a moment longer than
     /// [`LiveCluster::wait_ready`].
-    pub fn wait_led(&self) {
-        let leaderless = || self.ask_metadata(count_leaderless).unwrap_or(0);
+    pub fn wait_for_leaders(&self) {
+        let leaderless = || self.query_metadata(count_leaderless).unwrap_or(0);
         let (mut left, mut since) = (leaderless(), Instant::now());
         while left > 0 && since.elapsed() < SETTLED_AFTER {
             // Each new leader is a fact. Checking all partitions after each one would slow the brokers down.
-            std::thread::sleep(LOOK_SOON);
+            std::thread::sleep(FAST_POLL_INTERVAL);
             let now = leaderless();
             if now < left {
                 (left, since) = (now, Instant::now());
@@ -49,57 +49,60 @@ impl LiveCluster {
     }
 
     /// Reads the metadata of a broker that serves. `None`: it does not answer. This costs far less than asking all brokers for snapshots.
-    fn ask_metadata<T: Send + 'static>(&self, look: impl FnOnce(&MetadataImage) -> T + Send + 'static) -> Option<T> {
-        let (reply, answer) = channel();
-        let tell = move |broker: &Broker, _: &BrokerStore| {
+    fn query_metadata<T: Send + 'static>(&self, query: impl FnOnce(&MetadataImage) -> T + Send + 'static) -> Option<T> {
+        let (reply, response) = channel();
+        let respond = move |broker: &Broker, _: &BrokerStore| {
             // The caller may have given up.
-            drop(reply.send(look(broker.image())));
+            drop(reply.send(query(broker.image())));
         };
         let mailbox = {
             let slots = self.inner.slots();
             Arc::clone(&slots.values().find(|slot| slot.status.is_serving())?.mailbox)
         };
-        mailbox.control(Control::Look(Box::new(tell))).then(|| answer.recv_timeout(ANSWER_TIME).ok())?
+        mailbox
+            .send_control(ControlMessage::Inspect(Box::new(respond)))
+            .then(|| response.recv_timeout(RESPONSE_TIMEOUT).ok())?
     }
 
     /// Restores the preferred leaders of a cluster that has just started, as soon as every replica is in sync. It does nothing while time is paused, and gives
     /// up once a broker has ended. Returns at once, and keeps no handle of the cluster.
-    pub fn give_leadership_back(&self) {
-        let (inner, until) = (Arc::downgrade(&self.inner), Instant::now() + PATIENCE);
-        let mut seen = self.facts_after(0).0.last().map_or(0, |fact| fact.number);
+    pub fn restore_preferred_leaders(&self) {
+        let (inner, until) = (Arc::downgrade(&self.inner), Instant::now() + RESTORE_TIMEOUT);
+        let mut last_seen = self.events_after(0).0.last().map_or(0, |event| event.number);
         let waiting = move || {
             while let Some(cluster) = Weak::upgrade(&inner).map(|inner| LiveCluster { inner })
                 && Instant::now() < until
-                && !cluster.has_lost_broker(&mut seen)
-                && !cluster.leaders_are_back()
+                && !cluster.has_lost_broker(&mut last_seen)
+                && !cluster.try_restore_leaders()
             {
                 drop(cluster);
-                std::thread::sleep(LOOK_AGAIN);
+                std::thread::sleep(POLL_INTERVAL);
             }
         };
         // Without a thread, the controller's periodic check does it later.
         let _ = std::thread::Builder::new().name("leadership".to_owned()).spawn(waiting);
     }
 
-    /// Whether a broker has ended since the fact `seen`, which is updated.
-    fn has_lost_broker(&self, seen: &mut u64) -> bool {
-        let (facts, _) = self.facts_after(*seen);
-        *seen = facts.last().map_or(*seen, |fact| fact.number);
-        facts.iter().any(|fact| matches!(fact.kind, FactKind::Host(HostFact::BrokerEnded { .. })))
+    /// Whether a broker has ended since the event `last_seen`, which is updated.
+    fn has_lost_broker(&self, last_seen: &mut u64) -> bool {
+        let (events, _) = self.events_after(*last_seen);
+        *last_seen = events.last().map_or(*last_seen, |event| event.number);
+        events.iter().any(|event| matches!(event.kind, ClusterEventKind::Host(HostEvent::BrokerEnded { .. })))
     }
 
     /// Asks the controller to elect them. Returns whether it was asked.
-    fn elect_preferred(&self, partitions: &[Partition]) -> bool {
-        let elect = |partitions: &[Partition]| {
+    fn elect_preferred(&self, partitions: &[PartitionArg]) -> bool {
+        let elect = |partitions: &[PartitionArg]| {
             let command = Command::Elect(ElectCommand::Preferred { partitions: partitions.to_vec() });
-            self.clone().asker().is_ok_and(|mut asker| admin::run(&command, &mut *asker).is_some())
+            self.clone().transport().is_ok_and(|mut transport| admin::run(&command, &mut *transport).is_some())
         };
-        partitions.chunks(AT_ONCE).all(elect)
+        partitions.chunks(ELECTION_BATCH_SIZE).all(elect)
     }
 
-    fn leaders_are_back(&self) -> bool {
-        let led_by_others = self.ask_metadata(|image| is_in_sync(image).then(|| led_by_others(image))).flatten();
-        led_by_others.is_some_and(|partitions| !self.inner.host.clock.is_paused() && self.elect_preferred(&partitions))
+    fn try_restore_leaders(&self) -> bool {
+        let imbalanced =
+            self.query_metadata(|image| is_fully_in_sync(image).then(|| without_preferred_leader(image))).flatten();
+        imbalanced.is_some_and(|partitions| !self.inner.host.clock.is_paused() && self.elect_preferred(&partitions))
     }
 }
 
@@ -108,12 +111,12 @@ fn count_leaderless(image: &MetadataImage) -> usize {
 }
 
 /// Whether every replica of every partition is in sync.
-fn is_in_sync(image: &MetadataImage) -> bool {
+fn is_fully_in_sync(image: &MetadataImage) -> bool {
     image.partitions().all(|(_, _, state)| state.isr.len() == state.replicas.len())
 }
 
 /// The partitions without their preferred leader.
-fn led_by_others(image: &MetadataImage) -> Vec<Partition> {
+fn without_preferred_leader(image: &MetadataImage) -> Vec<PartitionArg> {
     let others = image.partitions().filter(|(_, _, state)| state.leader != state.replicas.first().copied());
-    others.map(|(id, topic, _)| Partition { topic: topic.name.clone(), partition: id.partition }).collect()
+    others.map(|(id, topic, _)| PartitionArg { topic: topic.name.clone(), partition: id.partition }).collect()
 }

@@ -76,7 +76,7 @@ impl LoginState {
 pub fn raw_response(response: &Response) -> Option<EncodedFrame> {
     let Response::SaslAuthenticate(response) = response else { return None };
     let length = u32::try_from(response.auth_bytes.len()).ok().filter(|_| response.error_code == 0)?;
-    Some(EncodedFrame { pieces: vec![[&length.to_be_bytes()[..], &response.auth_bytes].concat().into()] })
+    Some(EncodedFrame { chunks: vec![[&length.to_be_bytes()[..], &response.auth_bytes].concat().into()] })
 }
 
 /// Waits until a connection has used up `timeout`, and returns the step that it has not completed. It never returns once

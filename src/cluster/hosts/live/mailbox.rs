@@ -9,12 +9,12 @@
 
 use crate::cluster::hosts::live::clock::LiveClock;
 use crate::cluster::hosts::live::conn::Connection;
-use crate::cluster::store::{BrokerStore, StoreNote};
-use crate::common::link::size_of;
-use crate::engine::access::Arrival;
+use crate::cluster::store::{BrokerStore, StoreEvent};
+use crate::common::link_faults::estimated_size;
+use crate::engine::access::ConnectionInfo;
 use crate::engine::broker::Broker;
 use crate::engine::io::RequestToken;
-use crate::engine::observe::{BrokerSnapshot, Scope};
+use crate::engine::observe::{BrokerSnapshot, SnapshotScope};
 use crate::engine::time::Instant;
 use crate::protocol::codec::{Request, RequestHeader};
 use crate::protocol::ids::{BrokerId, ConnectionId};
@@ -27,7 +27,7 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 /// An input of a broker.
-pub enum Item {
+pub enum MailboxItem {
     /// A client's request.
     Request {
         /// Where the answer goes.
@@ -37,7 +37,7 @@ pub enum Item {
         request: Request,
     },
     /// A client has connected to a listener that announces its clients.
-    ConnectionOpened { connection: ConnectionId, arrival: Arc<Arrival> },
+    ConnectionOpened { connection: ConnectionId, arrival: Arc<ConnectionInfo> },
     /// A client is gone.
     ConnectionClosed(Arc<Connection>),
     /// A message of another broker.
@@ -49,7 +49,7 @@ pub enum Item {
         cause: Option<EventId>,
     },
     /// A message of the store.
-    Store(StoreNote),
+    Store(StoreEvent),
     /// Stop in an orderly way.
     ControlledShutdown {
         /// The event that asked for it.
@@ -58,25 +58,25 @@ pub enum Item {
 }
 
 /// Inputs that bypass the queue.
-pub enum Control {
+pub enum ControlMessage {
     /// Send the broker's state.
     Snapshot {
-        scope: Scope,
+        scope: SnapshotScope,
         /// The receiver, which may be gone.
         reply: Sender<BrokerSnapshot>,
     },
     /// Run a function on the broker and its store. The broker waits until it returns.
-    Look(Look),
+    Inspect(InspectFn),
     /// End now.
-    End(End),
+    Exit(ExitMode),
 }
 
-/// See [`Control::Look`].
-pub type Look = Box<dyn FnOnce(&Broker, &BrokerStore) + Send>;
+/// A function that runs on a broker's thread to read the broker and its store.
+pub type InspectFn = Box<dyn FnOnce(&Broker, &BrokerStore) + Send>;
 
 /// How the host ends a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum End {
+pub enum ExitMode {
     /// As `kill -9`.
     Kill,
     /// As the loss of its machine's power.
@@ -85,42 +85,42 @@ pub enum End {
     Close,
 }
 
-struct Late {
+struct DelayedItem {
     at: Instant,
     /// Keeps the order of messages of one moment.
     number: u64,
-    item: Item,
+    item: MailboxItem,
 }
 
-impl PartialEq for Late {
-    fn eq(&self, other: &Late) -> bool {
+impl PartialEq for DelayedItem {
+    fn eq(&self, other: &DelayedItem) -> bool {
         (self.at, self.number) == (other.at, other.number)
     }
 }
 
-impl Eq for Late {}
+impl Eq for DelayedItem {}
 
-impl PartialOrd for Late {
-    fn partial_cmp(&self, other: &Late) -> Option<std::cmp::Ordering> {
+impl PartialOrd for DelayedItem {
+    fn partial_cmp(&self, other: &DelayedItem) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for Late {
-    fn cmp(&self, other: &Late) -> std::cmp::Ordering {
+impl Ord for DelayedItem {
+    fn cmp(&self, other: &DelayedItem) -> std::cmp::Ordering {
         (self.at, self.number).cmp(&(other.at, other.number))
     }
 }
 
 /// Whether an input is processed before others: messages of the quorum, heartbeats, and completed writes. Links may reorder messages, so no broker depends on
 /// their order.
-fn is_urgent(item: &Item) -> bool {
+fn is_urgent(item: &MailboxItem) -> bool {
     use PeerBody::{Request, Response};
     use PeerRequest as Asked;
     use PeerResponse as Told;
     match item {
-        Item::Store(StoreNote::Persisted { .. }) => true,
-        Item::Peer { message, .. } => matches!(
+        MailboxItem::Store(StoreEvent::Persisted { .. }) => true,
+        MailboxItem::Peer { message, .. } => matches!(
             message.body,
             Request(Asked::Vote(_) | Asked::BeginQuorumEpoch(_) | Asked::EndQuorumEpoch(_) | Asked::QuorumFetch(_))
                 | Request(Asked::FetchSnapshot(_) | Asked::BrokerHeartbeat(_))
@@ -132,30 +132,30 @@ fn is_urgent(item: &Item) -> bool {
 }
 
 #[derive(Default)]
-struct Inner {
-    items: Vec<Item>,
-    urgent: Vec<Item>,
-    late: BinaryHeap<Reverse<Late>>,
+struct MailboxState {
+    items: Vec<MailboxItem>,
+    urgent: Vec<MailboxItem>,
+    delayed: BinaryHeap<Reverse<DelayedItem>>,
     numbers: u64,
     /// Messages and bytes that came from each peer.
-    heard: SortedMap<BrokerId, (u64, u64)>,
-    controls: Vec<Control>,
+    received: SortedMap<BrokerId, (u64, u64)>,
+    controls: Vec<ControlMessage>,
     is_asleep: bool,
-    is_frozen: bool,
+    is_suspended: bool,
     /// Its broker has ended: nothing is kept any more.
     is_closed: bool,
 }
 
-impl Inner {
-    fn hears(&mut self, from: BrokerId, message: &PeerMessage) {
-        let heard = self.heard.entry(from).or_default();
-        *heard = (heard.0 + 1, heard.1 + size_of(message));
+impl MailboxState {
+    fn count_received(&mut self, from: BrokerId, message: &PeerMessage) {
+        let received = self.received.entry(from).or_default();
+        *received = (received.0 + 1, received.1 + estimated_size(message));
     }
 
-    fn let_in_the_late(&mut self, now: Instant) {
-        while self.late.peek().is_some_and(|Reverse(late)| late.at <= now) {
-            if let Some(Reverse(late)) = self.late.pop() {
-                self.items.push(late.item);
+    fn release_delayed(&mut self, now: Instant) {
+        while self.delayed.peek().is_some_and(|Reverse(delayed)| delayed.at <= now) {
+            if let Some(Reverse(delayed)) = self.delayed.pop() {
+                self.items.push(delayed.item);
             }
         }
     }
@@ -164,18 +164,18 @@ impl Inner {
 /// A broker's mailbox.
 #[derive(Default)]
 pub struct Mailbox {
-    inner: Mutex<Inner>,
+    inner: Mutex<MailboxState>,
     wake: Condvar,
     has_control: AtomicBool,
     has_urgent: AtomicBool,
 }
 
 impl Mailbox {
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+    fn lock(&self) -> MutexGuard<'_, MailboxState> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn notify(&self, mut inner: MutexGuard<'_, Inner>) {
+    fn notify(&self, mut inner: MutexGuard<'_, MailboxState>) {
         if std::mem::take(&mut inner.is_asleep) {
             drop(inner);
             self.wake.notify_one();
@@ -183,15 +183,15 @@ impl Mailbox {
     }
 
     /// Adds an input.
-    pub fn push(&self, item: Item) {
+    pub fn push(&self, item: MailboxItem) {
         let mut inner = self.lock();
         if !inner.is_closed {
-            self.put(&mut inner, item);
+            self.enqueue(&mut inner, item);
             self.notify(inner);
         }
     }
 
-    fn put(&self, inner: &mut Inner, item: Item) {
+    fn enqueue(&self, inner: &mut MailboxState, item: MailboxItem) {
         if is_urgent(&item) {
             inner.urgent.push(item);
             self.has_urgent.store(true, Ordering::Release);
@@ -201,13 +201,13 @@ impl Mailbox {
     }
 
     /// Adds inputs, after delayed ones that are due.
-    pub fn push_all(&self, items: &mut Vec<Item>, clock: &LiveClock) {
+    pub fn push_all(&self, items: &mut Vec<MailboxItem>, clock: &LiveClock) {
         let mut inner = self.lock();
         if inner.is_closed {
             items.clear();
         } else if !items.is_empty() {
-            if !inner.late.is_empty() {
-                inner.let_in_the_late(clock.now());
+            if !inner.delayed.is_empty() {
+                inner.release_delayed(clock.now());
             }
             inner.items.append(items);
             self.notify(inner);
@@ -220,35 +220,35 @@ impl Mailbox {
         if inner.is_closed {
             return;
         }
-        if !inner.late.is_empty() {
-            inner.let_in_the_late(clock.now());
+        if !inner.delayed.is_empty() {
+            inner.release_delayed(clock.now());
         }
-        inner.hears(from, &message);
-        self.put(&mut inner, Item::Peer { from, message });
+        inner.count_received(from, &message);
+        self.enqueue(&mut inner, MailboxItem::Peer { from, message });
         self.notify(inner);
     }
 
     /// Messages and bytes that came from each peer so far.
-    pub fn heard(&self) -> SortedMap<BrokerId, (u64, u64)> {
-        self.lock().heard.clone()
+    pub fn received(&self) -> SortedMap<BrokerId, (u64, u64)> {
+        self.lock().received.clone()
     }
 
     /// Adds a message that arrives at a given time.
-    pub fn push_at(&self, at: Instant, item: Item) {
+    pub fn push_at(&self, at: Instant, item: MailboxItem) {
         let mut inner = self.lock();
         if !inner.is_closed {
             inner.numbers += 1;
             let number = inner.numbers;
-            if let Item::Peer { from, message } = &item {
-                inner.hears(*from, message);
+            if let MailboxItem::Peer { from, message } = &item {
+                inner.count_received(*from, message);
             }
-            inner.late.push(Reverse(Late { at, number, item }));
+            inner.delayed.push(Reverse(DelayedItem { at, number, item }));
             self.notify(inner);
         }
     }
 
     /// Sends a control to the thread at once. False if the thread has ended.
-    pub fn control(&self, control: Control) -> bool {
+    pub fn send_control(&self, control: ControlMessage) -> bool {
         let mut inner = self.lock();
         if inner.is_closed {
             return false;
@@ -260,25 +260,27 @@ impl Mailbox {
     }
 
     /// Suspends or resumes the broker: while it is suspended it processes only controls.
-    pub fn set_frozen(&self, is_frozen: bool) {
+    pub fn set_suspended(&self, is_suspended: bool) {
         let mut inner = self.lock();
-        inner.is_frozen = is_frozen;
+        inner.is_suspended = is_suspended;
         self.notify(inner);
     }
 
     /// Lets the thread check the clock again, after time was paused, resumed or changed its speed.
-    pub fn poke(&self) {
+    pub fn wake_up(&self) {
         let inner = self.lock();
         self.notify(inner);
     }
 
     /// Drops the delayed messages of a peer.
-    pub fn lose_late(&self, peer: BrokerId) {
-        self.lock().late.retain(|Reverse(late)| !matches!(&late.item, Item::Peer { from, .. } if *from == peer));
+    pub fn drop_delayed_from(&self, peer: BrokerId) {
+        self.lock()
+            .delayed
+            .retain(|Reverse(delayed)| !matches!(&delayed.item, MailboxItem::Peer { from, .. } if *from == peer));
     }
 
     /// Returns new controls without waiting, between two steps.
-    pub fn take_controls(&self) -> Vec<Control> {
+    pub fn take_controls(&self) -> Vec<ControlMessage> {
         if !self.has_control.load(Ordering::Acquire) {
             return Vec::new();
         }
@@ -288,35 +290,35 @@ impl Mailbox {
     }
 
     /// Returns urgent inputs without waiting, between two steps.
-    pub fn take_urgent(&self) -> Vec<Item> {
+    pub fn take_urgent(&self) -> Vec<MailboxItem> {
         if !self.has_urgent.load(Ordering::Acquire) {
             return Vec::new();
         }
         let mut inner = self.lock();
-        if inner.is_frozen {
+        if inner.is_suspended {
             return Vec::new();
         }
         self.has_urgent.store(false, Ordering::Release);
         std::mem::take(&mut inner.urgent)
     }
 
-    /// Whether something has arrived since the last [`Mailbox::take`].
+    /// Whether something has arrived since the last [`Mailbox::receive`].
     pub fn has_items(&self) -> bool {
         let inner = self.lock();
         !inner.items.is_empty() || !inner.urgent.is_empty()
     }
 
     /// Waits for inputs, or until `wake_at`, and moves them into `items`.
-    pub fn take(&self, items: &mut Vec<Item>, wake_at: Option<Instant>, clock: &LiveClock) {
+    pub fn receive(&self, items: &mut Vec<MailboxItem>, wake_at: Option<Instant>, clock: &LiveClock) {
         let mut inner = self.lock();
         loop {
             if !inner.controls.is_empty() {
                 return;
             }
             let mut deadline = None;
-            if !inner.is_frozen && !clock.is_paused() {
+            if !inner.is_suspended && !clock.is_paused() {
                 let now = clock.now();
-                inner.let_in_the_late(now);
+                inner.release_delayed(now);
                 if !inner.urgent.is_empty() {
                     self.has_urgent.store(false, Ordering::Release);
                     items.append(&mut inner.urgent);
@@ -330,8 +332,8 @@ impl Mailbox {
                 if wake_at.is_some_and(|at| at <= now) {
                     return;
                 }
-                let late = inner.late.peek().map(|Reverse(late)| late.at);
-                let next = wake_at.into_iter().chain(late).min();
+                let delayed = inner.delayed.peek().map(|Reverse(delayed)| delayed.at);
+                let next = wake_at.into_iter().chain(delayed).min();
                 deadline = next.and_then(|at| clock.real_deadline(at));
             }
             inner.is_asleep = true;
@@ -349,7 +351,7 @@ impl Mailbox {
     /// Drops everything: the broker has ended.
     pub fn close(&self) {
         let mut inner = self.lock();
-        *inner = Inner { is_closed: true, ..Inner::default() };
+        *inner = MailboxState { is_closed: true, ..MailboxState::default() };
     }
 }
 
@@ -364,22 +366,22 @@ mod tests {
         PeerMessage { correlation_id: n, cause: None, body: PeerBody::Request(PeerRequest::AllocateProducerIds(body)) }
     }
 
-    fn peer(n: u64) -> Item {
-        Item::Peer { from: BrokerId(2), message: message(n) }
+    fn peer(n: u64) -> MailboxItem {
+        MailboxItem::Peer { from: BrokerId(2), message: message(n) }
     }
 
     fn taken(mailbox: &Mailbox, clock: &LiveClock) -> Vec<u64> {
         let mut items = Vec::new();
-        mailbox.take(&mut items, None, clock);
-        let number = |item: &Item| match item {
-            Item::Peer { message, .. } => message.correlation_id,
+        mailbox.receive(&mut items, None, clock);
+        let number = |item: &MailboxItem| match item {
+            MailboxItem::Peer { message, .. } => message.correlation_id,
             _ => panic!("a message"),
         };
         items.iter().map(number).collect()
     }
 
     #[test]
-    fn what_was_under_way_longer_comes_first() {
+    fn delayed_messages_that_are_due_come_first() {
         let (mailbox, clock) = (Mailbox::default(), LiveClock::default());
         let soon = clock.now();
         mailbox.push_at(soon, peer(1));
@@ -391,34 +393,34 @@ mod tests {
     }
 
     #[test]
-    fn signs_of_life_overtake_the_rest() {
+    fn urgent_messages_overtake_the_rest() {
         let (mailbox, clock) = (Mailbox::default(), LiveClock::default());
         let body = BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) };
-        let sign =
+        let urgent =
             |n| PeerMessage { body: PeerBody::Request(PeerRequest::BeginQuorumEpoch(body.clone())), ..message(n) };
         mailbox.push_peer(BrokerId(2), message(1), &clock);
-        mailbox.push_peer(BrokerId(2), sign(2), &clock);
+        mailbox.push_peer(BrokerId(2), urgent(2), &clock);
         assert_eq!(taken(&mailbox, &clock), [2, 1]);
         mailbox.push_peer(BrokerId(2), message(3), &clock);
         assert!(mailbox.take_urgent().is_empty());
-        mailbox.push_peer(BrokerId(2), sign(4), &clock);
+        mailbox.push_peer(BrokerId(2), urgent(4), &clock);
         assert_eq!(mailbox.take_urgent().len(), 1, "between two steps");
         assert_eq!(taken(&mailbox, &clock), [3]);
     }
 
     #[test]
-    fn a_frozen_one_takes_controls_only() {
+    fn a_suspended_mailbox_delivers_only_controls() {
         let (mailbox, clock) = (Mailbox::default(), LiveClock::default());
-        mailbox.set_frozen(true);
+        mailbox.set_suspended(true);
         mailbox.push_peer(BrokerId(2), message(1), &clock);
-        assert!(mailbox.control(Control::End(End::Kill)));
+        assert!(mailbox.send_control(ControlMessage::Exit(ExitMode::Kill)));
         let mut items = Vec::new();
-        mailbox.take(&mut items, Some(Instant::ZERO), &clock);
+        mailbox.receive(&mut items, Some(Instant::ZERO), &clock);
         assert!(items.is_empty());
         assert_eq!(mailbox.take_controls().len(), 1);
-        mailbox.set_frozen(false);
+        mailbox.set_suspended(false);
         assert_eq!(taken(&mailbox, &clock), [1]);
         mailbox.close();
-        assert!(!mailbox.control(Control::End(End::Kill)));
+        assert!(!mailbox.send_control(ControlMessage::Exit(ExitMode::Kill)));
     }
 }

@@ -6,9 +6,9 @@
 //! Not here: which client has to wait, and for how long (`engine/quota`).
 
 use crate::cluster::hosts::live::client_link::ClientLink;
-use crate::engine::quota::connections::Connections;
+use crate::engine::quota::connections::ConnectionQuotas;
 use crate::engine::quota::image::{QuotaImage, QuotaKey};
-use crate::engine::quota::rate::Windows;
+use crate::engine::quota::rate::QuotaWindows;
 use crate::engine::time::Instant;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -16,25 +16,25 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// How often time is checked while it is paused.
-const PAUSED: Duration = Duration::from_millis(50);
+const PAUSED_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Until when a connection is not read, in cluster time; 0: it is.
 #[derive(Debug, Default)]
-pub struct Mute(AtomicU64);
+pub struct ChannelMute(AtomicU64);
 
-impl Mute {
+impl ChannelMute {
     /// Stops reading for some milliseconds.
-    pub fn begin(&self, now: Instant, milliseconds: u64) {
+    pub fn mute_for(&self, now: Instant, milliseconds: u64) {
         self.0.fetch_max(now.plus_millis(milliseconds).0, Ordering::Relaxed);
     }
 
     /// Whether it is not read, or was not a moment ago.
-    pub fn is_on(&self) -> bool {
+    pub fn is_muted(&self) -> bool {
         self.0.load(Ordering::Relaxed) != 0
     }
 
     /// Waits until it is read again.
-    pub async fn over(&self, link: &ClientLink) {
+    pub async fn wait_unmuted(&self, link: &ClientLink) {
         loop {
             let until = self.0.load(Ordering::Relaxed);
             if until == 0 {
@@ -46,7 +46,7 @@ impl Mute {
             } else if let Some(moment) = link.real_deadline(Instant(until)) {
                 tokio::time::sleep_until(moment.into()).await;
             } else {
-                tokio::time::sleep(PAUSED).await;
+                tokio::time::sleep(PAUSED_POLL_INTERVAL).await;
             }
         }
     }
@@ -54,21 +54,21 @@ impl Mute {
 
 /// How many connections to a broker each address may open.
 #[derive(Debug, Default)]
-pub struct Addresses {
+pub struct ConnectionThrottle {
     is_limited: AtomicBool,
-    state: Mutex<(Arc<QuotaImage>, Windows, Connections)>,
+    state: Mutex<(Arc<QuotaImage>, QuotaWindows, ConnectionQuotas)>,
 }
 
-impl Addresses {
+impl ConnectionThrottle {
     /// Applies new quotas.
-    pub fn follow(&self, quotas: &Arc<QuotaImage>, windows: Windows) {
+    pub fn update(&self, quotas: &Arc<QuotaImage>, windows: QuotaWindows) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         (state.0, state.1) = (Arc::clone(quotas), windows);
-        self.is_limited.store(quotas.has(QuotaKey::ConnectionCreationRate), Ordering::Relaxed);
+        self.is_limited.store(quotas.has_quota(QuotaKey::ConnectionCreationRate), Ordering::Relaxed);
     }
 
     /// An address has opened a connection. How long it is held before it is closed; `None`: it is served.
-    pub fn hold(&self, now: Instant, address: IpAddr) -> Option<Duration> {
+    pub fn throttle(&self, now: Instant, address: IpAddr) -> Option<Duration> {
         if !self.is_limited.load(Ordering::Relaxed) {
             return None;
         }

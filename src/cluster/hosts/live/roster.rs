@@ -2,14 +2,14 @@
 //! `cluster.json` in the data folder keeps them, so that the same cluster starts again.
 //!
 //! Invariants: a broker keeps its directory id until a wipe. The number of log directories never falls. The first voters
-//! never change; later changes are in the metadata log. The file exists twice, with a checksum (`store/kept.rs`).
+//! never change; later changes are in the metadata log. The file exists twice, with a checksum (`store/durable_file.rs`).
 //!
 //! Not here: the brokers' data.
 
 use crate::cluster::hosts::options::ClusterOptions;
 use crate::cluster::hosts::racks::Racks;
+use crate::cluster::store::durable_file;
 use crate::cluster::store::files::{self, DataFile};
-use crate::cluster::store::kept;
 use crate::engine::prng::Prng;
 use crate::protocol::ids::{BrokerId, DirectoryId};
 use crate::sorted::{SortedMap, Sorting};
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::{Path, PathBuf};
 
-const FILE: &str = "cluster.json";
+const ROSTER_FILE: &str = "cluster.json";
 /// Kafka's alphabet for ids in text (URL-safe base 64).
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
@@ -37,7 +37,7 @@ pub enum RosterError {
 
 /// A broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
+pub struct RosterEntry {
     pub id: BrokerId,
     pub port: u16,
     /// Its log directory.
@@ -47,16 +47,16 @@ pub struct Member {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Contents {
+struct RosterFile {
     cluster_id: String,
     /// How many log directories each broker has.
-    #[serde(default = "one", skip_serializing_if = "is_one")]
+    #[serde(default = "default_log_dirs", skip_serializing_if = "is_one")]
     log_dirs: u8,
-    brokers: Vec<Member>,
+    brokers: Vec<RosterEntry>,
     voters: SortedMap<i32, DirectoryId>,
 }
 
-fn one() -> u8 {
+fn default_log_dirs() -> u8 {
     1
 }
 
@@ -65,15 +65,15 @@ fn is_one(count: &u8) -> bool {
     *count == 1
 }
 
-/// See the module.
+/// The cluster id, the brokers and the initial voters of a cluster, stored in `cluster.json`.
 #[derive(Debug)]
-pub struct Roster {
+pub struct ClusterRoster {
     path: Option<PathBuf>,
-    contents: Contents,
+    contents: RosterFile,
     voters: SortedMap<BrokerId, DirectoryId>,
 }
 
-impl Roster {
+impl ClusterRoster {
     /// Reads the roster of a folder, or makes one for what the options ask for. Ports are the options' if they name
     /// some.
     ///
@@ -84,20 +84,25 @@ impl Roster {
         keeps_files: bool,
         options: &ClusterOptions,
         rng: &mut Prng,
-    ) -> Result<Roster, RosterError> {
-        let path = folder.join(FILE);
-        let found = if keeps_files { read(&path)? } else { None };
-        let mut contents = found.clone().unwrap_or_else(|| found_cluster(options, rng));
+    ) -> Result<ClusterRoster, RosterError> {
+        let path = folder.join(ROSTER_FILE);
+        let found = if keeps_files { read_roster(&path)? } else { None };
+        let mut contents = found.clone().unwrap_or_else(|| new_cluster(options, rng));
         for n in 1..=i32::from(options.brokers) {
             if !contents.brokers.iter().any(|member| member.id.0 == n) {
-                let rack = Racks::for_another(contents.brokers.iter().map(|member| member.rack.as_ref()));
-                contents.brokers.push(Member { id: BrokerId(n), port: 0, directory: DirectoryId(rng.uuid()), rack });
+                let rack = Racks::least_used(contents.brokers.iter().map(|member| member.rack.as_ref()));
+                contents.brokers.push(RosterEntry {
+                    id: BrokerId(n),
+                    port: 0,
+                    directory: DirectoryId(rng.uuid()),
+                    rack,
+                });
             }
         }
         contents.brokers.order_by_key(|member| member.id);
         if let Some(racks) = &options.racks {
             let members = contents.brokers.iter_mut().enumerate();
-            members.for_each(|(place, member)| member.rack = racks.of(place).cloned());
+            members.for_each(|(index, member)| member.rack = racks.rack_at(index).cloned());
         }
         let log_dirs = options.log_dirs.unwrap_or(contents.log_dirs);
         if log_dirs < contents.log_dirs {
@@ -110,13 +115,13 @@ impl Roster {
             }
         }
         let voters = contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
-        let is_stored = found.as_ref() == Some(&contents) && kept::matches_copy(&path);
-        let mut roster = Roster { path: keeps_files.then_some(path), contents, voters };
+        let is_stored = found.as_ref() == Some(&contents) && durable_file::matches_copy(&path);
+        let mut roster = ClusterRoster { path: keeps_files.then_some(path), contents, voters };
         if !is_stored {
             roster.save()?;
         }
         let members = roster.contents.brokers.iter().map(|member| member.id);
-        for id in members.filter(|id| keeps_files && mark_of(folder, *id).exists()).collect::<Vec<_>>() {
+        for id in members.filter(|id| keeps_files && wipe_marker(folder, *id).exists()).collect::<Vec<_>>() {
             roster.replace_disk(id, DirectoryId(rng.uuid()))?;
         }
         Ok(roster)
@@ -132,7 +137,7 @@ impl Roster {
     }
 
     /// The brokers, by id.
-    pub fn members(&self) -> &[Member] {
+    pub fn members(&self) -> &[RosterEntry] {
         &self.contents.brokers
     }
 
@@ -145,7 +150,7 @@ impl Roster {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn add(&mut self, member: Member) -> Result<(), RosterError> {
+    pub fn add(&mut self, member: RosterEntry) -> Result<(), RosterError> {
         self.contents.brokers.push(member);
         self.save()
     }
@@ -159,21 +164,21 @@ impl Roster {
         self.save()
     }
 
-    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted, the next [`Roster::open`] completes it: an empty log under the
+    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted, the next [`ClusterRoster::open`] completes it: an empty log under the
     /// old id would pass for a voter's.
     ///
     /// # Errors
     /// If the files cannot be removed, or the roster cannot be written.
     pub fn replace_disk(&mut self, id: BrokerId, directory: DirectoryId) -> Result<(), RosterError> {
         let Some(path) = self.path.clone() else {
-            return self.change(id, |member| member.directory = directory);
+            return self.update_member(id, |member| member.directory = directory);
         };
         let folder = path.parent().unwrap_or(Path::new("."));
-        let mark = mark_of(folder, id);
+        let mark = wipe_marker(folder, id);
         let failed = |error| RosterError::Io { path: mark.clone(), error };
         DataFile::open_or_create(&mark).and_then(|_| files::sync_folder(folder)).map_err(failed)?;
-        files::remove_all(&directory_of(folder, id)).map_err(failed)?;
-        self.change(id, |member| member.directory = directory)?;
+        files::remove_all(&broker_directory(folder, id)).map_err(failed)?;
+        self.update_member(id, |member| member.directory = directory)?;
         // If the mark came back after a power loss, newly written data would be deleted.
         files::remove_file(&mark).and_then(|()| files::sync_folder(folder)).map_err(failed)
     }
@@ -181,44 +186,45 @@ impl Roster {
     /// Stores a broker's port. A failure does no harm: the next start chooses a port again.
     pub fn set_port(&mut self, id: BrokerId, port: u16) {
         if self.contents.brokers.iter().any(|member| member.id == id && member.port != port) {
-            drop(self.change(id, |member| member.port = port));
+            drop(self.update_member(id, |member| member.port = port));
         }
     }
 
-    fn change(&mut self, id: BrokerId, change: impl Fn(&mut Member)) -> Result<(), RosterError> {
+    fn update_member(&mut self, id: BrokerId, change: impl Fn(&mut RosterEntry)) -> Result<(), RosterError> {
         self.contents.brokers.iter_mut().filter(|member| member.id == id).for_each(change);
         self.save()
     }
 
     fn save(&self) -> Result<(), RosterError> {
         let Some(path) = &self.path else { return Ok(()) };
-        kept::write(path, &self.contents).map_err(|error| RosterError::Io { path: path.clone(), error })
+        durable_file::write_json(path, &self.contents).map_err(|error| RosterError::Io { path: path.clone(), error })
     }
 }
 
 /// Where a broker keeps what it stores.
-pub fn directory_of(folder: &Path, id: BrokerId) -> PathBuf {
+pub fn broker_directory(folder: &Path, id: BrokerId) -> PathBuf {
     folder.join(format!("broker-{id}"))
 }
 
 /// A file that exists while a broker's disk is replaced.
-fn mark_of(folder: &Path, id: BrokerId) -> PathBuf {
+fn wipe_marker(folder: &Path, id: BrokerId) -> PathBuf {
     folder.join(format!("broker-{id}.wiped"))
 }
 
-fn read(path: &Path) -> Result<Option<Contents>, RosterError> {
-    kept::read(path).map_err(|error| match error.kind() {
+fn read_roster(path: &Path) -> Result<Option<RosterFile>, RosterError> {
+    durable_file::read_json(path).map_err(|error| match error.kind() {
         io::ErrorKind::InvalidData => RosterError::Damaged { path: path.to_owned(), reason: error.to_string() },
         _ => RosterError::Io { path: path.to_owned(), error },
     })
 }
 
-fn found_cluster(options: &ClusterOptions, rng: &mut Prng) -> Contents {
-    let member = |n: u8| Member { id: BrokerId(i32::from(n)), port: 0, directory: DirectoryId(rng.uuid()), rack: None };
-    let brokers: Vec<Member> = (1..=options.brokers).map(member).collect();
-    let voters = brokers.iter().take(usize::from(options.voters())).map(|member| (member.id.0, member.directory));
+fn new_cluster(options: &ClusterOptions, rng: &mut Prng) -> RosterFile {
+    let member =
+        |n: u8| RosterEntry { id: BrokerId(i32::from(n)), port: 0, directory: DirectoryId(rng.uuid()), rack: None };
+    let brokers: Vec<RosterEntry> = (1..=options.brokers).map(member).collect();
+    let voters = brokers.iter().take(usize::from(options.voter_count())).map(|member| (member.id.0, member.directory));
     let voters = voters.collect();
-    Contents { cluster_id: cluster_id(rng.uuid()), log_dirs: one(), brokers, voters }
+    RosterFile { cluster_id: cluster_id(rng.uuid()), log_dirs: default_log_dirs(), brokers, voters }
 }
 
 /// An id as Kafka writes it: 22 letters for 16 bytes.
@@ -238,19 +244,19 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let mut rng = Prng::new(1);
         let options = ClusterOptions { first_port: 0, ..ClusterOptions::default() };
-        let mut first = Roster::open(folder.path(), true, &options, &mut rng).expect("made");
+        let mut first = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("made");
         first.set_port(BrokerId(2), 4_711);
-        let mut again = Roster::open(folder.path(), true, &options, &mut rng).expect("read");
+        let mut again = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
         assert_eq!((again.contents.clone(), again.voters().len()), (first.contents.clone(), 3));
         let directory = DirectoryId(rng.uuid());
         again.replace_disk(BrokerId(1), directory).expect("written");
         let options = ClusterOptions { brokers: 4, first_port: 9_092, ..options };
-        let grown = Roster::open(folder.path(), true, &options, &mut rng).expect("read");
+        let grown = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
         assert_eq!(grown.members().iter().map(|member| member.port).collect::<Vec<_>>(), [9_092, 9_093, 9_094, 9_095]);
         assert_eq!((grown.members()[0].directory, grown.voters().len()), (directory, 3));
         assert!(grown.members().iter().all(|member| member.rack.is_none()));
         let racks = |options: &ClusterOptions| {
-            let roster = Roster::open(folder.path(), true, options, &mut Prng::new(2)).expect("read");
+            let roster = ClusterRoster::open(folder.path(), true, options, &mut Prng::new(2)).expect("read");
             roster.members().iter().map(|member| member.rack.clone().unwrap_or_default()).collect::<String>()
         };
         assert_eq!(racks(&ClusterOptions { racks: "a,b,c".parse().ok(), ..options.clone() }), "abca");
@@ -264,9 +270,9 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let open = |log_dirs| {
             let options = ClusterOptions { log_dirs, ..ClusterOptions::default() };
-            Roster::open(folder.path(), true, &options, &mut Prng::new(1)).map(|roster| roster.log_dirs())
+            ClusterRoster::open(folder.path(), true, &options, &mut Prng::new(1)).map(|roster| roster.log_dirs())
         };
-        let text = || std::fs::read_to_string(folder.path().join(FILE)).expect("there");
+        let text = || std::fs::read_to_string(folder.path().join(ROSTER_FILE)).expect("there");
         assert_eq!((open(None).expect("made"), text().contains("log_dirs")), (1, false), "the file is as before");
         assert_eq!(
             (open(Some(3)).expect("more"), open(None).expect("kept"), text().contains("log_dirs")),
@@ -280,15 +286,16 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let mut rng = Prng::new(1);
         let options = ClusterOptions { first_port: 0, ..ClusterOptions::default() };
-        let first = Roster::open(folder.path(), true, &options, &mut rng).expect("made");
-        let store = directory_of(folder.path(), BrokerId(1));
+        let first = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("made");
+        let store = broker_directory(folder.path(), BrokerId(1));
         std::fs::create_dir(&store).expect("made");
-        DataFile::create(&mark_of(folder.path(), BrokerId(1))).expect("made");
-        let again = Roster::open(folder.path(), true, &options, &mut rng).expect("read");
-        let directories = |roster: &Roster| roster.members().iter().map(|member| member.directory).collect::<Vec<_>>();
+        DataFile::create(&wipe_marker(folder.path(), BrokerId(1))).expect("made");
+        let again = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
+        let directories =
+            |roster: &ClusterRoster| roster.members().iter().map(|member| member.directory).collect::<Vec<_>>();
         let (old, new) = (directories(&first), directories(&again));
         assert!(old[0] != new[0] && old[1..] == new[1..] && !store.exists());
-        let third = Roster::open(folder.path(), true, &options, &mut rng).expect("read");
+        let third = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
         assert_eq!(directories(&third), new, "once");
     }
 

@@ -4,12 +4,12 @@
 
 use crate::cluster::hosts::live::client_link::ClientLink;
 use crate::cluster::hosts::live::conn::Connection;
-use crate::cluster::hosts::live::counts::Requests;
-use crate::cluster::hosts::live::flow::{Budget, Gate};
+use crate::cluster::hosts::live::flow_control::{MemoryBudget, ReadGate};
 use crate::cluster::hosts::live::host::BrokerHost;
 use crate::cluster::hosts::live::mailbox::Mailbox;
-use crate::cluster::hosts::live::quotas::Addresses;
-use crate::common::picture::tally::Account;
+use crate::cluster::hosts::live::quotas::ConnectionThrottle;
+use crate::cluster::hosts::live::request_metrics::RequestMetrics;
+use crate::common::picture::client_counters::ConnectionReport;
 use crate::engine::config::ClusterConfig;
 use crate::protocol::frame::FrameSplitter;
 use crate::protocol::ids::ConnectionId;
@@ -36,9 +36,9 @@ pub struct Service {
     /// The broker's mailbox.
     pub mailbox: Arc<Mailbox>,
     /// Its connections' budget.
-    pub budget: Budget,
+    pub budget: MemoryBudget,
     /// Whether it reads requests.
-    pub gate: Gate,
+    pub gate: ReadGate,
     /// The link between it and its clients.
     pub link: Arc<ClientLink>,
     /// The longest frame it takes.
@@ -48,11 +48,11 @@ pub struct Service {
     /// An idle connection is closed after this time (`connections.max.idle.ms`); `None`: never.
     pub idle_max: Option<Duration>,
     /// How many connections each address may open.
-    pub addresses: Addresses,
+    pub addresses: ConnectionThrottle,
     /// Counts of its clients' requests.
-    pub requests: Arc<Requests>,
+    pub requests: Arc<RequestMetrics>,
     /// What its clients did, for [`Service::take_accounts`].
-    accounts: Mutex<Vec<Account>>,
+    accounts: Mutex<Vec<ConnectionReport>>,
     connections: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
     /// The tasks that accept on its ports; the other end of each channel is dropped with the socket.
     accepting: Mutex<Vec<(AbortHandle, Receiver<()>)>>,
@@ -72,12 +72,12 @@ impl Service {
             host,
             mailbox,
             link,
-            budget: Budget::new(budget_bytes),
-            gate: Gate::default(),
+            budget: MemoryBudget::new(budget_bytes),
+            gate: ReadGate::default(),
             splitter: FrameSplitter::default(),
             login_splitter,
             idle_max,
-            addresses: Addresses::default(),
+            addresses: ConnectionThrottle::default(),
             requests: Arc::default(),
             accounts: Mutex::default(),
             connections: Mutex::default(),
@@ -91,18 +91,18 @@ impl Service {
     }
 
     /// Adds what its clients did.
-    pub fn add_accounts(&self, mut accounts: Vec<Account>) {
+    pub fn add_accounts(&self, mut accounts: Vec<ConnectionReport>) {
         self.accounts.lock().unwrap_or_else(PoisonError::into_inner).append(&mut accounts);
     }
 
     /// What its clients did since the last call.
-    pub fn take_accounts(&self) -> Vec<Account> {
+    pub fn take_accounts(&self) -> Vec<ConnectionReport> {
         std::mem::take(&mut *self.accounts.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Reads the faults of the link to the clients again.
     pub fn look_at_link(&self) {
-        self.link.look_again();
+        self.link.reload_faults();
         self.poke();
     }
 
@@ -143,6 +143,6 @@ impl Service {
 
     /// Stops reading and writing, like a machine without power. Its clients do not notice.
     pub fn fall_silent(&self) {
-        self.gate.set_shut(true);
+        self.gate.set_closed(true);
     }
 }

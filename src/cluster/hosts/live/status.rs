@@ -4,38 +4,38 @@
 //!
 //! Not here: the broker's data, which is in its snapshot.
 
-use crate::cluster::hosts::live::history::Ended;
+use crate::cluster::hosts::live::history::ExitReason;
 use crate::cluster::store::StoreControl;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The state of a broker's process.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum Phase {
+pub enum BrokerPhase {
     /// It recovers its store.
     #[default]
     Starting,
     /// It takes part.
     Running,
-    Ended(Ended),
+    Ended(ExitReason),
 }
 
 #[derive(Default)]
-struct Inner {
-    phase: Phase,
+struct StatusInner {
+    phase: BrokerPhase,
     is_fenced: bool,
     is_controller: bool,
     is_suspended: bool,
     store: Option<StoreControl>,
 }
 
-/// See the module.
+/// The state of a broker's process, which other threads read without waiting for the broker.
 #[derive(Default)]
-pub struct Status {
-    inner: Mutex<Inner>,
+pub struct BrokerStatus {
+    inner: Mutex<StatusInner>,
 }
 
-impl Status {
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+impl BrokerStatus {
+    fn lock(&self) -> MutexGuard<'_, StatusInner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -43,19 +43,19 @@ impl Status {
     pub fn set_running(&self, is_fenced: bool, is_controller: bool) -> bool {
         let mut inner = self.lock();
         let is_new =
-            inner.phase != Phase::Running || (inner.is_fenced, inner.is_controller) != (is_fenced, is_controller);
-        inner.phase = Phase::Running;
+            inner.phase != BrokerPhase::Running || (inner.is_fenced, inner.is_controller) != (is_fenced, is_controller);
+        inner.phase = BrokerPhase::Running;
         (inner.is_fenced, inner.is_controller) = (is_fenced, is_controller);
         is_new
     }
 
     /// Sets the state of its process.
-    pub fn set_phase(&self, phase: Phase) {
+    pub fn set_phase(&self, phase: BrokerPhase) {
         let mut inner = self.lock();
-        if phase != Phase::Running {
+        if phase != BrokerPhase::Running {
             inner.is_controller = false;
         }
-        if matches!(phase, Phase::Ended(_)) {
+        if matches!(phase, BrokerPhase::Ended(_)) {
             // An open store keeps the database locked.
             inner.store = None;
         }
@@ -63,14 +63,14 @@ impl Status {
     }
 
     /// The state of its process.
-    pub fn phase(&self) -> Phase {
+    pub fn phase(&self) -> BrokerPhase {
         self.lock().phase.clone()
     }
 
     /// It runs, is not fenced and not suspended.
     pub fn is_serving(&self) -> bool {
         let inner = self.lock();
-        inner.phase == Phase::Running && !inner.is_fenced && !inner.is_suspended
+        inner.phase == BrokerPhase::Running && !inner.is_fenced && !inner.is_suspended
     }
 
     /// Marks it as suspended, or not.

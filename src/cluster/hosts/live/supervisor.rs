@@ -4,38 +4,38 @@
 //! a wipe replaces the directory. A command returns after its change is complete.
 //!
 //! Not here: the command language (`execute.rs`), faults of links, disks and clocks (`faults.rs`), views
-//! (`watch.rs`).
+//! (`observer_feed.rs`).
 
 use crate::cluster::hosts::data_dir::{DataDir, DataDirError};
-use crate::cluster::hosts::live::broker_thread::{Home, LifeEnd, LifeSetup, live};
+use crate::cluster::hosts::live::acceptor::{self, BoundPorts};
+use crate::cluster::hosts::live::backend::ObserverThread;
+use crate::cluster::hosts::live::broker_thread::{BrokerExit, BrokerSetup, StoreLocation, run_broker};
 use crate::cluster::hosts::live::client_link::ClientLink;
-use crate::cluster::hosts::live::clock::TICK;
-use crate::cluster::hosts::live::entrance::{Entrance, Way};
-use crate::cluster::hosts::live::faults::Faults;
-use crate::cluster::hosts::live::history::{Ended, HostFact};
+use crate::cluster::hosts::live::client_processes::ClientProcesses;
+use crate::cluster::hosts::live::clock::TICK_INTERVAL;
+use crate::cluster::hosts::live::extra_listener::{ExtraListener, ListenerEndpoint};
+use crate::cluster::hosts::live::faults::FaultState;
+use crate::cluster::hosts::live::history::{ExitReason, HostEvent};
 use crate::cluster::hosts::live::host::BrokerHost;
 use crate::cluster::hosts::live::jwks;
-use crate::cluster::hosts::live::listener::{self, Ports};
 use crate::cluster::hosts::live::login;
-use crate::cluster::hosts::live::mailbox::{Control, End, Item, Mailbox};
-use crate::cluster::hosts::live::owners::Owners;
-use crate::cluster::hosts::live::port::Watching;
-use crate::cluster::hosts::live::roster::{self, Member, Roster, RosterError};
-use crate::cluster::hosts::live::secured::{SECURED, Security, add_plain_super_user};
+use crate::cluster::hosts::live::mailbox::{ControlMessage, ExitMode, Mailbox, MailboxItem};
+use crate::cluster::hosts::live::roster::{self, ClusterRoster, RosterEntry, RosterError};
+use crate::cluster::hosts::live::security::{ClusterSecurity, SECURED, add_plain_super_user};
 use crate::cluster::hosts::live::service::{Service, login_splitter};
-use crate::cluster::hosts::live::status::{Phase, Status};
-use crate::cluster::hosts::options::{ClusterOptions, DataPlace, Durability};
+use crate::cluster::hosts::live::status::{BrokerPhase, BrokerStatus};
+use crate::cluster::hosts::options::{ClusterOptions, DataLocation, Durability};
 use crate::cluster::hosts::racks::Racks;
 use crate::cluster::store::{self, MemoryStore, StoreOptions};
 use crate::cluster::workload::Workload;
-use crate::common::admin::dial::address::joined;
+use crate::common::admin::net::address::format_host_port;
 use crate::common::language::values::Setting;
-use crate::common::picture::observation::{Observer, Setup};
+use crate::common::picture::observation::{Observer, ObserverConfig};
 use crate::common::picture::view::Capabilities;
 use crate::engine::config::{BrokerConfig, ClusterConfig};
-use crate::engine::controller::statics::{check_together, set_static};
-use crate::engine::io::{LogInfo, Sequences};
-use crate::engine::observe::{BrokerSnapshot, Scope};
+use crate::engine::controller::static_config::{set_static, validate_timeouts};
+use crate::engine::io::{LogInfo, SequenceCounters};
+use crate::engine::observe::{BrokerSnapshot, SnapshotScope};
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, DirectoryId};
@@ -52,21 +52,21 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// A controlled shutdown that takes longer (no controller answers) becomes a plain one.
-const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Bytes of requests that one broker's connections may hold together.
-const BUDGET_BYTES: usize = 64 * 1024 * 1024;
+const REQUEST_MEMORY_BYTES: usize = 64 * 1024 * 1024;
 /// Kafka's default for `connections.max.idle.ms`.
 const IDLE_MAX_MS: i64 = 600_000;
 /// A broker's thread that does not answer a snapshot in this time is busy with something long.
-const SNAPSHOT_PATIENCE: Duration = Duration::from_millis(200);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Why a cluster cannot be started, or a broker added.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
 pub enum StartError {
     /// A port is taken.
-    #[error("port {} of broker {broker} is in use; the next {} free ports begin at {free}", address.port(), wanted)]
-    PortInUse { broker: BrokerId, address: SocketAddr, wanted: usize, free: u16 },
+    #[error("port {} of broker {broker} is in use; the next {} free ports begin at {free}", address.port(), port_count)]
+    PortInUse { broker: BrokerId, address: SocketAddr, port_count: usize, free: u16 },
     /// A port cannot be bound for another reason.
     #[error("cannot listen on {address}: {error}")]
     Listen { address: SocketAddr, error: io::Error },
@@ -91,16 +91,16 @@ pub enum StartError {
 }
 
 /// A broker, running or not.
-pub(super) struct Slot {
-    pub(super) member: Member,
+pub(super) struct BrokerSlot {
+    pub(super) member: RosterEntry,
     pub(super) address: SocketAddr,
-    pub(super) status: Arc<Status>,
+    pub(super) status: Arc<BrokerStatus>,
     pub(super) mailbox: Arc<Mailbox>,
     pub(super) service: Option<Arc<Service>>,
-    thread: Option<JoinHandle<LifeEnd>>,
+    thread: Option<JoinHandle<BrokerExit>>,
     /// Its store while it is down, in mode `memory`.
     memory: Option<MemoryStore>,
-    seqs: Sequences,
+    seqs: SequenceCounters,
     pub(super) skew_ms: Arc<AtomicI64>,
     /// When its state changed last.
     pub(super) since: Instant,
@@ -113,29 +113,29 @@ pub struct Supervisor {
     pub(super) host: Arc<BrokerHost>,
     pub(super) options: ClusterOptions,
     /// Free ports that its brokers were given.
-    kept: Mutex<Vec<listener::Kept>>,
+    reserved_ports: Mutex<Vec<acceptor::ReservedPort>>,
     /// The listeners beside the plain one.
-    pub(super) entrances: Vec<Arc<Entrance>>,
+    pub(super) extra_listeners: Vec<Arc<ExtraListener>>,
     /// The CA, and the users that may log in; `None`: nothing of the cluster is secured.
-    pub(super) security: Option<Security>,
+    pub(super) security: Option<ClusterSecurity>,
     pub(super) config: ClusterConfig,
-    pub(super) faults: Mutex<Faults>,
-    pub(super) slots: Mutex<SortedMap<BrokerId, Slot>>,
+    pub(super) faults: Mutex<FaultState>,
+    pub(super) slots: Mutex<SortedMap<BrokerId, BrokerSlot>>,
     /// The processes of clients. Locked while all brokers are asked for snapshots.
-    pub(super) round: Mutex<Owners>,
+    pub(super) client_processes: Mutex<ClientProcesses>,
     /// How many other programs were connected then.
-    pub(super) outsiders: AtomicUsize,
+    pub(super) external_clients: AtomicUsize,
     /// The thread that does that regularly, while a caller needs it.
-    pub(super) watching: Mutex<Weak<Watching>>,
+    pub(super) observer_thread: Mutex<Weak<ObserverThread>>,
     /// Held while a broker is added: its id is the next one.
     adding: Mutex<()>,
     /// The cluster's own clients.
     pub(super) workload: Workload,
-    roster: Mutex<Roster>,
+    roster: Mutex<ClusterRoster>,
     rng: Mutex<Prng>,
     runtime: tokio::runtime::Runtime,
     ticker: Mutex<Option<JoinHandle<()>>>,
-    is_over: (Mutex<bool>, Condvar),
+    ticker_stop: (Mutex<bool>, Condvar),
     is_stopped: AtomicBool,
     data: DataDir,
 }
@@ -149,25 +149,25 @@ impl Supervisor {
     pub fn start(options: ClusterOptions, mut data: DataDir) -> Result<Arc<Supervisor>, StartError> {
         let mut rng = Prng::new(std::hash::RandomState::new().build_hasher().finish());
         let keeps_files = options.durability != Durability::Memory;
-        data.admit_log_dirs(options.log_dirs.unwrap_or(1))?;
-        let roster = Roster::open(data.folder(), keeps_files, &options, &mut rng)?;
+        data.upgrade_for_log_dirs(options.log_dirs.unwrap_or(1))?;
+        let roster = ClusterRoster::open(data.folder(), keeps_files, &options, &mut rng)?;
         // Without the id, the cluster is still found by its folder.
-        let _ = data.hosts(roster.cluster_id());
+        let _ = data.record_cluster_id(roster.cluster_id());
         let mut config = cluster_config(&options, &roster)?;
-        let security = Security::open(data.folder(), &options).map_err(StartError::Security)?;
-        let token_key = security.as_ref().and_then(Security::token_key);
+        let security = ClusterSecurity::open(data.folder(), &options).map_err(StartError::Security)?;
+        let token_key = security.as_ref().and_then(ClusterSecurity::token_key);
         config.clients.tokens.key = config.clients.tokens.key.or_else(|| token_key.cloned());
-        config.clients.signed_tokens = jwks::load(&config)?;
+        config.clients.jwt_validator = jwks::load(&config)?;
         config.clients.random_key = login::random_key();
-        let entrances = Entrance::all(&options, security.as_ref().map(Security::authority));
-        let (listeners, kept) = bind_all(&options, &roster, &entrances)?;
+        let extra_listeners = ExtraListener::from_options(&options, security.as_ref().map(ClusterSecurity::authority));
+        let (listeners, reserved_ports) = bind_all(&options, &roster, &extra_listeners)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("sockets")
             .enable_all()
             .build()?;
         let min_session_timeout_ms = config.group_min_session_timeout_ms;
-        let observer = Observer::new(setup(&options, &config));
+        let observer = Observer::new(observer_setup(&options, &config));
         let host = Arc::new(BrokerHost::new(rng.fork("links"), observer));
         host.clock.set_speed(options.speed.permille);
         let supervisor = Arc::new(Supervisor {
@@ -175,21 +175,21 @@ impl Supervisor {
             config,
             faults: Mutex::default(),
             slots: Mutex::default(),
-            round: Mutex::default(),
-            outsiders: AtomicUsize::new(0),
-            watching: Mutex::default(),
+            client_processes: Mutex::default(),
+            external_clients: AtomicUsize::new(0),
+            observer_thread: Mutex::default(),
             adding: Mutex::default(),
             workload: Workload::new(runtime.handle().clone(), "", min_session_timeout_ms),
             roster: Mutex::new(roster),
             rng: Mutex::new(rng),
             runtime,
             ticker: Mutex::default(),
-            is_over: (Mutex::new(false), Condvar::new()),
+            ticker_stop: (Mutex::new(false), Condvar::new()),
             is_stopped: AtomicBool::new(false),
             data,
             options,
-            kept: Mutex::new(kept),
-            entrances,
+            reserved_ports: Mutex::new(reserved_ports),
+            extra_listeners,
             security,
         });
         supervisor.start_ticking()?;
@@ -197,25 +197,25 @@ impl Supervisor {
         for (member, ports) in members.into_iter().zip(listeners) {
             supervisor.add_slot(member, ports)?;
         }
-        supervisor.tell_addresses();
-        supervisor.write_settings().map_err(StartError::Security)?;
+        supervisor.publish_addresses();
+        supervisor.write_client_configs().map_err(StartError::Security)?;
         Ok(supervisor)
     }
 
-    pub(super) fn slots(&self) -> MutexGuard<'_, SortedMap<BrokerId, Slot>> {
+    pub(super) fn slots(&self) -> MutexGuard<'_, SortedMap<BrokerId, BrokerSlot>> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn faults(&self) -> MutexGuard<'_, Faults> {
+    pub(super) fn faults(&self) -> MutexGuard<'_, FaultState> {
         self.faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn roster(&self) -> MutexGuard<'_, Roster> {
+    pub(super) fn roster(&self) -> MutexGuard<'_, ClusterRoster> {
         self.roster.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The cluster's data folder.
-    pub fn data(&self) -> &DataDir {
+    pub fn data_dir(&self) -> &DataDir {
         &self.data
     }
 
@@ -223,15 +223,16 @@ impl Supervisor {
         let weak = Arc::downgrade(self);
         let ticker = std::thread::Builder::new().name("ticker".to_owned()).spawn(move || {
             while let Some(supervisor) = weak.upgrade() {
-                let (over, wake) = &supervisor.is_over;
+                let (over, wake) = &supervisor.ticker_stop;
                 let over = over.lock().unwrap_or_else(PoisonError::into_inner);
-                let waited = wake.wait_timeout_while(over, TICK, |over| !*over).unwrap_or_else(PoisonError::into_inner);
+                let waited =
+                    wake.wait_timeout_while(over, TICK_INTERVAL, |over| !*over).unwrap_or_else(PoisonError::into_inner);
                 if *waited.0 {
                     return;
                 }
                 drop(waited);
                 if let Some(by) = supervisor.host.clock.tick() {
-                    supervisor.host.tell(HostFact::MachineStalled { by });
+                    supervisor.host.emit(HostEvent::MachineStalled { by });
                 }
             }
         })?;
@@ -240,19 +241,19 @@ impl Supervisor {
     }
 
     /// Adds a broker with bound ports to this host, and starts it.
-    fn add_slot(&self, mut member: Member, ports: Ports) -> io::Result<()> {
+    fn add_slot(&self, mut member: RosterEntry, ports: BoundPorts) -> io::Result<()> {
         let address = ports.first.local_addr()?;
         member.port = address.port();
         self.roster().set_port(member.id, member.port);
         let limit = self.options.memory_limit.map(|limit| limit.0 / u64::from(self.options.brokers.max(1)));
-        let slot = Slot {
+        let slot = BrokerSlot {
             address,
             status: Arc::default(),
             mailbox: Arc::default(),
             service: None,
             thread: None,
             memory: (self.options.durability == Durability::Memory).then(|| MemoryStore::new(limit)),
-            seqs: Sequences::default(),
+            seqs: SequenceCounters::default(),
             skew_ms: Arc::default(),
             since: self.host.clock.now(),
             logs: Arc::default(),
@@ -262,28 +263,28 @@ impl Supervisor {
         self.host.watch().observer.add_broker(id, slot.address.port());
         let mut slots = self.slots();
         slots.insert(id, slot);
-        self.begin(slots.get_mut(&id).expect("just put in"), ports)
+        self.spawn_broker(slots.get_mut(&id).expect("just put in"), ports)
     }
 
     /// Starts a broker's thread.
-    fn begin(&self, slot: &mut Slot, ports: Ports) -> io::Result<()> {
+    fn spawn_broker(&self, slot: &mut BrokerSlot, ports: BoundPorts) -> io::Result<()> {
         let id = slot.member.id;
-        let cause = self.host.tell(HostFact::BrokerStarting { broker: id });
+        let cause = self.host.emit(HostEvent::BrokerStarting { broker: id });
         (slot.status, slot.mailbox, slot.logs) = (Arc::default(), Arc::default(), Arc::default());
         let splitter = login_splitter(&self.config);
         let link = Arc::new(ClientLink::new(Arc::clone(&self.host), id));
         let (host, mailbox) = (Arc::clone(&self.host), Arc::clone(&slot.mailbox));
         let idle_max = idle_max(&self.config);
-        let service = Arc::new(Service::new(host, mailbox, link, BUDGET_BYTES, splitter, idle_max));
-        service.gate.set_shut(self.host.clock.is_paused());
+        let service = Arc::new(Service::new(host, mailbox, link, REQUEST_MEMORY_BYTES, splitter, idle_max));
+        service.gate.set_closed(self.host.clock.is_paused());
         slot.service = Some(Arc::clone(&service));
         slot.since = self.host.clock.now();
         let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
-        let setup = LifeSetup {
+        let setup = BrokerSetup {
             config: self.broker_config(&slot.member, &mut rng),
-            home: match slot.memory.take() {
-                Some(store) => Home::Memory(Box::new(store)),
-                None => Home::Directory(self.directory_of(id)),
+            location: match slot.memory.take() {
+                Some(store) => StoreLocation::Memory(Box::new(store)),
+                None => StoreLocation::Directory(self.broker_directory(id)),
             },
             options: store_options(&self.options, self.config.log_dirs),
             host: Arc::clone(&self.host),
@@ -302,17 +303,17 @@ impl Supervisor {
         let host = Arc::clone(&self.host);
         let thread = std::thread::Builder::new().name(format!("broker-{id}")).spawn(move || {
             let accept_with = Arc::clone(&setup.service);
-            let end = live(setup, move || {
+            let end = run_broker(setup, move || {
                 let _inside = runtime.enter();
-                let others = ports.others.into_iter().map(|(port, way)| (port, Some(way)));
-                for (port, way) in std::iter::once((ports.first, None)).chain(others) {
-                    if let Err(error) = listener::open(port, &accept_with, way) {
+                let others = ports.others.into_iter().map(|(port, endpoint)| (port, Some(endpoint)));
+                for (port, endpoint) in std::iter::once((ports.first, None)).chain(others) {
+                    if let Err(error) = acceptor::start_accepting(port, &accept_with, endpoint) {
                         panic!("cannot accept connections: {error}");
                     }
                 }
             });
-            status.set_phase(Phase::Ended(end.how.clone()));
-            host.history.poke();
+            status.set_phase(BrokerPhase::Ended(end.how.clone()));
+            host.history.mark_changed();
             end
         })?;
         slot.thread = Some(thread);
@@ -323,17 +324,17 @@ impl Supervisor {
     pub fn bootstrap_servers(&self) -> String {
         let host = self.options.advertised_host();
         let slots = self.slots();
-        let addresses: Vec<String> = slots.values().map(|slot| joined(&host, slot.address.port())).collect();
+        let addresses: Vec<String> = slots.values().map(|slot| format_host_port(&host, slot.address.port())).collect();
         addresses.join(",")
     }
 
     /// The addresses for the cluster's own clients, whatever is advertised.
-    pub(super) fn own_servers(&self) -> String {
-        self.own_servers_from(None)
+    pub(super) fn internal_servers(&self) -> String {
+        self.internal_servers_from(None)
     }
 
     /// The same, with one broker first: a broker that is cut off could return old metadata.
-    pub(super) fn own_servers_from(&self, first: Option<BrokerId>) -> String {
+    pub(super) fn internal_servers_from(&self, first: Option<BrokerId>) -> String {
         let ip = if self.options.listen.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { self.options.listen };
         let mut ports: Vec<(BrokerId, u16)> =
             self.slots().iter().map(|(id, slot)| (*id, slot.address.port())).collect();
@@ -342,13 +343,13 @@ impl Supervisor {
         addresses.collect::<Vec<_>>().join(",")
     }
 
-    fn tell_addresses(&self) {
+    fn publish_addresses(&self) {
         let servers = self.bootstrap_servers();
         self.host.watch().observer.set_bootstrap_servers(servers);
-        self.workload.set_bootstrap_servers(&self.own_servers());
+        self.workload.set_bootstrap_servers(&self.internal_servers());
     }
 
-    fn broker_config(&self, member: &Member, rng: &mut Prng) -> BrokerConfig {
+    fn broker_config(&self, member: &RosterEntry, rng: &mut Prng) -> BrokerConfig {
         let roster = self.roster();
         BrokerConfig {
             broker: member.id,
@@ -362,53 +363,53 @@ impl Supervisor {
         }
     }
 
-    pub(super) fn directory_of(&self, id: BrokerId) -> PathBuf {
-        roster::directory_of(self.data.folder(), id)
+    pub(super) fn broker_directory(&self, id: BrokerId) -> PathBuf {
+        roster::broker_directory(self.data.folder(), id)
     }
 
     /// Waits for a thread that ends, and keeps what it returns.
-    fn bury(&self, slot: &mut Slot) {
+    fn join_thread(&self, slot: &mut BrokerSlot) {
         let Some(thread) = slot.thread.take() else { return };
         match thread.join() {
-            Ok(LifeEnd { memory, seqs, logs, how }) => {
+            Ok(BrokerExit { memory, seqs, logs, how }) => {
                 slot.memory = memory;
                 slot.seqs = seqs;
                 slot.logs = logs.into();
-                slot.status.set_phase(Phase::Ended(how));
+                slot.status.set_phase(BrokerPhase::Ended(how));
             }
             Err(_) => {
                 let message = "its thread ended without a word".to_owned();
-                slot.status.set_phase(Phase::Ended(Ended::Crashed { message }));
+                slot.status.set_phase(BrokerPhase::Ended(ExitReason::Crashed { message }));
             }
         }
         slot.since = self.host.clock.now();
-        self.host.history.poke();
+        self.host.history.mark_changed();
     }
 
     /// Ends a broker as `kill -9` does. False if it is down.
     pub fn kill(&self, id: BrokerId) -> bool {
-        self.end(id, End::Kill, Ended::Killed)
+        self.terminate(id, ExitMode::Kill, ExitReason::Killed)
     }
 
     /// Simulates a power loss. False if the broker is down.
     pub fn power_loss(&self, id: BrokerId) -> bool {
-        self.end(id, End::PowerLoss, Ended::PowerLost)
+        self.terminate(id, ExitMode::PowerLoss, ExitReason::PowerLost)
     }
 
-    fn end(&self, id: BrokerId, end: End, how: Ended) -> bool {
+    fn terminate(&self, id: BrokerId, end: ExitMode, how: ExitReason) -> bool {
         let mut slots = self.slots();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot)) else { return false };
-        let cause = self.host.tell(HostFact::BrokerEnded { broker: id, how });
+        let cause = self.host.emit(HostEvent::BrokerEnded { broker: id, how });
         if let Some(service) = &slot.service {
             match end {
-                End::Kill => service.shut(true),
-                End::PowerLoss => service.fall_silent(),
-                End::Close => service.shut(false),
+                ExitMode::Kill => service.shut(true),
+                ExitMode::PowerLoss => service.fall_silent(),
+                ExitMode::Close => service.shut(false),
             }
         }
-        self.host.leave(id, end != End::PowerLoss, Some(cause));
-        slot.mailbox.control(Control::End(end));
-        self.bury(slot);
+        self.host.remove_broker(id, end != ExitMode::PowerLoss, Some(cause));
+        slot.mailbox.send_control(ControlMessage::Exit(end));
+        self.join_thread(slot);
         slot.status.set_suspended(false);
         true
     }
@@ -418,16 +419,16 @@ impl Supervisor {
         let status = {
             let slots = self.slots();
             let Some(slot) = slots.get(&id).filter(|slot| is_alive(slot)) else { return false };
-            let cause = self.host.tell(HostFact::BrokerStopping { broker: id });
-            slot.mailbox.push(Item::ControlledShutdown { cause: Some(cause) });
+            let cause = self.host.emit(HostEvent::BrokerStopping { broker: id });
+            slot.mailbox.push(MailboxItem::ControlledShutdown { cause: Some(cause) });
             Arc::clone(&slot.status)
         };
-        if !self.wait_until(SHUTDOWN_PATIENCE, || matches!(status.phase(), Phase::Ended(_))) {
-            return self.end(id, End::Close, Ended::Stopped);
+        if !self.wait_until(SHUTDOWN_TIMEOUT, || matches!(status.phase(), BrokerPhase::Ended(_))) {
+            return self.terminate(id, ExitMode::Close, ExitReason::Stopped);
         }
         // The broker may have restarted meanwhile. Waiting for its new thread here would block its end.
         if let Some(slot) = self.slots().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status)) {
-            self.bury(slot);
+            self.join_thread(slot);
         }
         true
     }
@@ -441,10 +442,10 @@ impl Supervisor {
         slot.status.set_suspended(true);
         slot.since = self.host.clock.now();
         if let Some(service) = &slot.service {
-            service.gate.set_shut(true);
+            service.gate.set_closed(true);
         }
-        slot.mailbox.set_frozen(true);
-        self.host.tell(HostFact::Suspended { broker: id });
+        slot.mailbox.set_suspended(true);
+        self.host.emit(HostEvent::Suspended { broker: id });
         true
     }
 
@@ -454,13 +455,13 @@ impl Supervisor {
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot) && slot.status.is_suspended()) else {
             return false;
         };
-        self.host.tell(HostFact::Resumed { broker: id });
+        self.host.emit(HostEvent::Resumed { broker: id });
         slot.status.set_suspended(false);
         slot.since = self.host.clock.now();
         if let Some(service) = &slot.service {
-            service.gate.set_shut(self.host.clock.is_paused());
+            service.gate.set_closed(self.host.clock.is_paused());
         }
-        slot.mailbox.set_frozen(false);
+        slot.mailbox.set_suspended(false);
         true
     }
 
@@ -468,25 +469,25 @@ impl Supervisor {
     ///
     /// # Errors
     /// If its port was taken meanwhile.
-    pub fn revive(&self, id: BrokerId) -> Result<bool, StartError> {
+    pub fn restart(&self, id: BrokerId) -> Result<bool, StartError> {
         let mut slots = self.slots();
-        let wanted = slots.len();
+        let port_count = slots.len();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
-        self.bury(slot);
+        self.join_thread(slot);
         if let Some(service) = slot.service.take() {
             // Clients of a machine without power see the reset when the machine is back.
             service.shut(true);
-            service.gate.set_shut(false);
+            service.gate.set_closed(false);
             service.await_closed();
         }
         let address = slot.address;
-        let first = listener::bind(address).map_err(|error| refused(id, address, wanted, error))?;
-        let others = bind_others(&self.entrances, self.options.listen, id)?;
-        self.begin(slot, Ports { first, others })?;
+        let first = acceptor::bind(address).map_err(|error| bind_error(id, address, port_count, error))?;
+        let others = bind_extra_listeners(&self.extra_listeners, self.options.listen, id)?;
+        self.spawn_broker(slot, BoundPorts { first, others })?;
         Ok(true)
     }
 
-    fn any_directory(&self) -> DirectoryId {
+    fn random_directory_id(&self) -> DirectoryId {
         DirectoryId(self.rng.lock().unwrap_or_else(PoisonError::into_inner).uuid())
     }
 
@@ -499,15 +500,15 @@ impl Supervisor {
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else {
             return Err(io::Error::other(format!("broker {id} lives")));
         };
-        self.bury(slot);
-        let directory = self.any_directory();
+        self.join_thread(slot);
+        let directory = self.random_directory_id();
         self.roster().replace_disk(id, directory).map_err(io::Error::other)?;
         if let Some(memory) = &mut slot.memory {
             *memory = MemoryStore::new(memory.limit_bytes());
         }
         slot.member.directory = directory;
         slot.logs = Arc::default();
-        self.host.tell(HostFact::Wiped { broker: id });
+        self.host.emit(HostEvent::Wiped { broker: id });
         Ok(())
     }
 
@@ -515,7 +516,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// If there are as many as there can be, or no port is free.
-    pub fn add(&self) -> Result<BrokerId, StartError> {
+    pub fn add_broker(&self) -> Result<BrokerId, StartError> {
         let _one_at_a_time = self.adding.lock().unwrap_or_else(PoisonError::into_inner);
         let last = self.slots().values().map(|slot| (slot.member.id, slot.address.port())).max();
         let (last_id, last_port) = last.unwrap_or((BrokerId(0), self.options.first_port));
@@ -524,20 +525,20 @@ impl Supervisor {
             let reason = format!("there are {} brokers, the most there can be", ClusterOptions::MAX_BROKERS);
             return Err(StartError::Thread(io::Error::other(reason)));
         }
-        let wanted = if self.options.first_port == 0 { 0 } else { last_port.saturating_add(1) };
-        let mut address = SocketAddr::new(self.options.listen, wanted);
-        if let Some(port) = (wanted == 0).then(|| listener::keep(address)).flatten() {
+        let next_port = if self.options.first_port == 0 { 0 } else { last_port.saturating_add(1) };
+        let mut address = SocketAddr::new(self.options.listen, next_port);
+        if let Some(port) = (next_port == 0).then(|| acceptor::reserve_port(address)).flatten() {
             address = port.address;
-            self.kept.lock().unwrap_or_else(PoisonError::into_inner).push(port);
+            self.reserved_ports.lock().unwrap_or_else(PoisonError::into_inner).push(port);
         }
-        let first = listener::bind(address).or_else(|_| listener::bind(SocketAddr::new(self.options.listen, 0)))?;
-        let directory = self.any_directory();
-        let ports = Ports { first, others: bind_others(&self.entrances, self.options.listen, id)? };
-        let rack = Racks::for_another(self.roster().members().iter().map(|member| member.rack.as_ref()));
-        let member = Member { id, port: ports.first.local_addr()?.port(), directory, rack };
+        let first = acceptor::bind(address).or_else(|_| acceptor::bind(SocketAddr::new(self.options.listen, 0)))?;
+        let directory = self.random_directory_id();
+        let ports = BoundPorts { first, others: bind_extra_listeners(&self.extra_listeners, self.options.listen, id)? };
+        let rack = Racks::least_used(self.roster().members().iter().map(|member| member.rack.as_ref()));
+        let member = RosterEntry { id, port: ports.first.local_addr()?.port(), directory, rack };
         self.roster().add(member.clone())?;
         self.add_slot(member, ports)?;
-        self.tell_addresses();
+        self.publish_addresses();
         Ok(id)
     }
 
@@ -545,23 +546,23 @@ impl Supervisor {
     ///
     /// # Errors
     /// If the files cannot be removed.
-    pub fn forget(&self, id: BrokerId) -> Result<bool, StartError> {
+    pub fn remove_broker(&self, id: BrokerId) -> Result<bool, StartError> {
         let mut slots = self.slots();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
-        self.bury(slot);
+        self.join_thread(slot);
         if let Some(service) = slot.service.take() {
             service.shut(true);
             // The next broker may get its port.
             service.await_closed();
         }
         slots.remove(&id);
-        let directory = self.any_directory();
+        let directory = self.random_directory_id();
         self.roster().replace_disk(id, directory)?;
         drop(slots);
         self.roster().remove(id)?;
         self.host.watch().observer.remove_broker(id);
-        self.tell_addresses();
-        self.host.history.poke();
+        self.publish_addresses();
+        self.host.history.mark_changed();
         Ok(true)
     }
 
@@ -571,63 +572,63 @@ impl Supervisor {
             return false;
         }
         for slot in self.slots().values() {
-            let silent = matches!(slot.status.phase(), Phase::Ended(_)) || slot.status.is_suspended();
+            let silent = matches!(slot.status.phase(), BrokerPhase::Ended(_)) || slot.status.is_suspended();
             if let Some(service) = slot.service.as_ref().filter(|_| !silent) {
-                service.gate.set_shut(is_paused);
+                service.gate.set_closed(is_paused);
             }
         }
-        self.host.tell(HostFact::Paused { is_paused });
-        self.tell_pace();
-        self.poke_all();
+        self.host.emit(HostEvent::Paused { is_paused });
+        self.update_workload_speed();
+        self.wake_all();
         true
     }
 
     /// Lets every timer check the clock again, after time was paused, resumed or changed its speed.
-    fn poke_all(&self) {
-        self.host.poke_all();
+    fn wake_all(&self) {
+        self.host.wake_all();
         for service in self.slots().values().filter_map(|slot| slot.service.as_ref()) {
             service.poke();
         }
     }
 
     /// Adapts the cluster's own loads to its time.
-    fn tell_pace(&self) {
+    fn update_workload_speed(&self) {
         let clock = &self.host.clock;
-        self.workload.set_pace(if clock.is_paused() { 0 } else { clock.speed_permille() });
+        self.workload.set_speed(if clock.is_paused() { 0 } else { clock.speed_permille() });
     }
 
     /// Sets the speed of time, in thousandths.
     pub fn set_speed(&self, permille: u32) {
         self.host.clock.set_speed(permille);
-        self.host.tell(HostFact::Speed { permille });
-        self.tell_pace();
-        self.poke_all();
+        self.host.emit(HostEvent::Speed { permille });
+        self.update_workload_speed();
+        self.wake_all();
     }
 
     /// The snapshots of all running brokers, requested at once. Brokers that are busy for long are left out.
-    pub(super) fn snapshots(&self, scopes: &SortedMap<BrokerId, Scope>) -> Vec<BrokerSnapshot> {
-        let asked: Vec<Receiver<BrokerSnapshot>> = self
+    pub(super) fn snapshots(&self, scopes: &SortedMap<BrokerId, SnapshotScope>) -> Vec<BrokerSnapshot> {
+        let receivers: Vec<Receiver<BrokerSnapshot>> = self
             .slots()
             .iter()
-            .filter(|(_, slot)| slot.status.phase() == Phase::Running)
+            .filter(|(_, slot)| slot.status.phase() == BrokerPhase::Running)
             .filter_map(|(id, slot)| {
-                let (reply, answer) = channel();
+                let (reply, receiver) = channel();
                 let scope = scopes.get(id).cloned().unwrap_or_default();
-                slot.mailbox.control(Control::Snapshot { scope, reply }).then_some(answer)
+                slot.mailbox.send_control(ControlMessage::Snapshot { scope, reply }).then_some(receiver)
             })
             .collect();
-        let until = std::time::Instant::now() + SNAPSHOT_PATIENCE;
-        let told = asked.into_iter().filter_map(|answer| {
+        let until = std::time::Instant::now() + SNAPSHOT_TIMEOUT;
+        let responses = receivers.into_iter().filter_map(|receiver| {
             let left = until.saturating_duration_since(std::time::Instant::now());
-            answer.recv_timeout(left).ok()
+            receiver.recv_timeout(left).ok()
         });
-        told.collect()
+        responses.collect()
     }
 
     /// Waits until a condition holds, and checks it after every change. Returns whether it holds in time.
     pub fn wait_until(&self, limit: Duration, is_true: impl Fn() -> bool) -> bool {
         let until = std::time::Instant::now() + limit;
-        let mut seen = self.host.history.changes();
+        let mut version = self.host.history.version();
         loop {
             if is_true() {
                 return true;
@@ -637,7 +638,7 @@ impl Supervisor {
                 return false;
             }
             // Some conditions change without an event.
-            seen = self.host.history.wait(seen, left.min(Duration::from_millis(20)));
+            version = self.host.history.wait_for_change(version, left.min(Duration::from_millis(20)));
         }
     }
 
@@ -649,18 +650,18 @@ impl Supervisor {
         self.workload.shut_down();
         // This works while time is paused, too. All are ended at once, then each is waited for.
         for slot in self.slots().values() {
-            slot.mailbox.control(Control::End(End::Close));
+            slot.mailbox.send_control(ControlMessage::Exit(ExitMode::Close));
         }
         for slot in self.slots().values_mut() {
             // It may have started since.
-            slot.mailbox.control(Control::End(End::Close));
-            self.bury(slot);
+            slot.mailbox.send_control(ControlMessage::Exit(ExitMode::Close));
+            self.join_thread(slot);
             if let Some(service) = slot.service.take() {
                 service.shut(false);
             }
         }
-        *self.is_over.0.lock().unwrap_or_else(PoisonError::into_inner) = true;
-        self.is_over.1.notify_all();
+        *self.ticker_stop.0.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        self.ticker_stop.1.notify_all();
         let ticker = self.ticker.lock().unwrap_or_else(PoisonError::into_inner).take();
         // The ticker itself may be the last to hold this.
         if let Some(ticker) = ticker.filter(|ticker| ticker.thread().id() != std::thread::current().id()) {
@@ -669,8 +670,8 @@ impl Supervisor {
     }
 
     /// Reports an event of the host.
-    pub(super) fn tell(&self, fact: HostFact) -> EventId {
-        self.host.tell(fact)
+    pub(super) fn emit(&self, event: HostEvent) -> EventId {
+        self.host.emit(event)
     }
 }
 
@@ -680,40 +681,40 @@ impl Drop for Supervisor {
     }
 }
 
-pub(super) fn is_alive(slot: &Slot) -> bool {
-    slot.thread.is_some() && !matches!(slot.status.phase(), Phase::Ended(_))
+pub(super) fn is_alive(slot: &BrokerSlot) -> bool {
+    slot.thread.is_some() && !matches!(slot.status.phase(), BrokerPhase::Ended(_))
 }
 
 /// Binds every port before a broker starts. Returns the ports that are kept for brokers, too.
 fn bind_all(
     options: &ClusterOptions,
-    roster: &Roster,
-    entrances: &[Arc<Entrance>],
-) -> Result<(Vec<Ports>, Vec<listener::Kept>), StartError> {
-    let wanted = roster.members().len();
-    let (mut listeners, mut kept) = (Vec::new(), Vec::new());
+    roster: &ClusterRoster,
+    extra_listeners: &[Arc<ExtraListener>],
+) -> Result<(Vec<BoundPorts>, Vec<acceptor::ReservedPort>), StartError> {
+    let port_count = roster.members().len();
+    let (mut listeners, mut reserved_ports) = (Vec::new(), Vec::new());
     for member in roster.members() {
         let mut address = SocketAddr::new(options.listen, member.port);
         if options.first_port == 0
-            && let Some(port) = listener::keep(address)
+            && let Some(port) = acceptor::reserve_port(address)
         {
             address = port.address;
-            kept.push(port);
+            reserved_ports.push(port);
         }
-        let bound = match listener::bind(address) {
+        let bound = match acceptor::bind(address) {
             // It is the broker's previous port, and no option asks for it.
             Err(error) if error.kind() == io::ErrorKind::AddrInUse && options.first_port == 0 => {
-                listener::bind(SocketAddr::new(options.listen, 0))
+                acceptor::bind(SocketAddr::new(options.listen, 0))
             }
             bound => bound,
         };
-        let first = bound.map_err(|error| refused(member.id, address, wanted, error))?;
-        listeners.push(Ports { first, others: bind_others(entrances, options.listen, member.id)? });
+        let first = bound.map_err(|error| bind_error(member.id, address, port_count, error))?;
+        listeners.push(BoundPorts { first, others: bind_extra_listeners(extra_listeners, options.listen, member.id)? });
     }
-    Ok((listeners, kept))
+    Ok((listeners, reserved_ports))
 }
 
-fn cluster_config(options: &ClusterOptions, roster: &Roster) -> Result<ClusterConfig, StartError> {
+fn cluster_config(options: &ClusterOptions, roster: &ClusterRoster) -> Result<ClusterConfig, StartError> {
     let mut config = ClusterConfig::preset(options.timing, roster.cluster_id(), roster.members().len());
     let secured = if options.is_secure { &SECURED[..] } else { &[] };
     let secured = secured.iter().map(|(key, value)| Setting { key: (*key).to_owned(), value: (*value).to_owned() });
@@ -725,11 +726,11 @@ fn cluster_config(options: &ClusterOptions, roster: &Roster) -> Result<ClusterCo
             .map_err(|error| StartError::Setting { name: setting.key.clone(), reason: error.to_string() })?;
     }
     add_plain_super_user(options, &mut config.access.super_users).map_err(StartError::Settings)?;
-    check_together(&config).map_err(|error| StartError::Settings(error.to_string()))?;
+    validate_timeouts(&config).map_err(|error| StartError::Settings(error.to_string()))?;
     Ok(config)
 }
 
-fn setup(options: &ClusterOptions, config: &ClusterConfig) -> Setup {
+fn observer_setup(options: &ClusterOptions, config: &ClusterConfig) -> ObserverConfig {
     let can = Capabilities {
         pause: true,
         slow: true,
@@ -740,12 +741,12 @@ fn setup(options: &ClusterOptions, config: &ClusterConfig) -> Setup {
         secure: options.is_secure || !options.listeners.is_empty(),
         ..Capabilities::default()
     };
-    let quit_loses = match (options.durability, &options.place) {
+    let quit_loses = match (options.durability, &options.data_location) {
         (Durability::Memory, _) => Some("The records of this run are in memory only.".to_owned()),
-        (_, DataPlace::Ephemeral) => Some("The records of this run are not kept.".to_owned()),
+        (_, DataLocation::Ephemeral) => Some("The records of this run are not kept.".to_owned()),
         _ => None,
     };
-    Setup {
+    ObserverConfig {
         name: "local".to_owned(),
         bootstrap_servers: String::new(),
         can,
@@ -772,24 +773,24 @@ fn store_options(options: &ClusterOptions, log_dirs: u8) -> StoreOptions {
 }
 
 /// Binds a broker's ports of the listeners beside the plain one.
-fn bind_others(
-    entrances: &[Arc<Entrance>],
+fn bind_extra_listeners(
+    extra_listeners: &[Arc<ExtraListener>],
     listen: IpAddr,
     broker: BrokerId,
-) -> Result<Vec<(TcpListener, Way)>, StartError> {
-    entrances.iter().map(|entrance| Ok((entrance.bind(listen, broker)?, entrance.way(broker)))).collect()
+) -> Result<Vec<(TcpListener, ListenerEndpoint)>, StartError> {
+    extra_listeners.iter().map(|extra| Ok((extra.bind(listen, broker)?, extra.endpoint(broker)))).collect()
 }
 
-fn refused(broker: BrokerId, address: SocketAddr, wanted: usize, error: io::Error) -> StartError {
+fn bind_error(broker: BrokerId, address: SocketAddr, port_count: usize, error: io::Error) -> StartError {
     if error.kind() != io::ErrorKind::AddrInUse {
         return StartError::Listen { address, error };
     }
-    let count = u16::try_from(wanted).unwrap_or(1);
+    let count = u16::try_from(port_count).unwrap_or(1);
     let is_free = |first: &u16| {
         let range = *first..first.saturating_add(count);
-        range.into_iter().all(|port| listener::bind(SocketAddr::new(address.ip(), port)).is_ok())
+        range.into_iter().all(|port| acceptor::bind(SocketAddr::new(address.ip(), port)).is_ok())
     };
     // In steps of ten: easy to remember and to type.
     let free = (address.port() / 10 + 1..6_500).map(|tens| tens * 10 + 2).find(is_free).unwrap_or(0);
-    StartError::PortInUse { broker, address, wanted, free }
+    StartError::PortInUse { broker, address, port_count, free }
 }

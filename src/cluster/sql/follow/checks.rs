@@ -1,17 +1,17 @@
 //! Checks with SQLite's query plan whether a statement can process single records continuously.
 
-use super::super::Trouble;
+use super::super::QueryError;
 use crate::sorted::SortedSet;
 use rusqlite::Connection;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use std::sync::{Arc, Mutex};
 
 /// What to do instead.
-const ELSEWHERE: &str =
+const STATEFUL_HINT: &str =
     "that needs state over time, and --follow goes record by record: docs/sql.md shows the same query in Flink SQL";
 
 /// Instructions of SQLite's machine that put several rows together.
-const TOGETHER: [(&str, &str); 6] = [
+const STATEFUL_OPCODES: [(&str, &str); 6] = [
     ("AggStep", "it aggregates"),
     ("AggStep1", "it aggregates"),
     ("AggFinal", "it aggregates"),
@@ -22,27 +22,27 @@ const TOGETHER: [(&str, &str); 6] = [
 
 /// The tables that a statement names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Tables {
+pub struct StatementTables {
     pub read: SortedSet<String>,
     /// Those that it inserts into.
     pub written: SortedSet<String>,
     /// Whether it changes rows that are there.
-    pub changes: bool,
+    pub modifies_rows: bool,
 }
 
 /// Asks SQLite which tables a statement names.
 ///
 /// # Errors
 /// If it is none.
-pub fn tables(db: &mut Connection, sql: &str) -> rusqlite::Result<Tables> {
-    let found = Arc::new(Mutex::new(Tables::default()));
-    let notes = Arc::clone(&found);
+pub fn tables(db: &mut Connection, sql: &str) -> rusqlite::Result<StatementTables> {
+    let found = Arc::new(Mutex::new(StatementTables::default()));
+    let collected = Arc::clone(&found);
     db.authorizer(Some(move |context: AuthContext<'_>| {
-        let mut notes = super::super::lock(&notes);
+        let mut collected = super::super::lock(&collected);
         match context.action {
-            AuthAction::Read { table_name, .. } => _ = notes.read.insert(table_name.to_owned()),
-            AuthAction::Insert { table_name } => _ = notes.written.insert(table_name.to_owned()),
-            AuthAction::Update { .. } | AuthAction::Delete { .. } => notes.changes = true,
+            AuthAction::Read { table_name, .. } => _ = collected.read.insert(table_name.to_owned()),
+            AuthAction::Insert { table_name } => _ = collected.written.insert(table_name.to_owned()),
+            AuthAction::Update { .. } | AuthAction::Delete { .. } => collected.modifies_rows = true,
             _ => {}
         }
         Authorization::Allow
@@ -51,13 +51,13 @@ pub fn tables(db: &mut Connection, sql: &str) -> rusqlite::Result<Tables> {
     db.authorizer(None::<fn(AuthContext<'_>) -> Authorization>)?;
     prepared?;
     let mut tables = std::mem::take(&mut *super::super::lock(&found));
-    tables.read.extend(gone_through(db, sql)?);
+    tables.read.extend(scanned_tables(db, sql)?);
     tables.read.retain(|name| !name.starts_with("sqlite_"));
     Ok(tables)
 }
 
 /// The tables that a statement's plan reads. SQLite does not ask the authorizer for one that is only compared by `using`.
-fn gone_through(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
+fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
     let mut plan = db.prepare(&format!("explain query plan {sql}"))?;
     let steps =
         plan.query_map([], |step| step.get::<_, String>("detail"))?.collect::<rusqlite::Result<Vec<String>>>()?;
@@ -78,39 +78,39 @@ fn gone_through(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
 }
 
 /// Whether a statement has a word outside of brackets, quotes and comments.
-fn has_word(sql: &str, word: &str) -> bool {
-    let (mut depth, mut seen, mut rest) = (0_u32, String::new(), sql);
-    while let Some(sign) = rest.chars().next() {
-        let skipped = match sign {
-            '\'' | '"' | '`' => rest[1..].find(sign).map_or(rest.len(), |end| end + 2),
+fn has_keyword(sql: &str, word: &str) -> bool {
+    let (mut depth, mut token, mut rest) = (0_u32, String::new(), sql);
+    while let Some(character) = rest.chars().next() {
+        let skipped = match character {
+            '\'' | '"' | '`' => rest[1..].find(character).map_or(rest.len(), |end| end + 2),
             '-' if rest.starts_with("--") => rest.find('\n').unwrap_or(rest.len()),
             '/' if rest.starts_with("/*") => rest.find("*/").map_or(rest.len(), |end| end + 2),
-            _ => sign.len_utf8(),
+            _ => character.len_utf8(),
         };
-        if sign.is_alphanumeric() || sign == '_' {
-            seen.push(sign.to_ascii_lowercase());
+        if character.is_alphanumeric() || character == '_' {
+            token.push(character.to_ascii_lowercase());
         } else {
-            if depth == 0 && seen == word {
+            if depth == 0 && token == word {
                 return true;
             }
-            seen.clear();
+            token.clear();
         }
-        depth = match sign {
+        depth = match character {
             '(' => depth + 1,
             ')' => depth.saturating_sub(1),
             _ => depth,
         };
         rest = &rest[skipped..];
     }
-    depth == 0 && seen == word
+    depth == 0 && token == word
 }
 
 /// Refuses a statement that needs more than one record of a stream at a time.
 ///
 /// # Errors
 /// What needs state, and where that is done.
-pub fn refuse_state(db: &Connection, sql: &str) -> Result<(), Trouble> {
-    let refused = |what: &str| Err(Trouble::Query(format!("{what}: {ELSEWHERE}")));
+pub fn validate_stateless(db: &Connection, sql: &str) -> Result<(), QueryError> {
+    let refused = |what: &str| Err(QueryError::Query(format!("{what}: {STATEFUL_HINT}")));
     let mut plan = db.prepare(&format!("explain query plan {sql}"))?;
     let mut steps = plan.query([])?;
     while let Some(step) = steps.next()? {
@@ -127,11 +127,11 @@ pub fn refuse_state(db: &Connection, sql: &str) -> Result<(), Trouble> {
     let mut steps = program.query([])?;
     while let Some(step) = steps.next()? {
         let instruction: String = step.get("opcode")?;
-        if let Some((_, what)) = TOGETHER.iter().find(|(name, _)| *name == instruction) {
+        if let Some((_, what)) = STATEFUL_OPCODES.iter().find(|(name, _)| *name == instruction) {
             return refused(what);
         }
     }
-    if has_word(sql, "limit") { refused("it counts to a limit") } else { Ok(()) }
+    if has_keyword(sql, "limit") { refused("it counts to a limit") } else { Ok(()) }
 }
 
 #[cfg(test)]
@@ -139,11 +139,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_needs_more_than_a_record_is_refused() {
+    fn stateful_statements_are_rejected() {
         let db = Connection::open_in_memory().expect("a database");
         db.execute_batch("create table o (key text, value text); create table big (key text, value text); create table c (key text primary key, value text)")
             .expect("tables");
-        let insert = |rest: &str| refuse_state(&db, &format!("insert into big (key, value) select {rest}"));
+        let insert = |rest: &str| validate_stateless(&db, &format!("insert into big (key, value) select {rest}"));
         for (rest, what) in [
             ("key, count(*) from o group by key", "it groups"),
             ("key, value from o order by value", "it sorts"),
@@ -174,6 +174,6 @@ mod tests {
             tables(&mut db, "with x as (select * from o) insert into big select x.key from x join c using (key)")
                 .expect("a statement");
         let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<SortedSet<_>>();
-        assert_eq!((found.read, found.written, found.changes), (names(&["c", "o"]), names(&["big"]), false));
+        assert_eq!((found.read, found.written, found.modifies_rows), (names(&["c", "o"]), names(&["big"]), false));
     }
 }

@@ -6,16 +6,16 @@
 //!
 //! Not here: the processing of a record.
 
-use crate::client::consumer::{ConsumerOptions, ConsumerRecord, Reset};
+use crate::client::consumer::{ConsumerOptions, ConsumerRecord, OffsetReset};
 use crate::client::group::GroupConsumer;
-use crate::client::member::{Event, MemberOptions, Position};
+use crate::client::member::{MemberEvent, MemberOptions, OffsetAndEpoch};
 use crate::client::metadata::TopicPartition;
 use crate::client::producer::ProducerRecord;
-use crate::client::transaction::{GroupOffsets, Outcome, TransactionOptions, TransactionalProducer};
-use crate::cluster::workload::reading::LEAVING_MS;
-use crate::cluster::workload::transfer::{End, given_up};
-use crate::common::admin::dial::Driver;
-use crate::common::admin::dial::access::Access;
+use crate::client::transaction::{GroupOffsets, TransactionOptions, TransactionOutcome, TransactionalProducer};
+use crate::cluster::workload::any_consumer::LEAVE_TIMEOUT_MS;
+use crate::cluster::workload::transfer::{TransferOutcome, abort_outcome};
+use crate::common::admin::net::ClientDriver;
+use crate::common::admin::net::config::ConnectionConfig;
 use crate::protocol::batch::Batch;
 use crate::protocol::records::BatchBuilder;
 use crate::sorted::SortedMap;
@@ -26,62 +26,62 @@ use std::time::{Duration, Instant};
 const RECORDS_MAX: usize = 5_000;
 const BYTES_MAX: usize = 4 << 20;
 /// Bytes that are read ahead.
-const HELD_BYTES: usize = 32 << 20;
+const READ_AHEAD_BYTES: usize = 32 << 20;
 /// A batch that is written, in bytes before compression, unless one record is larger (`max.message.bytes`).
 const BATCH_BYTES: usize = 512 << 10;
 /// A process that is killed leaves a transaction open, and the next one has to wait for its timeout, in milliseconds.
 const TRANSACTION_TIMEOUT_MS: i32 = 15_000;
 /// The session timeout of a member, in milliseconds.
 const SESSION_TIMEOUT_MS: u32 = 10_000;
-/// How long one turn may wait.
-const STEP: Duration = Duration::from_millis(250);
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// What a transaction is about.
+/// The group membership and the offsets of the open transaction.
 #[derive(Debug)]
-struct Attempt {
+struct OpenTransaction {
     member: String,
     generation: i32,
-    positions: SortedMap<TopicPartition, Position>,
-    began: Instant,
+    positions: SortedMap<TopicPartition, OffsetAndEpoch>,
+    started_at: Instant,
 }
 
-/// How a step went.
+/// The outcome of one poll.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum PollOutcome {
     /// It continues.
-    On,
+    Continue,
     /// A transaction with this many records of the stream is committed.
     Committed(usize),
     /// It has to restart from the committed offsets, for this reason.
-    Anew(String),
+    Restart(String),
 }
 
-/// A member of a group, and the producer that writes its results.
-pub struct Pair {
+/// A group consumer with the transactional producer that writes its results.
+pub struct TransactionalProcessor {
     group: String,
-    source: Driver<GroupConsumer>,
-    target: Driver<TransactionalProducer>,
+    source: ClientDriver<GroupConsumer>,
+    target: ClientDriver<TransactionalProducer>,
     /// Read, and not processed yet.
     waiting: VecDeque<ConsumerRecord>,
     waiting_bytes: usize,
     /// Processed, and not committed yet.
     batch: Vec<ConsumerRecord>,
-    attempt: Option<Attempt>,
+    attempt: Option<OpenTransaction>,
     /// Partitions of it were given up since it began.
-    has_given_up: bool,
+    has_lost_partitions: bool,
 }
 
-fn size(read: &ConsumerRecord) -> usize {
+fn record_size(read: &ConsumerRecord) -> usize {
     let of = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
     of(&read.record.key) + of(&read.record.value) + 64
 }
 
 /// Whether an event takes a partition away.
-fn is_given_up(event: &Event, partition: &TopicPartition) -> bool {
-    matches!(event, Event::Revoked(gone) | Event::Lost(gone) if gone.contains(partition))
+fn is_revoked(event: &MemberEvent, partition: &TopicPartition) -> bool {
+    matches!(event, MemberEvent::Revoked(revoked) | MemberEvent::Lost(revoked) if revoked.contains(partition))
 }
 
-fn batches(records: &[ProducerRecord]) -> Result<SortedMap<TopicPartition, Vec<Batch>>, String> {
+fn build_batches(records: &[ProducerRecord]) -> Result<SortedMap<TopicPartition, Vec<Batch>>, String> {
     let mut open: SortedMap<TopicPartition, (BatchBuilder, usize, Vec<Batch>)> = SortedMap::new();
     let build = |builder: BatchBuilder| builder.build().map_err(|error| error.to_string());
     for record in records {
@@ -101,9 +101,15 @@ fn batches(records: &[ProducerRecord]) -> Result<SortedMap<TopicPartition, Vec<B
     open.into_iter().map(close).collect()
 }
 
-impl Pair {
+impl TransactionalProcessor {
     /// Joins a group that reads a topic. `transactional_id` belongs to this process: a later producer with it aborts the open transaction.
-    pub fn open(access: &Access, topic: &str, group: &str, reset: Reset, transactional_id: &str) -> Pair {
+    pub fn open(
+        access: &ConnectionConfig,
+        topic: &str,
+        group: &str,
+        reset: OffsetReset,
+        transactional_id: &str,
+    ) -> TransactionalProcessor {
         let member = MemberOptions {
             session_timeout_ms: SESSION_TIMEOUT_MS,
             heartbeat_interval_ms: SESSION_TIMEOUT_MS / 10,
@@ -117,15 +123,15 @@ impl Pair {
             request_timeout_ms: 10_000,
             retry_backoff_ms: 20,
         };
-        Pair {
+        TransactionalProcessor {
             group: group.to_owned(),
-            source: Driver::open(GroupConsumer::new(member, reading), access.clone()),
-            target: Driver::open(TransactionalProducer::new(writing).naming_partitions(), access.clone()),
+            source: ClientDriver::open(GroupConsumer::new(member, reading), access.clone()),
+            target: ClientDriver::open(TransactionalProducer::new(writing).with_transactions_v1(), access.clone()),
             waiting: VecDeque::new(),
             waiting_bytes: 0,
             batch: Vec::new(),
             attempt: None,
-            has_given_up: false,
+            has_lost_partitions: false,
         }
     }
 
@@ -133,65 +139,67 @@ impl Pair {
     ///
     /// # Errors
     /// A permanent error.
-    pub async fn step(&mut self) -> Result<Step, String> {
-        let is_busy = self.target.machine.is_busy();
-        self.source.machine.pause(self.waiting_bytes > HELD_BYTES);
+    pub async fn poll(&mut self) -> Result<PollOutcome, String> {
+        let is_busy = self.target.client.is_busy();
+        self.source.client.set_paused(self.waiting_bytes > READ_AHEAD_BYTES);
         tokio::select! {
-            () = self.source.step(STEP) => {}
-            () = self.target.step(STEP), if is_busy => {}
+            () = self.source.step(POLL_TIMEOUT) => {}
+            () = self.target.step(POLL_TIMEOUT), if is_busy => {}
         }
-        let events = self.source.machine.take_events();
-        if self.follow(&events) {
-            return Ok(Step::Anew("partitions came back while what was made of them was under way".to_owned()));
+        let events = self.source.client.take_events();
+        if self.handle_rebalance(&events) {
+            return Ok(PollOutcome::Restart(
+                "partitions came back while what was made of them was under way".to_owned(),
+            ));
         }
-        let mut errors = self.source.machine.take_errors();
-        errors.extend(self.source.machine.member().failure().map(str::to_owned));
+        let mut errors = self.source.client.take_errors();
+        errors.extend(self.source.client.member().failure().map(str::to_owned));
         if let Some(reason) = errors.into_iter().next() {
             return Err(reason);
         }
-        let records = self.source.machine.take_records(usize::MAX);
-        self.waiting_bytes += records.iter().map(size).sum::<usize>();
+        let records = self.source.client.take_records(usize::MAX);
+        self.waiting_bytes += records.iter().map(record_size).sum::<usize>();
         self.waiting.extend(records);
-        self.tell();
-        self.harvest()
+        self.send_offsets();
+        self.handle_outcome()
     }
 
     /// Drops records of partitions that were given up. True if the member has come back in the generation of the open transaction, after it gave up partitions
     /// whose records are in it: that would still be committed although it reads them again. In any other generation the coordinator refuses it.
-    fn follow(&mut self, events: &[Event]) -> bool {
+    fn handle_rebalance(&mut self, events: &[MemberEvent]) -> bool {
         let mut must_restart = false;
         for event in events {
-            self.waiting.retain(|read| !is_given_up(event, &read.partition));
-            match self.attempt.as_ref().filter(|_| self.target.machine.is_busy()) {
-                None => self.has_given_up = false,
+            self.waiting.retain(|read| !is_revoked(event, &read.partition));
+            match self.attempt.as_ref().filter(|_| self.target.client.is_busy()) {
+                None => self.has_lost_partitions = false,
                 Some(attempt) => {
-                    self.has_given_up |= attempt.positions.keys().any(|partition| is_given_up(event, partition));
+                    self.has_lost_partitions |= attempt.positions.keys().any(|partition| is_revoked(event, partition));
                     let is_back = match event {
-                        Event::Joined { generation, .. } => *generation == attempt.generation,
-                        Event::Assigned(places) => {
-                            self.source.machine.member().generation() == attempt.generation
-                                && places.keys().any(|partition| attempt.positions.contains_key(partition))
+                        MemberEvent::Joined { generation, .. } => *generation == attempt.generation,
+                        MemberEvent::Assigned(assigned) => {
+                            self.source.client.member().generation() == attempt.generation
+                                && assigned.keys().any(|partition| attempt.positions.contains_key(partition))
                         }
                         _ => false,
                     };
-                    must_restart |= is_back && self.has_given_up;
+                    must_restart |= is_back && self.has_lost_partitions;
                 }
             }
-            self.batch.retain(|read| !is_given_up(event, &read.partition));
+            self.batch.retain(|read| !is_revoked(event, &read.partition));
         }
         if !events.is_empty() {
-            self.waiting_bytes = self.waiting.iter().map(size).sum();
+            self.waiting_bytes = self.waiting.iter().map(record_size).sum();
         }
         must_restart
     }
 
     /// Sends the offsets of the group, once everything is written.
-    fn tell(&mut self) {
-        if self.target.machine.written().is_none() {
+    fn send_offsets(&mut self) {
+        if self.target.client.written_offsets().is_none() {
             return;
         }
         let Some(attempt) = &self.attempt else { return };
-        self.target.machine.tell(GroupOffsets {
+        self.target.client.set_offsets(GroupOffsets {
             group: self.group.clone(),
             member: attempt.member.clone(),
             instance: None,
@@ -200,34 +208,36 @@ impl Pair {
         });
     }
 
-    fn harvest(&mut self) -> Result<Step, String> {
-        let Some(outcome) = self.target.machine.take_outcome() else { return Ok(Step::On) };
+    fn handle_outcome(&mut self) -> Result<PollOutcome, String> {
+        let Some(outcome) = self.target.client.take_outcome() else { return Ok(PollOutcome::Continue) };
         let attempt = self.attempt.take().expect("a transaction was under way");
         match outcome {
-            Outcome::Committed(_) => {
+            TransactionOutcome::Committed(_) => {
                 let count = self.batch.len();
                 self.batch.clear();
-                Ok(Step::Committed(count))
+                Ok(PollOutcome::Committed(count))
             }
-            Outcome::Unknown(error) => Ok(Step::Anew(error.to_string())),
-            Outcome::Aborted => match given_up(self.target.machine.failure(), attempt.began.elapsed()) {
-                End::Failed(reason) => Err(reason),
-                // Records of partitions that it still owns are tried again.
-                _ => Ok(Step::On),
-            },
+            TransactionOutcome::Unknown(error) => Ok(PollOutcome::Restart(error.to_string())),
+            TransactionOutcome::Aborted => {
+                match abort_outcome(self.target.client.failure(), attempt.started_at.elapsed()) {
+                    TransferOutcome::Failed(reason) => Err(reason),
+                    // Records of partitions that it still owns are tried again.
+                    _ => Ok(PollOutcome::Continue),
+                }
+            }
         }
     }
 
     /// The records to process now: those of a transaction that was aborted, or new ones. Empty while it has to wait.
-    pub fn take(&mut self) -> &[ConsumerRecord] {
-        if self.target.machine.is_busy() || self.source.machine.member().believes_in().is_none() {
+    pub fn next_batch(&mut self) -> &[ConsumerRecord] {
+        if self.target.client.is_busy() || self.source.client.member().valid_generation().is_none() {
             return &[];
         }
-        let mut bytes = self.batch.iter().map(size).sum::<usize>();
+        let mut bytes = self.batch.iter().map(record_size).sum::<usize>();
         while self.batch.len() < RECORDS_MAX && bytes < BYTES_MAX {
             let Some(read) = self.waiting.pop_front() else { break };
-            bytes += size(&read);
-            self.waiting_bytes = self.waiting_bytes.saturating_sub(size(&read));
+            bytes += record_size(&read);
+            self.waiting_bytes = self.waiting_bytes.saturating_sub(record_size(&read));
             self.batch.push(read);
         }
         &self.batch
@@ -237,36 +247,36 @@ impl Pair {
     ///
     /// # Errors
     /// If no batch can be made of it.
-    pub fn begin(&mut self, records: &[ProducerRecord]) -> Result<(), String> {
-        let member = self.source.machine.member();
+    pub fn begin_transaction(&mut self, records: &[ProducerRecord]) -> Result<(), String> {
+        let member = self.source.client.member();
         // The group may have removed it meanwhile: then the records come again.
-        let Some(generation) = member.believes_in() else { return Ok(()) };
-        let place = |read: &ConsumerRecord| {
-            let position = Position { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
+        let Some(generation) = member.valid_generation() else { return Ok(()) };
+        let next_position = |read: &ConsumerRecord| {
+            let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             (read.partition.clone(), position)
         };
-        self.attempt = Some(Attempt {
+        self.attempt = Some(OpenTransaction {
             member: member.id().to_owned(),
             generation,
-            positions: self.batch.iter().map(place).collect(),
-            began: Instant::now(),
+            positions: self.batch.iter().map(next_position).collect(),
+            started_at: Instant::now(),
         });
-        self.has_given_up = false;
-        self.target.machine.begin_batches(batches(records)?);
+        self.has_lost_partitions = false;
+        self.target.client.begin_batches(build_batches(records)?);
         Ok(())
     }
 
     /// Whether a transaction is under way.
     pub fn is_busy(&self) -> bool {
-        self.target.machine.is_busy()
+        self.target.client.is_busy()
     }
 
     /// Leaves the group.
     pub async fn leave(&mut self) {
         let now_ms = self.source.now_ms();
-        self.source.machine.leave(now_ms, LEAVING_MS);
-        while !self.source.machine.member().is_gone() {
-            self.source.step(STEP).await;
+        self.source.client.leave(now_ms, LEAVE_TIMEOUT_MS);
+        while !self.source.client.member().has_left() {
+            self.source.step(POLL_TIMEOUT).await;
         }
     }
 }
@@ -277,16 +287,18 @@ mod tests {
 
     #[test]
     fn records_become_batches_that_a_topic_takes() {
-        let record = |partition, size| ProducerRecord {
+        let record = |partition, record_size| ProducerRecord {
             topic: "t".to_owned(),
             partition: Some(partition),
-            value: Some(vec![b'v'; size].into()),
+            value: Some(vec![b'v'; record_size].into()),
             ..ProducerRecord::default()
         };
-        let made = batches(&[record(0, 300 << 10), record(1, 5), record(0, 300 << 10), record(0, 700 << 10)])
+        let made = build_batches(&[record(0, 300 << 10), record(1, 5), record(0, 300 << 10), record(0, 700 << 10)])
             .expect("batches");
-        let counts: Vec<Vec<i32>> =
-            made.values().map(|batches| batches.iter().map(|batch| batch.header.record_count).collect()).collect();
+        let counts: Vec<Vec<i32>> = made
+            .values()
+            .map(|build_batches| build_batches.iter().map(|batch| batch.header.record_count).collect())
+            .collect();
         assert_eq!(counts, [vec![1, 1, 1], vec![1]]);
     }
 }

@@ -10,40 +10,40 @@ mod checks;
 mod group;
 mod lookup;
 
-use super::catalogue::quoted;
-use super::{Outbox, Session, Trouble, lock};
-use crate::client::consumer::Reset;
+use super::catalogue::quote_identifier;
+use super::{Outbox, QueryError, SqlSession, lock};
+use crate::client::consumer::OffsetReset;
 use crate::client::producer::ProducerRecord;
-use crate::cluster::workload::reading::new_member_id;
-use crate::common::admin::copies;
-use group::{Pair, Step};
-use lookup::Lookup;
+use crate::cluster::workload::any_consumer::new_member_id;
+use crate::common::admin::topic_copy;
+use group::{PollOutcome, TransactionalProcessor};
+use lookup::LookupTable;
 use rusqlite::{Batch, Statement};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long an open transaction may take once the user ends the query.
-const FAREWELL: Duration = Duration::from_secs(10);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a restart.
-const PAUSE: Duration = Duration::from_millis(200);
+const RESTART_BACKOFF: Duration = Duration::from_millis(200);
 
-/// How far it has come.
+/// The progress of a continuous query.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Followed {
+pub struct FollowProgress {
     /// Records of the stream that were processed.
     pub read: u64,
     /// Records that were written.
     pub written: u64,
 }
 
-/// What a statement follows.
-struct Plan {
+/// The stream that a continuous query reads, and its lookup tables.
+struct FollowPlan {
     stream: String,
-    lookups: Vec<Lookup>,
+    lookups: Vec<LookupTable>,
 }
 
-impl Session {
-    /// Runs a statement for every existing and new record, as a member of a group, until the session's [`Sight`](super::Sight) ends it. `see` gets the
+impl SqlSession {
+    /// Runs a statement for every existing and new record, as a member of a group, until the session's [`Sight`](super::Sight) ends it. `on_progress` gets the
     /// progress, and errors that led to a restart.
     ///
     /// # Errors
@@ -52,90 +52,91 @@ impl Session {
         &mut self,
         sql: &str,
         group: &str,
-        reset: Reset,
-        see: &mut dyn FnMut(Followed, Option<&str>),
-    ) -> Result<Followed, Trouble> {
-        let mut plan = self.plan(sql)?;
-        self.shared.begin(sql);
+        reset: OffsetReset,
+        on_progress: &mut dyn FnMut(FollowProgress, Option<&str>),
+    ) -> Result<FollowProgress, QueryError> {
+        let mut plan = self.plan_follow(sql)?;
+        self.shared.begin_statement(sql);
         let mut statement = self.db.prepare(sql)?;
         let transactional_id = format!("{group}-{}", new_member_id());
-        let mut seen = Followed::default();
-        while !self.shared.sight.stops() {
-            let mut pair = Pair::open(&self.shared.access, &plan.stream, group, reset, &transactional_id);
-            let ended = self.work(&mut pair, &mut plan, &mut statement, &mut seen, see);
-            self.shared.runtime.block_on(pair.leave());
-            if let Some(reason) = ended.map_err(Trouble::Query)? {
-                see(seen, Some(&reason));
-                std::thread::sleep(PAUSE);
+        let mut progress = FollowProgress::default();
+        while !self.shared.monitor.should_stop() {
+            let mut processor =
+                TransactionalProcessor::open(&self.shared.access, &plan.stream, group, reset, &transactional_id);
+            let ended = self.process_stream(&mut processor, &mut plan, &mut statement, &mut progress, on_progress);
+            self.shared.runtime.block_on(processor.leave());
+            if let Some(reason) = ended.map_err(QueryError::Query)? {
+                on_progress(progress, Some(&reason));
+                std::thread::sleep(RESTART_BACKOFF);
             }
         }
-        Ok(seen)
+        Ok(progress)
     }
 
     /// Processes until the user ends it, or a restart is needed: then it returns why.
-    fn work(
+    fn process_stream(
         &self,
-        pair: &mut Pair,
-        plan: &mut Plan,
+        processor: &mut TransactionalProcessor,
+        plan: &mut FollowPlan,
         statement: &mut Statement<'_>,
-        seen: &mut Followed,
-        see: &mut dyn FnMut(Followed, Option<&str>),
+        progress: &mut FollowProgress,
+        on_progress: &mut dyn FnMut(FollowProgress, Option<&str>),
     ) -> Result<Option<String>, String> {
-        let (mut leaving, mut under_way) = (None, 0);
+        let (mut leaving, mut in_flight) = (None, 0);
         loop {
-            if self.shared.sight.stops() {
+            if self.shared.monitor.should_stop() {
                 let since = *leaving.get_or_insert_with(Instant::now);
-                if !pair.is_busy() || since.elapsed() > FAREWELL {
+                if !processor.is_busy() || since.elapsed() > DRAIN_TIMEOUT {
                     return Ok(None);
                 }
             }
-            match self.shared.runtime.block_on(pair.step())? {
-                Step::On => {}
-                Step::Committed(count) => {
-                    seen.read += count as u64;
-                    seen.written += under_way;
+            match self.shared.runtime.block_on(processor.poll())? {
+                PollOutcome::Continue => {}
+                PollOutcome::Committed(count) => {
+                    progress.read += count as u64;
+                    progress.written += in_flight;
                 }
-                Step::Anew(reason) => return Ok(Some(reason)),
+                PollOutcome::Restart(reason) => return Ok(Some(reason)),
             }
-            see(*seen, None);
+            on_progress(*progress, None);
             if leaving.is_some() {
                 continue;
             }
-            let batch = pair.take();
+            let batch = processor.next_batch();
             if batch.is_empty() {
                 continue;
             }
             let records = batch.iter().map(|read| (read.partition.partition, read.record.clone())).collect();
-            plan.lookups.iter_mut().try_for_each(|lookup| lookup.follow(&self.db, &self.shared))?;
-            let made = self.process(&plan.stream, Arc::new(records), statement)?;
-            under_way = made.len() as u64;
-            pair.begin(&made)?;
+            plan.lookups.iter_mut().try_for_each(|lookup| lookup.apply_updates(&self.db, &self.shared))?;
+            let made = self.process_batch(&plan.stream, Arc::new(records), statement)?;
+            in_flight = made.len() as u64;
+            processor.begin_transaction(&made)?;
         }
     }
 
     /// The results of the statement for some records.
-    fn process(
+    fn process_batch(
         &self,
         stream: &str,
-        records: super::Stand,
+        records: super::RecordOverride,
         statement: &mut Statement<'_>,
     ) -> Result<Vec<ProducerRecord>, String> {
         self.shared.set_clock();
         {
             let mut state = lock(&self.shared.state);
-            state.stands.insert(stream.to_owned(), records);
-            state.outbox = Outbox::Gathered(Vec::new());
+            state.overrides.insert(stream.to_owned(), records);
+            state.outbox = Outbox::Collected(Vec::new());
         }
-        statement.raw_execute().map_err(|error| super::words(&error))?;
+        statement.raw_execute().map_err(|error| super::error_message(&error))?;
         match std::mem::take(&mut lock(&self.shared.state).outbox) {
-            Outbox::Gathered(records) => Ok(records),
+            Outbox::Collected(records) => Ok(records),
             _ => Ok(Vec::new()),
         }
     }
 
     /// Finds the stream that a statement follows, and creates tables for its lookups.
-    fn plan(&mut self, sql: &str) -> Result<Plan, Trouble> {
-        let refused = |reason: String| Err(Trouble::Query(reason));
+    fn plan_follow(&mut self, sql: &str) -> Result<FollowPlan, QueryError> {
+        let refused = |reason: String| Err(QueryError::Query(reason));
         let mut count = 0;
         let mut batch = Batch::new(&self.db, sql);
         while super::prepare(&mut batch, &self.db, sql, &mut self.catalogue)?.is_some() {
@@ -146,7 +147,8 @@ impl Session {
         }
         let named = checks::tables(&mut self.db, sql)?;
         let is_topic = |name: &&String| self.catalogue.tables().contains(*name);
-        let Some(target) = named.written.iter().find(is_topic).filter(|_| named.written.len() == 1 && !named.changes)
+        let Some(target) =
+            named.written.iter().find(is_topic).filter(|_| named.written.len() == 1 && !named.modifies_rows)
         else {
             return refused(
                 "--follow takes an insert into a topic: insert into big_orders (key, value) select …".to_owned(),
@@ -156,17 +158,17 @@ impl Session {
         if named.read.contains(target) {
             return refused(format!("{target} would be read and written, for ever: insert into another topic"));
         }
-        let settings = copies::settings(&topics, self.catalogue.remote()).map_err(Trouble::Query)?;
+        let settings = topic_copy::settings(&topics, self.catalogue.remote()).map_err(QueryError::Query)?;
         let is_compacted = |name: &&String| {
-            let own = settings.get(*name).map(|settings| settings.own.as_slice()).unwrap_or_default();
+            let own = settings.get(*name).map(|settings| settings.overrides.as_slice()).unwrap_or_default();
             own.iter().any(|setting| setting.key == "cleanup.policy" && setting.value.contains("compact"))
         };
         let streams: Vec<&String> = topics.iter().filter(|name| !is_compacted(name)).collect();
         // If all topics are compacted, the first that is named is the stream.
-        let place = |name: &&String| sql.find(name.as_str());
+        let position = |name: &&String| sql.find(name.as_str());
         let stream = match streams[..] {
             [stream] => stream,
-            [] => match topics.iter().min_by_key(place) {
+            [] => match topics.iter().min_by_key(position) {
                 Some(stream) => stream,
                 None => return refused("--follow needs a topic to read".to_owned()),
             },
@@ -179,10 +181,10 @@ impl Session {
         };
         let mut lookups = Vec::new();
         for name in topics.iter().filter(|name| *name != stream) {
-            self.db.execute_batch(&format!("drop table temp.{}", quoted(name)))?;
-            lookups.push(Lookup::open(&self.db, &self.shared, name).map_err(Trouble::Query)?);
+            self.db.execute_batch(&format!("drop table temp.{}", quote_identifier(name)))?;
+            lookups.push(LookupTable::open(&self.db, &self.shared, name).map_err(QueryError::Query)?);
         }
-        checks::refuse_state(&self.db, sql)?;
-        Ok(Plan { stream: stream.clone(), lookups })
+        checks::validate_stateless(&self.db, sql)?;
+        Ok(FollowPlan { stream: stream.clone(), lookups })
     }
 }

@@ -14,20 +14,20 @@
 //!
 //! A new file has no salt in its name until it has its header. So an empty file is damage only if its name has one.
 //!
-//! Invariants: there is always an end mark, unless the disk has lost it. A file's length is a multiple of [`EXTENSION`], so a file that was cut short
+//! Invariants: there is always an end mark, unless the disk has lost it. A file's length is a multiple of [`GROWTH_BYTES`], so a file that was cut short
 //! is detected.
 //!
 //! Not here: reading (`journal/replay.rs`), when to sync and when to start a new segment (`storage_thread.rs`), the meaning of the operations
 //! (`tail.rs`).
 
 mod heads;
+mod locations;
 mod op;
-mod places;
 mod replay;
 mod segment_file;
 
-pub use places::Places;
-pub use replay::{Replay, ReplayError, Replayed, SegmentHead};
+pub use locations::WriteLocations;
+pub use replay::{JournalRecord, ReplayError, SegmentHead, SegmentReplay};
 pub use segment_file::SegmentFile;
 
 use crate::cluster::store::files::{self, DataFile};
@@ -44,35 +44,35 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// What a segment begins with; the last two bytes are the format.
-const MARK: &[u8; 8] = b"kkjrnl02";
+const MAGIC: &[u8; 8] = b"kkjrnl02";
 /// The mark of a file without valid records.
-const RETIRED: &[u8; 8] = b"kkspare2";
+const RETIRED_MAGIC: &[u8; 8] = b"kkspare2";
 const SEGMENT_HEADER: usize = 32;
 /// `length` and `crc`.
-const PREFIX: usize = 8;
+const PREFIX_BYTES: usize = 8;
 /// `write`, `previous`, `log` and `kind`.
-const FIXED: usize = 25;
+const FIXED_BYTES: usize = 25;
 /// An end mark's size: a record has at least as many bytes.
 const END_MARK: usize = 16;
 /// A file's length is a multiple of this, in bytes.
-const EXTENSION: u64 = 1024 * 1024;
+const GROWTH_BYTES: u64 = 1024 * 1024;
 /// The operating system copies this much at once: no signal interrupts it.
 const PAGE: u64 = 4096;
 /// A batch up to this size is copied next to its record's header: cheaper than two more pieces for the system call.
 const COPY_LIMIT: usize = 2048;
 /// What Linux takes in one vectored write.
-const MAX_PIECES: usize = 1024;
+const CHUNKS_MAX: usize = 1024;
 /// A new file is filled with zeros this far, so that the first synced writes need not allocate.
 const PREALLOCATED: usize = 128 * 1024;
 
 /// Makes a segment's checksums unique.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Seed {
+struct CrcSeed {
     generation: u64,
     salt: u32,
 }
 
-impl Seed {
+impl CrcSeed {
     fn crc(self, length: u32, covered: &[u8]) -> u32 {
         let crc = crc32c::crc32c(&self.generation.to_le_bytes());
         let crc = crc32c::crc32c_append(crc, &self.salt.to_le_bytes());
@@ -92,7 +92,7 @@ impl Seed {
 #[derive(Debug)]
 pub struct Segment {
     file: Arc<SegmentFile>,
-    seed: Seed,
+    seed: CrcSeed,
     first_op: OpNumber,
     /// The number of the next write.
     next_op: OpNumber,
@@ -101,77 +101,77 @@ pub struct Segment {
     /// The file's length.
     length: u64,
     /// The end of the synced records.
-    synced: Synced,
+    synced: SyncPoint,
     /// Whether other records are votes, metadata or deletions of logs.
     has_votes: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Synced {
+struct SyncPoint {
     position: u64,
     next_op: OpNumber,
 }
 
 /// Buffers for encoding, kept between writes, and each log's last write.
 #[derive(Debug, Default)]
-pub struct Encoder {
+pub struct RecordEncoder {
     arena: BytesMut,
-    pieces: Vec<Piece>,
-    last: HashMap<LogId, OpNumber>,
+    chunks: Vec<WriteChunk>,
+    last_ops: HashMap<LogId, OpNumber>,
     /// Where the payload of each write of the last group begins in its file.
-    payloads: Vec<u64>,
+    payload_positions: Vec<u64>,
     /// The last group has votes, metadata or the deletion of a log.
     has_votes: bool,
 }
 
 #[derive(Debug)]
-enum Piece {
+enum WriteChunk {
     Arena(Range<usize>),
     Shared(Bytes),
 }
 
-impl Encoder {
+impl RecordEncoder {
     /// An encoder that knows the last write of each log that is not flushed.
-    pub fn after(last: HashMap<LogId, OpNumber>) -> Encoder {
-        Encoder { last, ..Encoder::default() }
+    pub fn new(last_ops: HashMap<LogId, OpNumber>) -> RecordEncoder {
+        RecordEncoder { last_ops, ..RecordEncoder::default() }
     }
 
     /// Where the payload of each write of the last group begins, in bytes from its file's beginning.
-    pub fn payloads(&self) -> &[u64] {
-        &self.payloads
+    pub fn payload_positions(&self) -> &[u64] {
+        &self.payload_positions
     }
 
     /// Encodes writes, the first of which has the number `first_op` and goes to `position`, and an end mark. Returns the number of bytes.
-    fn encode(&mut self, seed: Seed, first_op: OpNumber, position: u64, ops: &[StorageOp]) -> u64 {
+    fn encode(&mut self, seed: CrcSeed, first_op: OpNumber, position: u64, ops: &[StorageOp]) -> u64 {
         self.arena.clear();
-        self.pieces.clear();
-        self.payloads.clear();
+        self.chunks.clear();
+        self.payload_positions.clear();
         self.has_votes = false;
         let mut bytes = END_MARK;
         for (number, op) in (first_op..).zip(ops) {
             let (from, log) = (self.arena.len(), op::log_of(op));
-            self.payloads.push(position + (bytes - END_MARK + PREFIX + FIXED) as u64);
-            // A flush drops the batches of a deleted log after any sync, so that has to cover the deletion (`trimmed.rs`).
+            self.payload_positions.push(position + (bytes - END_MARK + PREFIX_BYTES + FIXED_BYTES) as u64);
+            // A flush drops the batches of a deleted log after any sync, so that has to cover the deletion (`start_offsets.rs`).
             self.has_votes |= log == LogId::METADATA || matches!(op, StorageOp::DeleteLog { .. });
-            self.arena.put_bytes(0, PREFIX);
+            self.arena.put_bytes(0, PREFIX_BYTES);
             self.arena.put_u64_le(number);
-            self.arena.put_u64_le(self.last.insert(log, number).unwrap_or(0));
+            self.arena.put_u64_le(self.last_ops.insert(log, number).unwrap_or(0));
             self.arena.put_u64_le(log.0);
             self.arena.put_u8(op::kind_of(op));
             let body = op::put_payload(&mut self.arena, op);
             if matches!(op, StorageOp::DeleteLog { .. }) {
-                self.last.remove(&log);
+                self.last_ops.remove(&log);
             }
-            let length = self.arena.len() - from - PREFIX + body.map_or(0, Bytes::len);
-            bytes += PREFIX + length;
+            let length = self.arena.len() - from - PREFIX_BYTES + body.map_or(0, Bytes::len);
+            bytes += PREFIX_BYTES + length;
             let length = u32::try_from(length).expect("an operation below 4 GiB");
-            let crc = seed.crc(length, &self.arena[from + PREFIX..]);
+            let crc = seed.crc(length, &self.arena[from + PREFIX_BYTES..]);
             self.arena[from..from + 4].copy_from_slice(&length.to_le_bytes());
-            self.arena[from + 4..from + PREFIX].copy_from_slice(&crc.to_le_bytes());
+            self.arena[from + 4..from + PREFIX_BYTES].copy_from_slice(&crc.to_le_bytes());
             match body {
                 Some(body) if body.len() > COPY_LIMIT => {
                     self.push_arena(from);
-                    self.pieces.push(Piece::Shared(body.clone()));
+                    self.chunks.push(WriteChunk::Shared(body.clone()));
                 }
                 Some(body) => {
                     self.arena.put_slice(body);
@@ -188,40 +188,40 @@ impl Encoder {
 
     fn push_arena(&mut self, from: usize) {
         let to = self.arena.len();
-        match self.pieces.last_mut() {
-            Some(Piece::Arena(range)) if range.end == from => range.end = to,
-            _ => self.pieces.push(Piece::Arena(from..to)),
+        match self.chunks.last_mut() {
+            Some(WriteChunk::Arena(range)) if range.end == from => range.end = to,
+            _ => self.chunks.push(WriteChunk::Arena(from..to)),
         }
     }
 
     /// Writes what was encoded, `bytes` long, at a position: all of it or, if the process ends meanwhile, nothing that counts.
     fn write_to(&mut self, file: &DataFile, position: u64, bytes: u64) -> io::Result<()> {
         // The first piece is a record's beginning or an end mark: longer than what is held back.
-        let Some(Piece::Arena(first)) = self.pieces.first_mut() else { return Ok(()) };
+        let Some(WriteChunk::Arena(first)) = self.chunks.first_mut() else { return Ok(()) };
         let is_at_once = position / PAGE == (position + bytes - 1) / PAGE;
         let held_back = if is_at_once { 0 } else { END_MARK };
         let (start, rest) = (first.start, first.start + held_back);
         first.start = rest;
-        file.change(|file| self.write_pieces(file, position + held_back as u64))?;
+        file.change(|file| self.write_chunks(file, position + held_back as u64))?;
         if !is_at_once {
             file.write_all_at(&self.arena[start..rest], position)?;
         }
         // Batches must not be held by buffers that wait for the next write.
-        self.pieces.clear();
+        self.chunks.clear();
         if self.arena.capacity() > 1024 * 1024 {
             self.arena = BytesMut::new();
         }
         Ok(())
     }
 
-    fn write_pieces(&self, mut file: &File, position: u64) -> io::Result<()> {
+    fn write_chunks(&self, mut file: &File, position: u64) -> io::Result<()> {
         file.seek(SeekFrom::Start(position))?;
-        for group in self.pieces.chunks(MAX_PIECES) {
+        for group in self.chunks.chunks(CHUNKS_MAX) {
             let mut slices: Vec<IoSlice> = group
                 .iter()
-                .map(|piece| match piece {
-                    Piece::Arena(range) => IoSlice::new(&self.arena[range.clone()]),
-                    Piece::Shared(bytes) => IoSlice::new(bytes),
+                .map(|chunk| match chunk {
+                    WriteChunk::Arena(range) => IoSlice::new(&self.arena[range.clone()]),
+                    WriteChunk::Shared(bytes) => IoSlice::new(bytes),
                 })
                 .collect();
             let mut rest = slices.as_mut_slice();
@@ -245,9 +245,9 @@ impl Segment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn begin(directory: &Path, generation: u64, first_op: OpNumber, reuse: Option<&Path>) -> io::Result<Segment> {
+    pub fn create(directory: &Path, generation: u64, first_op: OpNumber, reuse: Option<&Path>) -> io::Result<Segment> {
         let salt = RandomState::new().hash_one(generation).to_le_bytes();
-        let seed = Seed { generation, salt: u32::from_le_bytes([salt[0], salt[1], salt[2], salt[3]]) };
+        let seed = CrcSeed { generation, salt: u32::from_le_bytes([salt[0], salt[1], salt[2], salt[3]]) };
         let path = directory.join(file_name(seed));
         let (file, former_path) = match reuse {
             Some(old) => (DataFile::open(old)?, old.to_owned()),
@@ -258,10 +258,10 @@ impl Segment {
                 (file, new)
             }
         };
-        let length = file.as_file().metadata()?.len().next_multiple_of(EXTENSION);
+        let length = file.as_file().metadata()?.len().next_multiple_of(GROWTH_BYTES);
         file.set_len(length)?;
         let mut header = Vec::with_capacity(SEGMENT_HEADER + END_MARK);
-        header.put_slice(MARK);
+        header.put_slice(MAGIC);
         header.put_u64_le(generation);
         header.put_u64_le(first_op);
         header.put_u32_le(seed.salt);
@@ -271,7 +271,7 @@ impl Segment {
         // A power loss may undo this. The header has all that a start needs.
         files::rename(&former_path, &path)?;
         let position = SEGMENT_HEADER as u64;
-        let synced = Synced { position: 0, next_op: first_op };
+        let synced = SyncPoint { position: 0, next_op: first_op };
         let file = Arc::new(SegmentFile::new(path, file));
         Ok(Segment { file, seed, first_op, next_op: first_op, position, length, synced, has_votes: false })
     }
@@ -281,7 +281,7 @@ impl Segment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn adopt(replay: &Replay, all: bool) -> io::Result<Segment> {
+    pub fn from_replay(replay: &SegmentReplay, all: bool) -> io::Result<Segment> {
         let file = DataFile::open(&replay.path)?;
         let has_votes = replay.records.iter().any(|record| record.log == LogId::METADATA);
         let (position, next_op) = (replay.end as u64, replay.next_op());
@@ -296,7 +296,7 @@ impl Segment {
             first_op: replay.first_op,
             next_op,
             position,
-            synced: Synced { position: if is_synced { position } else { SEGMENT_HEADER as u64 }, next_op },
+            synced: SyncPoint { position: if is_synced { position } else { SEGMENT_HEADER as u64 }, next_op },
             has_votes: false,
         })
     }
@@ -305,11 +305,11 @@ impl Segment {
     ///
     /// # Errors
     /// The disk's error; the segment must not be written to after that.
-    pub fn append(&mut self, ops: &[StorageOp], encoder: &mut Encoder) -> io::Result<()> {
+    pub fn append(&mut self, ops: &[StorageOp], encoder: &mut RecordEncoder) -> io::Result<()> {
         let bytes = encoder.encode(self.seed, self.next_op, self.position, ops);
         let (file, end) = (self.file.get()?, self.position + bytes);
         if end > self.length {
-            self.length = end.next_multiple_of(EXTENSION);
+            self.length = end.next_multiple_of(GROWTH_BYTES);
             file.set_len(self.length)?;
         }
         encoder.write_to(&file, self.position, bytes)?;
@@ -326,14 +326,14 @@ impl Segment {
     pub fn sync(&mut self) -> io::Result<()> {
         if self.synced.position < self.position {
             self.file.sync(false)?;
-            self.note_synced();
+            self.mark_synced();
         }
         Ok(())
     }
 
     /// Notes that another thread has synced everything appended.
-    pub fn note_synced(&mut self) {
-        self.synced = Synced { position: self.position, next_op: self.next_op };
+    pub fn mark_synced(&mut self) {
+        self.synced = SyncPoint { position: self.position, next_op: self.next_op };
         self.has_votes = false;
     }
 
@@ -364,7 +364,7 @@ impl Segment {
         file.write_all_at(&self.seed.end_mark(self.synced.next_op), self.synced.position)?;
         let end = self.synced.position + END_MARK as u64;
         file.set_len(end)?;
-        file.set_len(end.next_multiple_of(EXTENSION))
+        file.set_len(end.next_multiple_of(GROWTH_BYTES))
     }
 
     /// Its file's path.
@@ -393,12 +393,12 @@ impl Segment {
     /// The disk's error.
     pub fn retire(self) -> io::Result<PathBuf> {
         // Not zeros: a segment whose beginning the disk has lost must not be mistaken for a retired one.
-        self.file.get()?.write_all_at(RETIRED, 0)?;
+        self.file.get()?.write_all_at(RETIRED_MAGIC, 0)?;
         Ok(self.path().to_owned())
     }
 }
 
-fn file_name(seed: Seed) -> String {
+fn file_name(seed: CrcSeed) -> String {
     format!("journal-{:010}-{:08x}", seed.generation, seed.salt)
 }
 

@@ -54,7 +54,7 @@ pub(super) fn put_payload<'a>(to: &mut BytesMut, op: &'a StorageOp) -> Option<&'
         }
         StorageOp::DeleteLog { .. } => {}
         StorageOp::Append { batch, .. } => {
-            to.put_slice(batch.head());
+            to.put_slice(batch.header_bytes());
             return Some(batch.body());
         }
         StorageOp::Truncate { end_offset: offset, .. }
@@ -78,7 +78,7 @@ pub(super) fn put_payload<'a>(to: &mut BytesMut, op: &'a StorageOp) -> Option<&'
 }
 
 /// Parses an operation; `None` if its kind or payload is invalid, or if a batch has a wrong checksum and `checks_batches` is set.
-pub(super) fn parse(log: LogId, kind: u8, mut rest: Bytes, checks_batches: bool) -> Option<StorageOp> {
+pub(super) fn parse_op(log: LogId, kind: u8, mut rest: Bytes, checks_batches: bool) -> Option<StorageOp> {
     let text = |bytes: &Bytes| String::from_utf8(bytes.to_vec()).ok();
     let offset = |rest: &Bytes| Some(i64::from_le_bytes(rest.as_ref().try_into().ok()?));
     Some(match kind {

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use crate::cluster::store::files::DataFile;
-use crate::cluster::store::unpoisoned;
+use crate::cluster::store::lock_unpoisoned;
 
-/// See the module.
+/// The file of a journal segment, which can be closed and is then opened for each use.
 #[derive(Debug)]
 pub struct SegmentFile {
     path: PathBuf,
@@ -31,7 +31,7 @@ impl SegmentFile {
     /// # Errors
     /// The disk's error.
     pub fn get(&self) -> io::Result<Arc<DataFile>> {
-        if let Some(file) = &*unpoisoned(&self.open) {
+        if let Some(file) = &*lock_unpoisoned(&self.open) {
             return Ok(Arc::clone(file));
         }
         Ok(Arc::new(DataFile::open(&self.path)?))
@@ -52,7 +52,7 @@ impl SegmentFile {
 
     /// Closes it after its last use.
     pub fn close(&self) {
-        *unpoisoned(&self.open) = None;
+        *lock_unpoisoned(&self.open) = None;
     }
 }
 

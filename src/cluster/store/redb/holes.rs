@@ -10,15 +10,15 @@ use std::ops::Range;
 /// By log and first offset: the offset after the last.
 pub(super) const TABLE: TableDefinition<(u64, i64), i64> = TableDefinition::new("damaged");
 
-/// See the module. Holes of a log do not overlap.
+/// The unreadable offset ranges of each log. The ranges of a log do not overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Holes {
+pub struct DamagedRanges {
     of_logs: LargeMap<LogId, LargeMap<i64, i64>>,
 }
 
-impl Holes {
-    pub(super) fn load(read: &ReadTransaction) -> Result<Holes> {
-        let mut holes = Holes::default();
+impl DamagedRanges {
+    pub(super) fn load(read: &ReadTransaction) -> Result<DamagedRanges> {
+        let mut holes = DamagedRanges::default();
         let table = match read.open_table(TABLE) {
             Ok(table) => table,
             Err(TableError::TableDoesNotExist(_)) => return Ok(holes),
@@ -38,12 +38,12 @@ impl Holes {
     }
 
     /// The first hole of each log.
-    pub fn firsts(&self) -> impl Iterator<Item = (LogId, Range<i64>)> {
+    pub fn first_of_each_log(&self) -> impl Iterator<Item = (LogId, Range<i64>)> {
         self.of_logs.iter().filter_map(|(log, holes)| holes.first_key_value().map(|(start, end)| (*log, *start..*end)))
     }
 
     /// The first hole that touches some offsets.
-    pub(super) fn first(&self, log: LogId, within: &Range<i64>) -> Option<Range<i64>> {
+    pub(super) fn first_within(&self, log: LogId, within: &Range<i64>) -> Option<Range<i64>> {
         let holes = self.of_logs.get(&log)?;
         let before = holes.range(..=within.start).next_back().filter(|(_, end)| **end > within.start);
         let found = before.or_else(|| holes.range(within.start..within.end).next());
@@ -63,30 +63,31 @@ impl Holes {
         holes.insert(hole.start, hole.end);
     }
 
-    pub(super) fn forget(&mut self, log: LogId) {
+    pub(super) fn remove_log(&mut self, log: LogId) {
         self.of_logs.remove(&log);
     }
 
     /// Removes the holes that a flush deletes or replaces.
     pub(super) fn apply(&mut self, log: LogId, change: &LogChange) {
         if change.cleared {
-            self.forget(log);
+            self.remove_log(log);
         }
         if !self.of_logs.contains_key(&log) {
             return;
         }
-        for gone in change.rewrites.iter().map(|rewrite| rewrite.stretch.clone()) {
-            self.take(log, &gone);
+        for removed in change.rewrites.iter().map(|rewrite| rewrite.range.clone()) {
+            self.remove_range(log, &removed);
         }
-        self.take(log, &(i64::MIN..change.extent.start));
-        if let Some(end) = change.cut_to {
-            self.take(log, &(end..i64::MAX));
+        self.remove_range(log, &(i64::MIN..change.extent.start));
+        if let Some(end) = change.truncate_to {
+            self.remove_range(log, &(end..i64::MAX));
         }
     }
 
-    fn take(&mut self, log: LogId, gone: &Range<i64>) {
+    fn remove_range(&mut self, log: LogId, removed: &Range<i64>) {
         let Some(holes) = self.of_logs.remove(&log) else { return };
-        let parts = holes.into_iter().flat_map(|(start, end)| [start..end.min(gone.start), start.max(gone.end)..end]);
+        let parts =
+            holes.into_iter().flat_map(|(start, end)| [start..end.min(removed.start), start.max(removed.end)..end]);
         let left: LargeMap<i64, i64> =
             parts.filter(|part| part.start < part.end).map(|part| (part.start, part.end)).collect();
         if !left.is_empty() {
@@ -113,18 +114,21 @@ mod tests {
     const LOG: LogId = LogId(3);
 
     #[test]
-    fn holes_grow_together_and_give_way() {
-        let mut holes = Holes::default();
+    fn adjacent_holes_merge_and_ranges_can_be_removed() {
+        let mut holes = DamagedRanges::default();
         holes.add(LOG, 10..20);
         holes.add(LOG, 40..50);
         holes.add(LOG, 20..25);
-        assert_eq!(holes.first(LOG, &(0..100)), Some(10..25));
-        assert_eq!(holes.first(LOG, &(24..30)), Some(10..25));
-        assert_eq!(holes.first(LOG, &(25..40)), None);
-        assert_eq!(holes.first(LOG, &(25..41)), Some(40..50));
-        holes.take(LOG, &(15..45));
-        assert_eq!((holes.first(LOG, &(0..99)), holes.first(LOG, &(16..99))), (Some(10..15), Some(45..50)));
-        holes.take(LOG, &(i64::MIN..99));
-        assert_eq!(holes, Holes::default());
+        assert_eq!(holes.first_within(LOG, &(0..100)), Some(10..25));
+        assert_eq!(holes.first_within(LOG, &(24..30)), Some(10..25));
+        assert_eq!(holes.first_within(LOG, &(25..40)), None);
+        assert_eq!(holes.first_within(LOG, &(25..41)), Some(40..50));
+        holes.remove_range(LOG, &(15..45));
+        assert_eq!(
+            (holes.first_within(LOG, &(0..99)), holes.first_within(LOG, &(16..99))),
+            (Some(10..15), Some(45..50))
+        );
+        holes.remove_range(LOG, &(i64::MIN..99));
+        assert_eq!(holes, DamagedRanges::default());
     }
 }

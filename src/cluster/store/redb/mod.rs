@@ -21,27 +21,27 @@ mod snapshot;
 mod stream;
 mod writer;
 
-pub use salvage::{Opened, open};
+pub use salvage::{OpenedDatabase, open};
 
 use crate::caught::{caught, silence_expected};
+use crate::cluster::store::checked_file::{CheckedFile, checksums_path};
 use crate::cluster::store::files;
-use crate::cluster::store::flush::Changes;
-use crate::cluster::store::pages::{CheckedFile, sums_of};
-use crate::cluster::store::tail::{Extent, OpNumber};
-use crate::cluster::store::{panic_message, unpoisoned};
+use crate::cluster::store::flush::FlushChanges;
+use crate::cluster::store::tail::{LogBounds, OpNumber};
+use crate::cluster::store::{lock_unpoisoned, panic_message};
 use crate::protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use crate::protocol::ids::{LogId, PartitionId, TopicId};
 use crate::sorted::LargeMap;
 use bytes::{Buf, BufMut, Bytes};
-use holes::Holes;
+use holes::DamagedRanges;
 use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 use std::io;
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
-use stream::{floor, locate, missing, walk};
-use writer::Writer;
+use stream::{floor_value, locate, missing_byte_error, walk_headers};
+use writer::FlushWriter;
 
 /// The size of a full value: with redb's 24 bytes beside it exactly one page of 64 KiB. One byte more would take 128
 /// KiB.
@@ -63,7 +63,7 @@ const FLUSHED_KEY: &str = "flushed";
 type Result<T> = std::result::Result<T, DatabaseError>;
 
 /// The extension of a database until it is complete.
-const MAKING: &str = "redb.making";
+const TEMP_EXTENSION: &str = "redb.making";
 
 /// What went wrong in the database.
 #[derive(Debug, thiserror::Error)]
@@ -124,7 +124,7 @@ pub struct LogRow {
     /// The topic's name.
     pub topic: String,
     /// The log's offsets.
-    pub extent: Extent,
+    pub extent: LogBounds,
     /// Where the stream ends.
     pub end_position: u64,
 }
@@ -145,7 +145,7 @@ impl LogRow {
         let topic = TopicId(uuid::Uuid::from_slice(from.get(..16)?).ok()?);
         from.advance(16);
         let partition = PartitionId::new(topic, from.try_get_i32_le().ok()?);
-        let extent = Extent { start: from.try_get_i64_le().ok()?, end: from.try_get_i64_le().ok()? };
+        let extent = LogBounds { start: from.try_get_i64_le().ok()?, end: from.try_get_i64_le().ok()? };
         let end_position = from.try_get_u64_le().ok()?;
         Some(LogRow { partition, topic: String::from_utf8(from.to_vec()).ok()?, extent, end_position })
     }
@@ -153,7 +153,7 @@ impl LogRow {
 
 /// Everything but the batches.
 #[derive(Debug, Default)]
-pub struct Contents {
+pub struct DatabaseContents {
     pub rows: LargeMap<LogId, LogRow>,
     /// The named values.
     pub meta: LargeMap<String, Bytes>,
@@ -163,44 +163,44 @@ pub struct Contents {
 
 /// A broker's database. Created at its first flush: a broker that has written nothing has no file.
 #[derive(Debug)]
-pub struct Tables {
+pub struct LogDatabase {
     path: PathBuf,
     cache_bytes: usize,
     database: RwLock<Option<Arc<Database>>>,
-    snapshot: snapshot::Last,
+    snapshot: snapshot::SnapshotCache,
     /// Offsets that are known to be unreadable.
-    holes: Mutex<Holes>,
+    holes: Mutex<DamagedRanges>,
     /// The number of the last write in it.
     flushed: AtomicU64,
 }
 
-impl Tables {
+impl LogDatabase {
     /// Opens the database if there is one, damaged or not: reads detect the damage.
     ///
     /// # Errors
     /// If the file cannot be opened, is in use, or is no database.
-    pub fn open(path: &Path, cache_bytes: usize) -> Result<Tables> {
-        let tables = Tables::at(path, cache_bytes);
-        let making = path.with_extension(MAKING);
+    pub fn open(path: &Path, cache_bytes: usize) -> Result<LogDatabase> {
+        let tables = LogDatabase::new(path, cache_bytes);
+        let temp_path = path.with_extension(TEMP_EXTENSION);
         // An open database has checksums, so only an interrupted `put_in_place` leaves these files.
-        if path.exists() && !sums_of(path).exists() && sums_of(&making).exists() {
-            tables.put_in_place(&making)?;
+        if path.exists() && !checksums_path(path).exists() && checksums_path(&temp_path).exists() {
+            tables.install(&temp_path)?;
         }
         match std::fs::metadata(path) {
             Ok(found) if found.len() == 0 => return Err(DatabaseError::Damaged("the file is empty".to_owned())),
-            Ok(_) => drop(tables.create()?),
+            Ok(_) => drop(tables.open_or_create()?),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(in_files(error)),
+            Err(error) => return Err(io_error(error)),
         }
         Ok(tables)
     }
 
-    fn at(path: &Path, cache_bytes: usize) -> Tables {
-        Tables {
+    fn new(path: &Path, cache_bytes: usize) -> LogDatabase {
+        LogDatabase {
             path: path.to_owned(),
             cache_bytes,
             database: RwLock::default(),
-            snapshot: snapshot::Last::default(),
+            snapshot: snapshot::SnapshotCache::default(),
             holes: Mutex::default(),
             flushed: AtomicU64::new(0),
         }
@@ -210,19 +210,19 @@ impl Tables {
         self.database.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn create(&self) -> Result<Arc<Database>> {
+    fn open_or_create(&self) -> Result<Arc<Database>> {
         if let Some(database) = self.current() {
             return Ok(database);
         }
-        let database = Arc::new(if self.path.exists() { self.open_at(&self.path)? } else { self.make()? });
+        let database = Arc::new(if self.path.exists() { self.open_at(&self.path)? } else { self.create_new()? });
         *self.database.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(&database));
         Ok(database)
     }
 
     fn open_at(&self, path: &Path) -> Result<Database> {
         silence_expected();
-        let file = CheckedFile::open(path).map_err(in_files)?;
-        guarded(|| {
+        let file = CheckedFile::open(path).map_err(io_error)?;
+        catch_damage(|| {
             let mut builder = Database::builder();
             builder.set_cache_size(self.cache_bytes);
             Ok(builder.create_with_backend(file)?)
@@ -231,33 +231,33 @@ impl Tables {
 
     /// Creates the database under another name: if the process ends during the creation, redb never recognises the file
     /// as its own.
-    fn make(&self) -> Result<Database> {
-        let making = self.path.with_extension(MAKING);
-        files::remove_file(&making).map_err(in_files)?;
-        let database = self.open_at(&making)?;
-        self.put_in_place(&making)?;
+    fn create_new(&self) -> Result<Database> {
+        let temp_path = self.path.with_extension(TEMP_EXTENSION);
+        files::remove_file(&temp_path).map_err(io_error)?;
+        let database = self.open_at(&temp_path)?;
+        self.install(&temp_path)?;
         Ok(database)
     }
 
     /// Gives a complete database its name. Its checksums follow last: beside another database they would make that one seem damaged.
-    fn put_in_place(&self, making: &Path) -> Result<()> {
-        files::remove_file(&sums_of(&self.path))
-            .and_then(|()| if making.exists() { files::rename(making, &self.path) } else { Ok(()) })
-            .and_then(|()| files::rename(&sums_of(making), &sums_of(&self.path)))
+    fn install(&self, temp_path: &Path) -> Result<()> {
+        files::remove_file(&checksums_path(&self.path))
+            .and_then(|()| if temp_path.exists() { files::rename(temp_path, &self.path) } else { Ok(()) })
+            .and_then(|()| files::rename(&checksums_path(temp_path), &checksums_path(&self.path)))
             .and_then(|()| self.path.parent().map_or(Ok(()), files::sync_folder))
-            .map_err(in_files)
+            .map_err(io_error)
     }
 
     /// Reads everything but the batches.
     ///
     /// # Errors
     /// The disk's error, or another format.
-    pub fn load(&self) -> Result<Contents> {
-        guarded(|| self.load_all())
+    pub fn load(&self) -> Result<DatabaseContents> {
+        catch_damage(|| self.load_all())
     }
 
-    fn load_all(&self) -> Result<Contents> {
-        let mut contents = Contents::default();
+    fn load_all(&self) -> Result<DatabaseContents> {
+        let mut contents = DatabaseContents::default();
         let Some(database) = self.current() else { return Ok(contents) };
         let read = database.begin_read()?;
         let store = match read.open_table(STORE) {
@@ -281,7 +281,7 @@ impl Tables {
             let (key, value) = entry?;
             contents.meta.insert(key.value().to_owned(), Bytes::copy_from_slice(value.value()));
         }
-        *unpoisoned(&self.holes) = Holes::load(&read)?;
+        *lock_unpoisoned(&self.holes) = DamagedRanges::load(&read)?;
         self.flushed.store(contents.flushed, Ordering::Release);
         Ok(contents)
     }
@@ -293,13 +293,13 @@ impl Tables {
     /// # Errors
     /// The disk's error, or [`DatabaseError::Hole`] where the first of them cannot be read.
     pub fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
-        let (sound, is_all) = self.up_to_hole(log, within)?;
+        let (intact, is_all) = self.up_to_hole(log, within)?;
         let before = into.len();
-        match guarded(|| self.read_sound(log, sound.clone(), max_bytes, into)) {
+        match catch_damage(|| self.read_intact(log, intact.clone(), max_bytes, into)) {
             Ok(is_complete) => Ok(is_complete && is_all),
             Err(DatabaseError::Damaged(_)) => {
                 into.truncate(before);
-                Ok(self.read_in_parts(log, sound, max_bytes, into)? && is_all)
+                Ok(self.read_in_parts(log, intact, max_bytes, into)? && is_all)
             }
             Err(error) => Err(error),
         }
@@ -307,16 +307,16 @@ impl Tables {
 
     /// The part of these offsets that lies before the first known hole, and whether that is all of them.
     fn up_to_hole(&self, log: LogId, within: Range<i64>) -> Result<(Range<i64>, bool)> {
-        match unpoisoned(&self.holes).first(log, &within) {
+        match lock_unpoisoned(&self.holes).first_within(log, &within) {
             Some(hole) if hole.start <= within.start => Err(DatabaseError::Hole(hole)),
             Some(hole) => Ok((within.start..hole.start, false)),
             None => Ok((within, true)),
         }
     }
 
-    fn read_sound(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
+    fn read_intact(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
         let Some(database) = self.current() else { return Ok(true) };
-        self.snapshot.of(&database)?.read(log, within, max_bytes, into)
+        self.snapshot.get_or_open(&database)?.read(log, within, max_bytes, into)
     }
 
     /// Flips the last byte of the batch that holds an offset, or of the last one, as a bad sector would. Returns the
@@ -326,7 +326,7 @@ impl Tables {
     /// The disk's error.
     pub fn corrupt(&self, log: LogId, offset: Option<i64>) -> Result<Option<i64>> {
         let Some(database) = self.current() else { return Ok(None) };
-        self.snapshot.forget();
+        self.snapshot.clear();
         let mut write = database.begin_write()?;
         write.set_quick_repair(true);
         let mut found = None;
@@ -339,24 +339,24 @@ impl Tables {
             let end = end.map_or(0, |row| row.end_position);
             let from = locate(&write.open_table(INDEX)?, log, offset.unwrap_or(i64::MAX))?;
             let from = if found.is_some() { None } else { from };
-            walk(&data, log, from.unwrap_or(end), end, |header, position| {
+            walk_headers(&data, log, from.unwrap_or(end), end, |header, position| {
                 if offset.is_none_or(|offset| header.base_offset <= offset && offset <= header.last_offset()) {
                     found = Some((header.base_offset, position + header.size() as u64 - 1));
                 }
                 ControlFlow::Continue(())
             })?;
             if let Some((_, at)) = found.filter(|(_, at)| *at < u64::MAX) {
-                let (key, value) = floor(&data, log, at)?.ok_or_else(|| missing(log, at))?;
+                let (key, value) = floor_value(&data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
                 let mut value = value.to_vec();
-                let byte = usize::try_from(at - key).ok().and_then(|place| value.get_mut(place));
-                let byte = byte.ok_or_else(|| missing(log, at))?;
+                let byte = usize::try_from(at - key).ok().and_then(|index| value.get_mut(index));
+                let byte = byte.ok_or_else(|| missing_byte_error(log, at))?;
                 // A second damage must not undo the first.
                 *byte = byte.wrapping_add(1);
                 data.insert((log.0, key), value.as_slice())?;
             }
         }
         write.commit()?;
-        self.snapshot.forget();
+        self.snapshot.clear();
         Ok(found.map(|(base_offset, _)| base_offset))
     }
 
@@ -370,35 +370,35 @@ impl Tables {
         within: Range<i64>,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
-        let (sound, is_all) = self.up_to_hole(log, within.clone())?;
-        let (mut next, mut is_visiting) = (sound.start, false);
-        let scanned = guarded(|| {
-            self.scan_sound(log, sound.clone(), &mut |header| {
+        let (intact, is_all) = self.up_to_hole(log, within.clone())?;
+        let (mut next, mut is_visiting) = (intact.start, false);
+        let scanned = catch_damage(|| {
+            self.scan_intact(log, intact.clone(), &mut |header| {
                 next = header.next_offset();
                 is_visiting = true;
-                let goes_on = visit(header);
+                let flow = visit(header);
                 is_visiting = false;
-                goes_on
+                flow
             })
         });
         match scanned {
-            Ok(ControlFlow::Continue(())) if !is_all => self.scan(log, sound.end..within.end, visit),
-            Err(DatabaseError::Damaged(why)) => {
-                assert!(!is_visiting, "{why}");
+            Ok(ControlFlow::Continue(())) if !is_all => self.scan(log, intact.end..within.end, visit),
+            Err(DatabaseError::Damaged(reason)) => {
+                assert!(!is_visiting, "{reason}");
                 self.scan_in_parts(log, next..within.end, visit)
             }
             scanned => scanned,
         }
     }
 
-    fn scan_sound(
+    fn scan_intact(
         &self,
         log: LogId,
         within: Range<i64>,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
         let Some(database) = self.current() else { return Ok(ControlFlow::Continue(())) };
-        self.snapshot.of(&database)?.scan(log, within, visit)
+        self.snapshot.get_or_open(&database)?.scan(log, within, visit)
     }
 
     /// Applies a flush in one synced transaction, and updates `rows`, the database's logs. If the file is damaged where
@@ -406,11 +406,11 @@ impl Tables {
     ///
     /// # Errors
     /// The disk's error; the database refuses further writes then.
-    pub fn commit(&self, changes: &Changes, rows: &mut LargeMap<LogId, LogRow>) -> Result<()> {
+    pub fn commit(&self, changes: &FlushChanges, rows: &mut LargeMap<LogId, LogRow>) -> Result<()> {
         let touched = changes.deleted.iter().chain(changes.logs.keys());
         let before: Vec<_> = touched.map(|log| (*log, rows.get(log).cloned())).collect();
-        match guarded(|| self.commit_all(changes, rows)) {
-            Err(DatabaseError::Damaged(why)) => {
+        match catch_damage(|| self.commit_all(changes, rows)) {
+            Err(DatabaseError::Damaged(reason)) => {
                 for (log, row) in before {
                     match row {
                         Some(row) => rows.insert(log, row),
@@ -418,23 +418,23 @@ impl Tables {
                     };
                 }
                 // The caller knows the logs, even if the table of their names is damaged.
-                self.rebuild(rows, &why, None)?;
-                guarded(|| self.commit_all(changes, rows))
+                self.rebuild(rows, &reason, None)?;
+                catch_damage(|| self.commit_all(changes, rows))
             }
             committed => committed,
         }
     }
 
-    fn commit_all(&self, changes: &Changes, rows: &mut LargeMap<LogId, LogRow>) -> Result<()> {
-        let database = self.create()?;
-        let mut holes = unpoisoned(&self.holes).clone();
+    fn commit_all(&self, changes: &FlushChanges, rows: &mut LargeMap<LogId, LogRow>) -> Result<()> {
+        let database = self.open_or_create()?;
+        let mut holes = lock_unpoisoned(&self.holes).clone();
         let had_holes = !holes.is_empty();
-        self.snapshot.forget();
+        self.snapshot.clear();
         let mut write = database.begin_write()?;
         // After a crash the database then opens in milliseconds, without a full scan.
         write.set_quick_repair(true);
         {
-            let mut writer = Writer {
+            let mut writer = FlushWriter {
                 data: write.open_table(DATA)?,
                 index: write.open_table(INDEX)?,
                 rewritten: write.open_table(REWRITTEN)?,
@@ -442,7 +442,7 @@ impl Tables {
             };
             let mut meta = write.open_table(META)?;
             for log in &changes.deleted {
-                holes.forget(*log);
+                holes.remove_log(*log);
                 writer.clear(*log)?;
                 writer.logs.remove(log.0)?;
                 rows.remove(log);
@@ -472,17 +472,17 @@ impl Tables {
         }
         write.commit()?;
         // A reader may have opened one meanwhile.
-        self.snapshot.forget();
+        self.snapshot.clear();
         if had_holes {
-            *unpoisoned(&self.holes) = holes;
+            *lock_unpoisoned(&self.holes) = holes;
         }
         self.flushed.store(changes.last_op, Ordering::Release);
         Ok(())
     }
 
-    /// The first damaged stretch of each log that has one.
-    pub fn damaged(&self) -> Vec<(LogId, Range<i64>)> {
-        unpoisoned(&self.holes).firsts().collect()
+    /// The first damaged range of each log that has one.
+    pub fn first_holes(&self) -> Vec<(LogId, Range<i64>)> {
+        lock_unpoisoned(&self.holes).first_of_each_log().collect()
     }
 
     /// The file's size, in bytes; zero before the first flush.
@@ -495,7 +495,7 @@ impl Tables {
     /// # Errors
     /// The disk's error.
     pub fn compact(&mut self) -> Result<bool> {
-        self.snapshot.forget();
+        self.snapshot.clear();
         let database = self.database.get_mut().unwrap_or_else(PoisonError::into_inner);
         match database.as_mut().and_then(Arc::get_mut) {
             Some(database) => Ok(database.compact()?),
@@ -504,27 +504,27 @@ impl Tables {
     }
 }
 
-impl Drop for Tables {
+impl Drop for LogDatabase {
     fn drop(&mut self) {
-        self.snapshot.forget();
+        self.snapshot.clear();
         close(self.database.get_mut().unwrap_or_else(PoisonError::into_inner).take());
     }
 }
 
 /// Closes a database, if no reader uses it any more. Ignores a panic, which damage can cause.
 fn close(database: Option<Arc<Database>>) {
-    let _ = guarded(|| {
+    let _ = catch_damage(|| {
         drop(database);
         Ok(())
     });
 }
 
 /// Calls `act`, and returns a panic as damage: redb can panic over invalid data in the file.
-fn guarded<T>(act: impl FnOnce() -> Result<T>) -> Result<T> {
+fn catch_damage<T>(act: impl FnOnce() -> Result<T>) -> Result<T> {
     caught(act).unwrap_or_else(|panic| Err(DatabaseError::Damaged(panic_message(panic.as_ref()))))
 }
 
-fn in_files(error: io::Error) -> DatabaseError {
+fn io_error(error: io::Error) -> DatabaseError {
     redb::Error::Io(error).into()
 }
 
@@ -535,7 +535,7 @@ mod tests {
 
     /// After a kill during its creation the database can still be opened.
     #[test]
-    fn a_database_is_there_whole_or_not_at_all() {
+    fn a_database_is_created_atomically() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("store.redb");
         let is_over = AtomicBool::new(false);
@@ -548,11 +548,11 @@ mod tests {
             });
             for _ in 0..10 {
                 // What a killed process has left.
-                std::fs::write(path.with_extension(MAKING), [0; 100]).expect("written");
-                let tables = Tables::open(&path, 1024 * 1024).expect("there is none yet");
-                tables.create().expect("made");
+                std::fs::write(path.with_extension(TEMP_EXTENSION), [0; 100]).expect("written");
+                let tables = LogDatabase::open(&path, 1024 * 1024).expect("there is none yet");
+                tables.open_or_create().expect("made");
                 drop(tables);
-                let again = Tables::open(&path, 1024 * 1024).expect("opened");
+                let again = LogDatabase::open(&path, 1024 * 1024).expect("opened");
                 assert_eq!(again.load().expect("empty").flushed, 0);
                 drop(again);
                 std::fs::remove_file(&path).expect("removed");

@@ -3,8 +3,8 @@
 //! Invariants: an offset is either in a run or in the stream. Runs do not overlap. Before a gap the stream ends with a
 //! batch, and after it it begins with one, which is in the index.
 
-use super::stream::{checked, floor, locate, missing, walk, whole_batch};
-use super::writer::Writer;
+use super::stream::{floor_value, locate, missing_byte_error, parse_checked_batch, parse_checked_header, walk_headers};
+use super::writer::FlushWriter;
 use super::{DatabaseError, HEADER_SIZE, REWRITTEN, Result, VALUE_SIZE};
 use crate::cluster::store::flush::Rewrite;
 use crate::protocol::batch::Batch;
@@ -16,7 +16,7 @@ use std::ops::{ControlFlow, Range};
 pub(super) type RunTable = ReadOnlyTable<(u64, i64), &'static [u8]>;
 
 /// The table of rewritten runs; `None` in a database without compacted logs.
-pub(super) fn table(read: &ReadTransaction) -> Result<Option<RunTable>> {
+pub(super) fn open_run_table(read: &ReadTransaction) -> Result<Option<RunTable>> {
     match read.open_table(REWRITTEN) {
         Ok(table) => Ok(Some(table)),
         Err(TableError::TableDoesNotExist(_)) => Ok(None),
@@ -25,7 +25,7 @@ pub(super) fn table(read: &ReadTransaction) -> Result<Option<RunTable>> {
 }
 
 /// A run within the wanted offsets.
-pub(super) struct Run {
+pub(super) struct CompactedRun {
     /// The offset of its first batch.
     pub(super) first: i64,
     /// The offset after its last batch.
@@ -35,31 +35,31 @@ pub(super) struct Run {
 }
 
 /// The runs of a log within some offsets, one after another.
-pub(super) struct Runs<'t, T> {
+pub(super) struct RunCursor<'t, T> {
     table: &'t T,
     log: LogId,
     within: Range<i64>,
     next_key: Option<i64>,
 }
 
-impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> Runs<'t, T> {
+impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> RunCursor<'t, T> {
     /// From the run that may hold the first offset on.
-    pub(super) fn from(table: &'t T, log: LogId, within: Range<i64>) -> Result<Runs<'t, T>> {
+    pub(super) fn starting_at(table: &'t T, log: LogId, within: Range<i64>) -> Result<RunCursor<'t, T>> {
         let before = table.range((log.0, i64::MIN)..=(log.0, within.start))?.next_back().transpose()?;
         let next_key = match before {
             Some((key, _)) => Some(key.value().1),
             None => Some(within.start),
         };
-        Ok(Runs { table, log, within, next_key })
+        Ok(RunCursor { table, log, within, next_key })
     }
 
     /// The next run within the wanted offsets.
-    pub(super) fn next_run(&mut self) -> Result<Option<Run>> {
+    pub(super) fn next_run(&mut self) -> Result<Option<CompactedRun>> {
         while let Some(key) = self.next_key.filter(|key| *key < self.within.end) {
             let found = self.table.range((self.log.0, key)..(self.log.0, self.within.end))?.next().transpose()?;
             let Some((key, value)) = found else { break };
             let first = key.value().1;
-            let all = parse(self.log, value.value())?;
+            let all = parse_run(self.log, value.value())?;
             let next = all.last().map_or(first + 1, |batch| batch.header.next_offset());
             self.next_key = Some(next);
             let is_wanted = |batch: &Batch| {
@@ -67,7 +67,7 @@ impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> Runs<'t, T> {
             };
             let batches = all.into_iter().filter(is_wanted).collect::<Vec<_>>();
             if next > self.within.start {
-                return Ok(Some(Run { first, next, batches }));
+                return Ok(Some(CompactedRun { first, next, batches }));
             }
         }
         self.next_key = None;
@@ -75,12 +75,12 @@ impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> Runs<'t, T> {
     }
 }
 
-fn parse(log: LogId, value: &[u8]) -> Result<Vec<Batch>> {
+fn parse_run(log: LogId, value: &[u8]) -> Result<Vec<Batch>> {
     let bytes = Bytes::copy_from_slice(value);
     let mut batches = Vec::new();
     let mut at = 0;
     while at < bytes.len() {
-        let batch = whole_batch(log, &bytes, at)?;
+        let batch = parse_checked_batch(log, &bytes, at)?;
         at += batch.size();
         batches.push(batch);
     }
@@ -99,7 +99,7 @@ pub(super) fn corrupt(
     };
     let mut at = 0;
     while let Some(head) = value.get(at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>()) {
-        let header = checked(head)?;
+        let header = parse_checked_header(head)?;
         at += header.size();
         if header.base_offset <= offset && offset <= header.last_offset() {
             let byte = value.get_mut(at - 1).ok_or_else(|| DatabaseError::Damaged("a run is cut short".to_owned()))?;
@@ -111,34 +111,35 @@ pub(super) fn corrupt(
     Ok(None)
 }
 
-impl Writer<'_> {
+impl FlushWriter<'_> {
     /// Removes a range from the stream and from the runs, and adds its remaining batches as runs.
     pub(super) fn rewrite(&mut self, log: LogId, rewrite: &Rewrite, end_position: u64) -> Result<()> {
-        self.make_hole(log, &rewrite.stretch, end_position)?;
-        self.take_runs(log, &rewrite.stretch)?;
+        self.remove_from_stream(log, &rewrite.range, end_position)?;
+        self.remove_from_runs(log, &rewrite.range)?;
         self.put_run(log, &rewrite.batches)
     }
 
-    /// Removes the batches of the stream that begin within a stretch.
-    fn make_hole(&mut self, log: LogId, stretch: &Range<i64>, end_position: u64) -> Result<()> {
-        let Some(from) = locate(&self.index, log, stretch.start)? else { return Ok(()) };
+    /// Removes the batches of the stream that begin within a range.
+    fn remove_from_stream(&mut self, log: LogId, range: &Range<i64>, end_position: u64) -> Result<()> {
+        let Some(from) = locate(&self.index, log, range.start)? else { return Ok(()) };
         let (mut begin, mut after) = (None, None);
-        walk(&self.data, log, from, end_position, |header, position| {
-            if header.base_offset >= stretch.end {
+        walk_headers(&self.data, log, from, end_position, |header, position| {
+            if header.base_offset >= range.end {
                 after = Some((header.base_offset, position));
                 return ControlFlow::Break(());
             }
-            if header.base_offset >= stretch.start && begin.is_none() {
+            if header.base_offset >= range.start && begin.is_none() {
                 begin = Some(position);
             }
             ControlFlow::Continue(())
         })?;
         let Some(begin) = begin else { return Ok(()) };
         let part = |at: u64| usize::try_from(at).expect("an offset within a value");
-        let before = floor(&self.data, log, begin)?.filter(|(key, _)| *key < begin);
+        let before = floor_value(&self.data, log, begin)?.filter(|(key, _)| *key < begin);
         let behind = match after {
             Some((_, position)) => {
-                let (key, value) = floor(&self.data, log, position)?.ok_or_else(|| missing(log, position))?;
+                let (key, value) =
+                    floor_value(&self.data, log, position)?.ok_or_else(|| missing_byte_error(log, position))?;
                 Some((position, value.slice(part(position - key)..)))
             }
             None => None,
@@ -146,13 +147,13 @@ impl Writer<'_> {
         let end = after.map_or(end_position, |(_, position)| position);
         self.data.retain_in((log.0, begin)..(log.0, end), |_, _| false)?;
         if let Some((key, value)) = before {
-            let kept = value.get(..part(begin - key)).ok_or_else(|| missing(log, begin))?;
-            self.data.insert((log.0, key), kept)?;
+            let retained = value.get(..part(begin - key)).ok_or_else(|| missing_byte_error(log, begin))?;
+            self.data.insert((log.0, key), retained)?;
         }
         if let Some((position, value)) = behind {
             self.data.insert((log.0, position), value.as_ref())?;
         }
-        self.index.retain_in((log.0, stretch.start)..(log.0, stretch.end), |_, _| false)?;
+        self.index.retain_in((log.0, range.start)..(log.0, range.end), |_, _| false)?;
         if let Some((base_offset, position)) = after {
             self.index.insert((log.0, base_offset), position)?;
         }
@@ -160,22 +161,22 @@ impl Writer<'_> {
     }
 
     /// Removes the batches of runs that begin within a range; other batches of these runs stay.
-    fn take_runs(&mut self, log: LogId, stretch: &Range<i64>) -> Result<()> {
-        let before = self.rewritten.range((log.0, i64::MIN)..(log.0, stretch.start))?.next_back().transpose()?;
-        let first = before.map_or(stretch.start, |(key, _)| key.value().1);
+    fn remove_from_runs(&mut self, log: LogId, range: &Range<i64>) -> Result<()> {
+        let before = self.rewritten.range((log.0, i64::MIN)..(log.0, range.start))?.next_back().transpose()?;
+        let first = before.map_or(range.start, |(key, _)| key.value().1);
         let mut touched = Vec::new();
-        for entry in self.rewritten.range((log.0, first)..(log.0, stretch.end))? {
+        for entry in self.rewritten.range((log.0, first)..(log.0, range.end))? {
             let (key, value) = entry?;
-            touched.push((key.value().1, parse(log, value.value())?));
+            touched.push((key.value().1, parse_run(log, value.value())?));
         }
         for (key, batches) in touched {
-            if !batches.iter().any(|batch| stretch.contains(&batch.header.base_offset)) {
+            if !batches.iter().any(|batch| range.contains(&batch.header.base_offset)) {
                 continue;
             }
             self.rewritten.remove((log.0, key))?;
-            let place = |offset| batches.partition_point(|batch| batch.header.base_offset < offset);
-            self.put_run(log, &batches[..place(stretch.start)])?;
-            self.put_run(log, &batches[place(stretch.end)..])?;
+            let index_of = |offset| batches.partition_point(|batch| batch.header.base_offset < offset);
+            self.put_run(log, &batches[..index_of(range.start)])?;
+            self.put_run(log, &batches[index_of(range.end)..])?;
         }
         Ok(())
     }
@@ -201,7 +202,7 @@ impl Writer<'_> {
     /// The last run that begins before an offset.
     fn last_run(&self, log: LogId, before: i64) -> Result<Option<(i64, Vec<Batch>)>> {
         match self.rewritten.range((log.0, i64::MIN)..(log.0, before))?.next_back().transpose()? {
-            Some((key, value)) => Ok(Some((key.value().1, parse(log, value.value())?))),
+            Some((key, value)) => Ok(Some((key.value().1, parse_run(log, value.value())?))),
             None => Ok(None),
         }
     }
@@ -211,10 +212,10 @@ impl Writer<'_> {
         let last = self.last_run(log, end_offset)?;
         self.rewritten.retain_in((log.0, end_offset)..=(log.0, i64::MAX), |_, _| false)?;
         let Some((key, batches)) = last else { return Ok(()) };
-        let kept = batches.partition_point(|batch| batch.header.last_offset() < end_offset);
-        if kept < batches.len() {
+        let retained = batches.partition_point(|batch| batch.header.last_offset() < end_offset);
+        if retained < batches.len() {
             self.rewritten.remove((log.0, key))?;
-            self.put_run(log, &batches[..kept])?;
+            self.put_run(log, &batches[..retained])?;
         }
         Ok(())
     }

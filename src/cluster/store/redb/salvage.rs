@@ -7,13 +7,15 @@
 //! Invariants: the old file stays until the new one is complete. A batch with a correct checksum is lost only if its
 //! page is damaged. A kill during a repair hides no loss: the new file has the notes, or the old one is still there.
 
-use super::{Contents, DatabaseError, INDEX, LOGS, LogRow, META, REWRITTEN, Result, Tables, guarded, in_files};
+use super::{
+    DatabaseContents, DatabaseError, INDEX, LOGS, LogDatabase, LogRow, META, REWRITTEN, Result, catch_damage, io_error,
+};
+use crate::cluster::store::checked_file::checksums_path;
 use crate::cluster::store::files;
-use crate::cluster::store::flush::{Changes, LogChange};
-use crate::cluster::store::pages::sums_of;
-use crate::cluster::store::tail::{Extent, OpNumber, meta_prefix, size_of, take_within, visit_headers};
-use crate::cluster::store::unpoisoned;
-use crate::engine::lost::Losses;
+use crate::cluster::store::flush::{FlushChanges, LogChange};
+use crate::cluster::store::lock_unpoisoned;
+use crate::cluster::store::tail::{LogBounds, OpNumber, batch_bytes, collect_within, meta_prefix, visit_headers};
+use crate::engine::data_loss::StoreLosses;
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::LogId;
 use crate::sorted::LargeMap;
@@ -27,21 +29,21 @@ use std::sync::{Arc, PoisonError};
 /// So many bytes of batches are copied in one transaction.
 const CHUNK_BYTES: u64 = 8 * 1024 * 1024;
 /// The extension of a database without readable data.
-const HOPELESS: &str = "redb.damaged";
+const DAMAGED_EXTENSION: &str = "redb.damaged";
 
 /// A usable database.
 #[derive(Debug)]
-pub struct Opened {
-    pub tables: Tables,
+pub struct OpenedDatabase {
+    pub tables: LogDatabase,
     /// What is in it besides batches.
-    pub contents: Contents,
+    pub contents: DatabaseContents,
     /// Lost values, and lost logs whose names are unknown.
-    pub lost: Losses,
+    pub lost: StoreLosses,
 }
 
 /// A part of a log as it is found.
-enum Part {
-    Sound(Vec<Batch>),
+enum LogPart {
+    Intact(Vec<Batch>),
     Hole(Range<i64>),
 }
 
@@ -49,33 +51,37 @@ enum Part {
 ///
 /// # Errors
 /// If the file cannot be opened or written, is in use, or is of another format.
-pub fn open(path: &Path, cache_bytes: usize) -> Result<Opened> {
-    let opened = Tables::open(path, cache_bytes).and_then(|tables| match tables.load() {
-        Ok(contents) => Ok(Opened { tables, contents, lost: Losses::default() }),
-        Err(DatabaseError::Damaged(why)) => tables.mended(&why),
+pub fn open(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase> {
+    let opened = LogDatabase::open(path, cache_bytes).and_then(|tables| match tables.load() {
+        Ok(contents) => Ok(OpenedDatabase { tables, contents, lost: StoreLosses::default() }),
+        Err(DatabaseError::Damaged(reason)) => tables.repair(&reason),
         Err(error) => Err(error),
     });
     // Kept for manual recovery.
-    let unreadable = path.with_extension(HOPELESS);
+    let unreadable = path.with_extension(DAMAGED_EXTENSION);
     match opened {
         // A kill has interrupted the start that found the damage, before its flush stored the note.
         Ok(mut opened) if opened.contents.flushed == 0 && unreadable.exists() => {
             opened.lost.everything.get_or_insert_with(|| "the database could not be opened".to_owned());
             Ok(opened)
         }
-        Err(DatabaseError::Damaged(why)) => {
-            files::rename(path, &unreadable).map_err(in_files)?;
-            files::remove_file(&sums_of(path)).map_err(in_files)?;
-            let tables = Tables::open(path, cache_bytes)?;
-            let everything = Some(format!("the database could not be opened: {why}"));
-            Ok(Opened { tables, contents: Contents::default(), lost: Losses { everything, ..Losses::default() } })
+        Err(DatabaseError::Damaged(reason)) => {
+            files::rename(path, &unreadable).map_err(io_error)?;
+            files::remove_file(&checksums_path(path)).map_err(io_error)?;
+            let tables = LogDatabase::open(path, cache_bytes)?;
+            let everything = Some(format!("the database could not be opened: {reason}"));
+            Ok(OpenedDatabase {
+                tables,
+                contents: DatabaseContents::default(),
+                lost: StoreLosses { everything, ..StoreLosses::default() },
+            })
         }
         opened => opened,
     }
 }
 
-impl Tables {
-    /// [`Tables::read`] for a damaged log.
+impl LogDatabase {
+    /// [`LogDatabase::read`] for a damaged log.
     pub(super) fn read_in_parts(
         &self,
         log: LogId,
@@ -84,9 +90,9 @@ impl Tables {
         into: &mut Vec<Batch>,
     ) -> Result<bool> {
         let (before, mut is_complete) = (into.len(), true);
-        let hole = self.up_to_damage(log, within.clone(), &mut |batches| {
+        let hole = self.visit_until_hole(log, within.clone(), &mut |batches| {
             let wanted = batches.iter().filter(|batch| batch.header.last_offset() >= within.start);
-            is_complete = take_within(wanted, max_bytes, into);
+            is_complete = collect_within(wanted, max_bytes, into);
             is_complete
         })?;
         match hole {
@@ -95,7 +101,7 @@ impl Tables {
         }
     }
 
-    /// [`Tables::scan`] for a damaged log.
+    /// [`LogDatabase::scan`] for a damaged log.
     pub(super) fn scan_in_parts(
         &self,
         log: LogId,
@@ -103,7 +109,7 @@ impl Tables {
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
         let mut outcome = ControlFlow::Continue(());
-        let hole = self.up_to_damage(log, within.clone(), &mut |batches| {
+        let hole = self.visit_until_hole(log, within.clone(), &mut |batches| {
             let wanted = batches.iter().filter(|batch| batch.header.last_offset() >= within.start);
             outcome = visit_headers(wanted, visit);
             outcome.is_continue()
@@ -112,52 +118,57 @@ impl Tables {
     }
 
     /// Visits a log's batches until `visit` returns false, or up to the first hole, which is noted.
-    fn up_to_damage(
+    fn visit_until_hole(
         &self,
         log: LogId,
         within: Range<i64>,
         visit: &mut dyn FnMut(&[Batch]) -> bool,
     ) -> Result<Option<Range<i64>>> {
         let mut found: Option<Range<i64>> = None;
-        self.survey(log, within, &mut |part| {
+        self.visit_parts(log, within, &mut |part| {
             Ok(match (part, &mut found) {
-                (Part::Sound(batches), None) => visit(&batches),
-                (Part::Sound(_), Some(_)) => false,
-                (Part::Hole(hole), None) => {
+                (LogPart::Intact(batches), None) => visit(&batches),
+                (LogPart::Intact(_), Some(_)) => false,
+                (LogPart::Hole(hole), None) => {
                     found = Some(hole);
                     true
                 }
-                (Part::Hole(hole), Some(found)) => {
+                (LogPart::Hole(hole), Some(found)) => {
                     found.end = hole.end;
                     true
                 }
             })
         })?;
         if let Some(hole) = &found {
-            unpoisoned(&self.holes).add(log, hole.clone());
+            lock_unpoisoned(&self.holes).add(log, hole.clone());
         }
         Ok(found)
     }
 
     /// Visits a log part by part, in order, until `visit` returns false.
-    fn survey(&self, log: LogId, within: Range<i64>, visit: &mut dyn FnMut(Part) -> Result<bool>) -> Result<()> {
+    fn visit_parts(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        visit: &mut dyn FnMut(LogPart) -> Result<bool>,
+    ) -> Result<()> {
         let mut at = within.start;
         while at < within.end {
-            let next = self.next_beginning(log, at, within.end)?;
+            let next = self.next_batch_start(log, at, within.end)?;
             let mut batches = Vec::new();
-            let hole = match guarded(|| self.read_sound(log, at..next, usize::MAX, &mut batches)) {
+            let hole = match catch_damage(|| self.read_intact(log, at..next, usize::MAX, &mut batches)) {
                 Ok(_) => next..next,
                 Err(DatabaseError::Damaged(_)) => {
-                    let from = self.read_singly(log, at..next, &mut batches)?;
-                    from..self.behind(log, from..next)
+                    let from = self.read_one_by_one(log, at..next, &mut batches)?;
+                    from..self.damaged_batch_end(log, from..next)
                 }
                 Err(error) => return Err(error),
             };
             at = hole.end;
-            if !batches.is_empty() && !visit(Part::Sound(batches))? {
+            if !batches.is_empty() && !visit(LogPart::Intact(batches))? {
                 return Ok(());
             }
-            if !hole.is_empty() && !visit(Part::Hole(hole))? {
+            if !hole.is_empty() && !visit(LogPart::Hole(hole))? {
                 return Ok(());
             }
         }
@@ -165,10 +176,10 @@ impl Tables {
     }
 
     /// Where a damaged batch ends: by its header, if that can be read, or else with the range.
-    fn behind(&self, log: LogId, within: Range<i64>) -> i64 {
+    fn damaged_batch_end(&self, log: LogId, within: Range<i64>) -> i64 {
         let mut end = within.end;
-        let scanned = guarded(|| {
-            self.scan_sound(log, within.clone(), &mut |header| {
+        let scanned = catch_damage(|| {
+            self.scan_intact(log, within.clone(), &mut |header| {
                 end = header.next_offset();
                 ControlFlow::Break(())
             })
@@ -177,12 +188,12 @@ impl Tables {
     }
 
     /// Reads batch by batch until one cannot be read. Returns where that one would begin.
-    fn read_singly(&self, log: LogId, within: Range<i64>, batches: &mut Vec<Batch>) -> Result<i64> {
+    fn read_one_by_one(&self, log: LogId, within: Range<i64>, batches: &mut Vec<Batch>) -> Result<i64> {
         batches.clear();
         let mut at = within.start;
         loop {
             let mut one = Vec::new();
-            match guarded(|| self.read_sound(log, at..within.end, 1, &mut one)) {
+            match catch_damage(|| self.read_intact(log, at..within.end, 1, &mut one)) {
                 Ok(_) if one.is_empty() => return Ok(within.end),
                 Ok(_) => at = one[0].header.next_offset(),
                 Err(DatabaseError::Damaged(_)) => return Ok(at),
@@ -193,7 +204,7 @@ impl Tables {
     }
 
     /// The next offset at which a batch is known to begin, or `end`.
-    fn next_beginning(&self, log: LogId, after: i64, end: i64) -> Result<i64> {
+    fn next_batch_start(&self, log: LogId, after: i64, end: i64) -> Result<i64> {
         let Some(database) = self.current() else { return Ok(end) };
         let read = database.begin_read()?;
         let of_stream = first_key(&read, INDEX, log, after + 1..end)?;
@@ -202,38 +213,38 @@ impl Tables {
     }
 
     /// Copies what can be read of a database with damaged names to a new one.
-    fn mended(self, why: &str) -> Result<Opened> {
-        let (mut contents, mut lost) = self.names(why)?;
+    fn repair(self, reason: &str) -> Result<OpenedDatabase> {
+        let (mut contents, mut lost) = self.salvage_contents(reason)?;
         if contents.rows.is_empty() && contents.meta.is_empty() {
-            return Err(DatabaseError::Damaged(why.to_owned()));
+            return Err(DatabaseError::Damaged(reason.to_owned()));
         }
         let flushed = contents.flushed;
         self.flushed.store(flushed, Ordering::Release);
-        self.rebuild(&mut contents.rows, why, lost.everything.clone())?;
-        let whole = self.load()?;
-        if whole.meta.len() < contents.meta.len() {
-            lost.values.get_or_insert_with(|| why.to_owned());
+        self.rebuild(&mut contents.rows, reason, lost.everything.clone())?;
+        let repaired = self.load()?;
+        if repaired.meta.len() < contents.meta.len() {
+            lost.values.get_or_insert_with(|| reason.to_owned());
         }
-        Ok(Opened { tables: self, contents: whole, lost })
+        Ok(OpenedDatabase { tables: self, contents: repaired, lost })
     }
 
     /// Everything but the batches, as far as it can be read, and what is missing.
-    fn names(&self, why: &str) -> Result<(Contents, Losses)> {
-        let (mut contents, mut lost) = (Contents::default(), Losses::default());
+    fn salvage_contents(&self, reason: &str) -> Result<(DatabaseContents, StoreLosses)> {
+        let (mut contents, mut lost) = (DatabaseContents::default(), StoreLosses::default());
         let Some(database) = self.current() else { return Ok((contents, lost)) };
-        let read = guarded(|| Ok(database.begin_read()?))?;
+        let read = catch_damage(|| Ok(database.begin_read()?))?;
         let flushed =
-            guarded(|| Ok(read.open_table(super::STORE)?.get(super::FLUSHED_KEY)?.map(|number| number.value())));
+            catch_damage(|| Ok(read.open_table(super::STORE)?.get(super::FLUSHED_KEY)?.map(|number| number.value())));
         match flushed {
             Ok(flushed) => contents.flushed = flushed.unwrap_or(0),
-            Err(_) => lost.everything = Some(why.to_owned()),
+            Err(_) => lost.everything = Some(reason.to_owned()),
         }
-        if !take_rows(&read, &mut contents.rows) {
-            lost.everything = Some(why.to_owned());
+        if !salvage_rows(&read, &mut contents.rows) {
+            lost.everything = Some(reason.to_owned());
         }
         let logs: Vec<LogId> = contents.rows.keys().copied().collect();
-        if !take_values(&read, &logs, &mut contents.meta) {
-            lost.values = Some(why.to_owned());
+        if !salvage_values(&read, &logs, &mut contents.meta) {
+            lost.values = Some(reason.to_owned());
         }
         Ok((contents, lost))
     }
@@ -243,15 +254,15 @@ impl Tables {
     pub(super) fn rebuild(
         &self,
         rows: &mut LargeMap<LogId, LogRow>,
-        why: &str,
+        reason: &str,
         logs_lost: Option<String>,
     ) -> Result<()> {
-        let making = self.path.with_extension(super::MAKING);
-        files::remove_file(&making).map_err(in_files)?;
-        let new = Tables::at(&making, self.cache_bytes);
-        let database = Arc::new(new.open_at(&making)?);
+        let temp_path = self.path.with_extension(super::TEMP_EXTENSION);
+        files::remove_file(&temp_path).map_err(io_error)?;
+        let new = LogDatabase::new(&temp_path, self.cache_bytes);
+        let database = Arc::new(new.open_at(&temp_path)?);
         *new.database.write().unwrap_or_else(PoisonError::into_inner) = Some(database);
-        let (contents, mut lost) = self.names(why)?;
+        let (contents, mut lost) = self.salvage_contents(reason)?;
         lost.everything = logs_lost;
         let last_op = self.flushed.load(Ordering::Acquire);
         let mut new_rows = LargeMap::new();
@@ -262,17 +273,17 @@ impl Tables {
                 meta.insert(key, Some(value));
             }
         }
-        new.commit_all(&Changes { meta, last_op, ..Changes::default() }, &mut new_rows)?;
+        new.commit_all(&FlushChanges { meta, last_op, ..FlushChanges::default() }, &mut new_rows)?;
         for (log, row) in rows.iter() {
             self.copy_log(*log, row, &new, &mut new_rows, last_op)?;
         }
-        let holes = unpoisoned(&new.holes).clone();
+        let holes = lock_unpoisoned(&new.holes).clone();
         let database = new.current();
-        self.put_in_place(&making)?;
+        self.install(&temp_path)?;
         let old = std::mem::replace(&mut *self.database.write().unwrap_or_else(PoisonError::into_inner), database);
-        self.snapshot.forget();
+        self.snapshot.clear();
         super::close(old);
-        *unpoisoned(&self.holes) = holes;
+        *lock_unpoisoned(&self.holes) = holes;
         *rows = new_rows;
         Ok(())
     }
@@ -281,29 +292,29 @@ impl Tables {
         &self,
         log: LogId,
         row: &LogRow,
-        new: &Tables,
+        new: &LogDatabase,
         new_rows: &mut LargeMap<LogId, LogRow>,
         last_op: OpNumber,
     ) -> Result<()> {
-        let extent = Extent { start: row.extent.start, end: row.extent.start };
-        let mut waiting = LogChange::of(Some((row.partition, row.topic.clone())), extent);
+        let extent = LogBounds { start: row.extent.start, end: row.extent.start };
+        let mut waiting = LogChange::new(Some((row.partition, row.topic.clone())), extent);
         let mut bytes = 0;
         let mut write = |change: LogChange| {
-            let changes = Changes { logs: LargeMap::from([(log, change)]), last_op, ..Changes::default() };
+            let changes = FlushChanges { logs: LargeMap::from([(log, change)]), last_op, ..FlushChanges::default() };
             new.commit_all(&changes, new_rows)
         };
-        self.survey(log, row.extent.start..row.extent.end, &mut |part| {
+        self.visit_parts(log, row.extent.start..row.extent.end, &mut |part| {
             match part {
-                Part::Hole(hole) => unpoisoned(&new.holes).add(log, hole),
-                Part::Sound(batches) => {
-                    bytes += batches.iter().map(size_of).sum::<u64>();
+                LogPart::Hole(hole) => lock_unpoisoned(&new.holes).add(log, hole),
+                LogPart::Intact(batches) => {
+                    bytes += batches.iter().map(batch_bytes).sum::<u64>();
                     waiting.extent.end = batches.last().map_or(waiting.extent.end, |last| last.header.next_offset());
                     waiting.appends.extend(batches);
                 }
             }
             if bytes >= CHUNK_BYTES {
                 bytes = 0;
-                let next = LogChange::of(None, waiting.extent);
+                let next = LogChange::new(None, waiting.extent);
                 write(std::mem::replace(&mut waiting, next))?;
             }
             Ok(true)
@@ -320,10 +331,10 @@ fn first_key<V: redb::Value + 'static>(
     log: LogId,
     within: Range<i64>,
 ) -> Result<Option<i64>> {
-    let mut leap = 1;
+    let mut step = 1;
     let mut from = within.start;
     while from < within.end {
-        let found = guarded(|| match read.open_table(table) {
+        let found = catch_damage(|| match read.open_table(table) {
             Ok(table) => {
                 let first = table.range((log.0, from)..(log.0, within.end))?.next().transpose()?;
                 Ok(first.map(|(key, _)| key.value().1))
@@ -333,7 +344,7 @@ fn first_key<V: redb::Value + 'static>(
         });
         match found {
             Ok(found) => return Ok(found),
-            Err(DatabaseError::Damaged(_)) => (from, leap) = (from.saturating_add(leap), leap.saturating_mul(2)),
+            Err(DatabaseError::Damaged(_)) => (from, step) = (from.saturating_add(step), step.saturating_mul(2)),
             Err(error) => return Err(error),
         }
     }
@@ -341,9 +352,9 @@ fn first_key<V: redb::Value + 'static>(
 }
 
 /// Copies the rows of all readable logs. Returns whether none is missing.
-fn take_rows(read: &ReadTransaction, into: &mut LargeMap<LogId, LogRow>) -> bool {
+fn salvage_rows(read: &ReadTransaction, into: &mut LargeMap<LogId, LogRow>) -> bool {
     let at = |from: u64| {
-        guarded(|| {
+        catch_damage(|| {
             let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
             Ok(found.map(|(id, row)| (id.value(), LogRow::decode(row.value()))))
         })
@@ -360,13 +371,13 @@ fn take_rows(read: &ReadTransaction, into: &mut LargeMap<LogId, LogRow>) -> bool
             Err(_) => {
                 is_all = false;
                 // The start of the next page is unknown: search in growing steps, and then between the last two.
-                let (mut bad, mut leap) = (from, 1_u64);
+                let (mut bad, mut step) = (from, 1_u64);
                 let mut good = loop {
-                    let Some(next) = bad.checked_add(leap) else { return false };
+                    let Some(next) = bad.checked_add(step) else { return false };
                     if at(next).is_ok() {
                         break next;
                     }
-                    (bad, leap) = (next, leap.saturating_mul(2));
+                    (bad, step) = (next, step.saturating_mul(2));
                 };
                 while good - bad > 1 {
                     let middle = bad.midpoint(good);
@@ -379,9 +390,9 @@ fn take_rows(read: &ReadTransaction, into: &mut LargeMap<LogId, LogRow>) -> bool
 }
 
 /// Copies all readable named values: by the logs they belong to, and by first letter. Returns whether none is missing.
-fn take_values(read: &ReadTransaction, logs: &[LogId], into: &mut LargeMap<String, Bytes>) -> bool {
+fn salvage_values(read: &ReadTransaction, logs: &[LogId], into: &mut LargeMap<String, Bytes>) -> bool {
     let mut take = |from: &str, to: &str| {
-        guarded(|| {
+        catch_damage(|| {
             for entry in read.open_table(META)?.range(from..to)? {
                 let (key, value) = entry?;
                 into.insert(key.value().to_owned(), Bytes::copy_from_slice(value.value()));

@@ -4,33 +4,33 @@
 //! Invariants: a read after a flush sees its data. No snapshot exists while a flush writes, because its pages could not
 //! be reused.
 
-use super::rewriting::{self, RunTable, Runs};
+use super::rewriting::{self, RunCursor, RunTable};
 use super::stream::{read_stream, scan_stream};
 use super::{DATA, INDEX, LOGS, LogRow, Result};
-use crate::cluster::store::tail::{take_within, visit_headers};
-use crate::cluster::store::unpoisoned;
+use crate::cluster::store::lock_unpoisoned;
+use crate::cluster::store::tail::{collect_within, visit_headers};
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::LogId;
 use redb::{Database, ReadOnlyTable, ReadableDatabase};
 use std::ops::{ControlFlow, Range};
 use std::sync::{Arc, Mutex};
 
-/// See the module.
-pub(super) struct Snapshot {
+/// The batch tables, opened for reading as the last flush left them.
+pub(super) struct ReadSnapshot {
     pub(super) data: ReadOnlyTable<(u64, u64), &'static [u8]>,
     pub(super) index: ReadOnlyTable<(u64, i64), u64>,
     logs: ReadOnlyTable<u64, &'static [u8]>,
     rewritten: Option<RunTable>,
 }
 
-impl Snapshot {
-    fn open(database: &Database) -> Result<Snapshot> {
+impl ReadSnapshot {
+    fn open(database: &Database) -> Result<ReadSnapshot> {
         let read = database.begin_read()?;
-        Ok(Snapshot {
+        Ok(ReadSnapshot {
             data: read.open_table(DATA)?,
             index: read.open_table(INDEX)?,
             logs: read.open_table(LOGS)?,
-            rewritten: rewriting::table(&read)?,
+            rewritten: rewriting::open_run_table(&read)?,
         })
     }
 
@@ -44,10 +44,10 @@ impl Snapshot {
     pub(super) fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
         let mut from = within.start;
         if let Some(rewritten) = &self.rewritten {
-            let mut runs = Runs::from(rewritten, log, within.clone())?;
+            let mut runs = RunCursor::starting_at(rewritten, log, within.clone())?;
             while let Some(run) = runs.next_run()? {
                 let complete = read_stream(self, log, from..run.first, max_bytes, into)?
-                    && take_within(run.batches.iter(), max_bytes, into);
+                    && collect_within(run.batches.iter(), max_bytes, into);
                 if !complete {
                     return Ok(false);
                 }
@@ -66,7 +66,7 @@ impl Snapshot {
     ) -> Result<ControlFlow<()>> {
         let mut from = within.start;
         if let Some(rewritten) = &self.rewritten {
-            let mut runs = Runs::from(rewritten, log, within.clone())?;
+            let mut runs = RunCursor::starting_at(rewritten, log, within.clone())?;
             while let Some(run) = runs.next_run()? {
                 if scan_stream(self, log, from..run.first, visit)?.is_break()
                     || visit_headers(run.batches.iter(), visit).is_break()
@@ -82,29 +82,29 @@ impl Snapshot {
 
 /// The last snapshot that a reader has opened.
 #[derive(Default)]
-pub(super) struct Last(Mutex<Option<Arc<Snapshot>>>);
+pub(super) struct SnapshotCache(Mutex<Option<Arc<ReadSnapshot>>>);
 
-impl std::fmt::Debug for Last {
+impl std::fmt::Debug for SnapshotCache {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Last").finish_non_exhaustive()
     }
 }
 
-impl Last {
+impl SnapshotCache {
     /// The tables as they are now.
-    pub(super) fn of(&self, database: &Database) -> Result<Arc<Snapshot>> {
+    pub(super) fn get_or_open(&self, database: &Database) -> Result<Arc<ReadSnapshot>> {
         // Under the lock: a snapshot from before a flush would else be kept after `forget`.
-        let mut last = unpoisoned(&self.0);
+        let mut last = lock_unpoisoned(&self.0);
         match &*last {
             Some(snapshot) => Ok(Arc::clone(snapshot)),
-            None => Ok(Arc::clone(last.insert(Arc::new(Snapshot::open(database)?)))),
+            None => Ok(Arc::clone(last.insert(Arc::new(ReadSnapshot::open(database)?)))),
         }
     }
 
     /// Drops the snapshot.
-    pub(super) fn forget(&self) {
+    pub(super) fn clear(&self) {
         // Closed without the lock.
-        let last = unpoisoned(&self.0).take();
+        let last = lock_unpoisoned(&self.0).take();
         drop(last);
     }
 }

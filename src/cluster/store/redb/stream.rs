@@ -1,6 +1,6 @@
 //! Reads a log's stream of bytes: from the index to a value, from there batch by batch.
 
-use super::snapshot::Snapshot;
+use super::snapshot::ReadSnapshot;
 use super::{DatabaseError, Result, VALUE_SIZE};
 use crate::protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use crate::protocol::ids::LogId;
@@ -11,9 +11,9 @@ use std::ops::{ControlFlow, Range};
 /// A read allocates at most so much ahead; more only as it is filled.
 const LARGEST_READ: usize = 8 * 1024 * 1024;
 
-/// [`Snapshot::scan`] for the stream alone.
+/// [`ReadSnapshot::scan`] for the stream alone.
 pub(super) fn scan_stream(
-    tables: &Snapshot,
+    tables: &ReadSnapshot,
     log: LogId,
     within: Range<i64>,
     visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
@@ -26,7 +26,7 @@ pub(super) fn scan_stream(
     };
     let end = tables.end_position(log)?;
     let mut broke = ControlFlow::Continue(());
-    walk(&tables.data, log, position, end, |header, _| {
+    walk_headers(&tables.data, log, position, end, |header, _| {
         if header.last_offset() < within.start {
             return ControlFlow::Continue(());
         }
@@ -39,9 +39,9 @@ pub(super) fn scan_stream(
     Ok(broke)
 }
 
-/// [`Snapshot::read`] for the stream alone.
+/// [`ReadSnapshot::read`] for the stream alone.
 pub(super) fn read_stream(
-    tables: &Snapshot,
+    tables: &ReadSnapshot,
     log: LogId,
     within: Range<i64>,
     max_bytes: usize,
@@ -51,14 +51,14 @@ pub(super) fn read_stream(
         return Ok(true);
     }
     let Some(position) = locate(&tables.index, log, within.start)? else { return Ok(true) };
-    let key = floor_key(&tables.data, log, position)?.ok_or_else(|| missing(log, position))?;
+    let key = floor_key(&tables.data, log, position)?.ok_or_else(|| missing_byte_error(log, position))?;
 
-    let there = usize::try_from(tables.end_position(log)? - position).unwrap_or(usize::MAX);
-    let mut buffer = BytesMut::with_capacity(there.min(max_bytes.min(LARGEST_READ) + 2 * VALUE_SIZE));
+    let available = usize::try_from(tables.end_position(log)? - position).unwrap_or(usize::MAX);
+    let mut buffer = BytesMut::with_capacity(available.min(max_bytes.min(LARGEST_READ) + 2 * VALUE_SIZE));
     let mut skip = usize::try_from(position - key).expect("an offset within a value");
     let taken = into.iter().map(Batch::size).sum();
     let is_first = into.is_empty();
-    let mut gather = Gather {
+    let mut collector = BatchCollector {
         from: within.start,
         cold_end: within.end,
         max_bytes,
@@ -71,27 +71,27 @@ pub(super) fn read_stream(
     for entry in tables.data.range((log.0, key)..=(log.0, u64::MAX))? {
         let (_, value) = entry?;
         let value = value.value();
-        buffer.put_slice(value.get(skip..).ok_or_else(|| missing(log, position))?);
+        buffer.put_slice(value.get(skip..).ok_or_else(|| missing_byte_error(log, position))?);
         skip = 0;
-        if gather.take(&buffer)?.is_break() {
+        if collector.collect(&buffer)?.is_break() {
             break;
         }
     }
     let bytes = buffer.freeze();
-    for at in gather.bounds {
-        into.push(whole_batch(log, &bytes, at)?);
+    for at in collector.bounds {
+        into.push(parse_checked_batch(log, &bytes, at)?);
     }
-    Ok(!gather.is_full)
+    Ok(!collector.is_full)
 }
 
 /// The batch at a place, with its CRC checked.
-pub(super) fn whole_batch(log: LogId, bytes: &Bytes, at: usize) -> Result<Batch> {
-    let batch = Batch::parse(bytes, at).map_err(|error| damaged(log, &error))?;
-    if batch.crc_is_valid() { Ok(batch) } else { Err(wrong_crc(log, batch.header.base_offset)) }
+pub(super) fn parse_checked_batch(log: LogId, bytes: &Bytes, at: usize) -> Result<Batch> {
+    let batch = Batch::parse(bytes, at).map_err(|error| batch_error(log, &error))?;
+    if batch.crc_is_valid() { Ok(batch) } else { Err(crc_error(log, batch.header.base_offset)) }
 }
 
 /// Finds the batches wanted in a growing buffer.
-struct Gather {
+struct BatchCollector {
     from: i64,
     cold_end: i64,
     max_bytes: usize,
@@ -105,10 +105,10 @@ struct Gather {
     bounds: Vec<usize>,
 }
 
-impl Gather {
-    fn take(&mut self, buffer: &[u8]) -> Result<ControlFlow<()>> {
+impl BatchCollector {
+    fn collect(&mut self, buffer: &[u8]) -> Result<ControlFlow<()>> {
         while let Some(header) = buffer.get(self.at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>()) {
-            let header = checked(header)?;
+            let header = parse_checked_header(header)?;
             let size = header.size();
             if header.last_offset() >= self.cold_end {
                 return Ok(ControlFlow::Break(()));
@@ -141,7 +141,7 @@ pub(super) fn locate(index: &impl ReadableTable<(u64, i64), u64>, log: LogId, of
 }
 
 /// The value that holds a position, with its own position.
-pub(super) fn floor(
+pub(super) fn floor_value(
     data: &impl ReadableTable<(u64, u64), &'static [u8]>,
     log: LogId,
     position: u64,
@@ -161,7 +161,7 @@ pub(super) fn floor_key(
 }
 
 /// Visits the headers of a log from a position on, jumping over the bodies.
-pub(super) fn walk(
+pub(super) fn walk_headers(
     data: &impl ReadableTable<(u64, u64), &'static [u8]>,
     log: LogId,
     mut position: u64,
@@ -175,7 +175,7 @@ pub(super) fn walk(
         while filled < HEADER_SIZE {
             let at = position + filled as u64;
             if !(value.0..value.0 + value.1.len() as u64).contains(&at) {
-                value = floor(data, log, at)?.ok_or_else(|| missing(log, at))?;
+                value = floor_value(data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
                 if filled == 0 && at >= value.0 + value.1.len() as u64 {
                     // There may be a gap where a batch should begin: the stream continues after it.
                     let next = data.range((log.0, at)..(log.0, end_position))?.next().transpose()?;
@@ -186,12 +186,13 @@ pub(super) fn walk(
             }
             let at = position + filled as u64;
             let from = usize::try_from(at - value.0).expect("an offset within a value");
-            let piece = value.1.get(from..).filter(|piece| !piece.is_empty()).ok_or_else(|| missing(log, at))?;
+            let piece =
+                value.1.get(from..).filter(|piece| !piece.is_empty()).ok_or_else(|| missing_byte_error(log, at))?;
             let n = piece.len().min(HEADER_SIZE - filled);
             header[filled..filled + n].copy_from_slice(&piece[..n]);
             filled += n;
         }
-        let header = checked(&header)?;
+        let header = parse_checked_header(&header)?;
         if visit(&header, position).is_break() {
             return Ok(());
         }
@@ -200,7 +201,7 @@ pub(super) fn walk(
     Ok(())
 }
 
-pub(super) fn checked(header: &[u8; HEADER_SIZE]) -> Result<BatchHeader> {
+pub(super) fn parse_checked_header(header: &[u8; HEADER_SIZE]) -> Result<BatchHeader> {
     let header = BatchHeader::parse(header);
     if header.magic == 2 && header.size() >= HEADER_SIZE && header.last_offset_delta >= 0 && header.base_offset >= 0 {
         Ok(header)
@@ -209,14 +210,14 @@ pub(super) fn checked(header: &[u8; HEADER_SIZE]) -> Result<BatchHeader> {
     }
 }
 
-fn wrong_crc(log: LogId, base_offset: i64) -> DatabaseError {
+fn crc_error(log: LogId, base_offset: i64) -> DatabaseError {
     DatabaseError::Damaged(format!("the batch at offset {base_offset} of log {} does not fit its CRC", log.0))
 }
 
-pub(super) fn missing(log: LogId, position: u64) -> DatabaseError {
+pub(super) fn missing_byte_error(log: LogId, position: u64) -> DatabaseError {
     DatabaseError::Damaged(format!("byte {position} of log {} is missing", log.0))
 }
 
-fn damaged(log: LogId, error: &crate::protocol::batch::BatchError) -> DatabaseError {
+fn batch_error(log: LogId, error: &crate::protocol::batch::BatchError) -> DatabaseError {
     DatabaseError::Damaged(format!("log {}: {error}", log.0))
 }

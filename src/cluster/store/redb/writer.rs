@@ -1,38 +1,38 @@
 //! Writes the changes of a flush to one log in the database.
 
-use super::stream::{floor, floor_key, locate, missing, walk};
+use super::stream::{floor_key, floor_value, locate, missing_byte_error, walk_headers};
 use super::{DatabaseError, LogRow, Result, VALUE_SIZE};
 use crate::cluster::store::flush::LogChange;
-use crate::cluster::store::tail::Extent;
+use crate::cluster::store::tail::LogBounds;
 use crate::protocol::batch::{Batch, HEADER_SIZE};
 use crate::protocol::ids::LogId;
 use redb::{ReadableTable, Table};
 use std::ops::ControlFlow;
 
 /// The tables of a flush.
-pub(super) struct Writer<'t> {
+pub(super) struct FlushWriter<'t> {
     pub(super) data: Table<'t, (u64, u64), &'static [u8]>,
     pub(super) index: Table<'t, (u64, i64), u64>,
     pub(super) rewritten: Table<'t, (u64, i64), &'static [u8]>,
     pub(super) logs: Table<'t, u64, &'static [u8]>,
 }
 
-impl Writer<'_> {
+impl FlushWriter<'_> {
     pub(super) fn apply(&mut self, log: LogId, change: &LogChange, row: Option<LogRow>) -> Result<LogRow> {
         let mut row = match (row, &change.created) {
             (Some(row), _) => row,
             (None, Some((partition, topic))) => LogRow {
                 partition: *partition,
                 topic: topic.clone(),
-                extent: Extent { start: 0, end: 0 },
+                extent: LogBounds { start: 0, end: 0 },
                 end_position: 0,
             },
             (None, None) => return Err(DatabaseError::Damaged(format!("log {} was never made", log.0))),
         };
         if change.cleared {
             self.clear(log)?;
-        } else if let Some(end_offset) = change.cut_to {
-            self.cut(log, end_offset, &mut row)?;
+        } else if let Some(end_offset) = change.truncate_to {
+            self.truncate(log, end_offset, &mut row)?;
         }
         for rewrite in &change.rewrites {
             self.rewrite(log, rewrite, row.end_position)?;
@@ -53,11 +53,11 @@ impl Writer<'_> {
     }
 
     /// Removes the batches that hold an offset at or above `end_offset`.
-    fn cut(&mut self, log: LogId, end_offset: i64, row: &mut LogRow) -> Result<()> {
+    fn truncate(&mut self, log: LogId, end_offset: i64, row: &mut LogRow) -> Result<()> {
         self.cut_rewritten(log, end_offset)?;
         let Some(from) = locate(&self.index, log, end_offset)? else { return Ok(()) };
         let mut at = None;
-        walk(&self.data, log, from, row.end_position, |header, position| {
+        walk_headers(&self.data, log, from, row.end_position, |header, position| {
             if header.last_offset() < end_offset {
                 return ControlFlow::Continue(());
             }
@@ -65,16 +65,16 @@ impl Writer<'_> {
             ControlFlow::Break(())
         })?;
         let Some((base_offset, position)) = at else { return Ok(()) };
-        let kept = match floor(&self.data, log, position)? {
+        let retained = match floor_value(&self.data, log, position)? {
             Some((key, value)) if key < position => {
-                let kept = usize::try_from(position - key).expect("an offset within a value");
-                Some((key, value.get(..kept).ok_or_else(|| missing(log, position))?.to_vec()))
+                let retained = usize::try_from(position - key).expect("an offset within a value");
+                Some((key, value.get(..retained).ok_or_else(|| missing_byte_error(log, position))?.to_vec()))
             }
             _ => None,
         };
         self.data.retain_in((log.0, position)..=(log.0, u64::MAX), |_, _| false)?;
-        if let Some((key, kept)) = kept {
-            self.data.insert((log.0, key), kept.as_slice())?;
+        if let Some((key, retained)) = retained {
+            self.data.insert((log.0, key), retained.as_slice())?;
         }
         self.index.retain_in((log.0, base_offset)..=(log.0, i64::MAX), |_, _| false)?;
         row.end_position = position;
@@ -96,11 +96,11 @@ impl Writer<'_> {
             }
             position += batch.size() as u64;
         }
-        let mut pieces = Pieces { batches, batch: 0, at: 0 };
+        let mut pieces = BatchBytes { batches, batch: 0, at: 0 };
         let mut gathered = Vec::with_capacity(left.min(VALUE_SIZE));
         while left > 0 {
             let size = left.min(VALUE_SIZE);
-            self.data.insert((log.0, row.end_position), pieces.take(size, &mut gathered))?;
+            self.data.insert((log.0, row.end_position), pieces.next_bytes(size, &mut gathered))?;
             row.end_position += size as u64;
             left -= size;
         }
@@ -108,7 +108,7 @@ impl Writer<'_> {
     }
 
     /// Removes the values wholly before the first batch that is still needed.
-    fn trim(&mut self, log: LogId, extent: Extent) -> Result<()> {
+    fn trim(&mut self, log: LogId, extent: LogBounds) -> Result<()> {
         if extent.start == extent.end {
             return self.clear(log);
         }
@@ -126,36 +126,36 @@ impl Writer<'_> {
 }
 
 /// The bytes of batches, head and body in turn.
-struct Pieces<'a> {
+struct BatchBytes<'a> {
     batches: &'a [Batch],
     batch: usize,
     at: usize,
 }
 
-impl<'a> Pieces<'a> {
+impl<'a> BatchBytes<'a> {
     /// The next `size` bytes: as they lie in a batch, if it has them all in one piece, or gathered.
-    fn take<'g>(&mut self, size: usize, gathered: &'g mut Vec<u8>) -> &'g [u8]
+    fn next_bytes<'g>(&mut self, size: usize, gathered: &'g mut Vec<u8>) -> &'g [u8]
     where
         'a: 'g,
     {
-        let first = self.piece(size);
+        let first = self.next_slice(size);
         if first.len() == size {
             return first;
         }
         gathered.clear();
         gathered.extend_from_slice(first);
         while gathered.len() < size {
-            let piece = self.piece(size - gathered.len());
+            let piece = self.next_slice(size - gathered.len());
             gathered.extend_from_slice(piece);
         }
         gathered
     }
 
     /// The next bytes that lie together, at most `size`.
-    fn piece(&mut self, size: usize) -> &'a [u8] {
+    fn next_slice(&mut self, size: usize) -> &'a [u8] {
         let batch = &self.batches[self.batch];
         let rest = match self.at.checked_sub(HEADER_SIZE) {
-            None => &batch.head()[self.at..],
+            None => &batch.header_bytes()[self.at..],
             Some(at) => &batch.body()[at..],
         };
         let piece = &rest[..rest.len().min(size)];

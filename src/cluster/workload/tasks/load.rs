@@ -1,20 +1,20 @@
-//! A background producer on sockets: the task for a [`Load`], and the consumer of its records.
+//! A background producer on sockets: the task for a [`LoadProducer`], and the consumer of its records.
 //!
 //! Not here: which records are written when (`load`), and the ledger (`ledger`).
 
-use super::follower::follow;
-use super::reader::ReaderTask;
-use crate::client::Target;
-use crate::client::admin::Admin;
-use crate::client::consumer::Start;
-use crate::client::metadata::Metadata;
-use crate::cluster::workload::load::{Load, LoadStatus};
-use crate::cluster::workload::readers::Steady;
-use crate::cluster::workload::source::Source;
-use crate::cluster::workload::{DEMO, Shared, demo, lock};
-use crate::common::admin::dial::Driver;
+use super::consumer::ConsumerTask;
+use super::ledger_consumer::run_ledger_consumer;
+use crate::client::RequestTarget;
+use crate::client::admin::AdminCall;
+use crate::client::consumer::StartOffset;
+use crate::client::metadata::MetadataCache;
+use crate::cluster::workload::consumers::PacedConsumer;
+use crate::cluster::workload::load::{LoadProducer, LoadStatus};
+use crate::cluster::workload::source::RecordSource;
+use crate::cluster::workload::{DEMO, WorkloadShared, demo, lock};
+use crate::common::admin::net::ClientDriver;
 use crate::common::admin::wall_ms;
-use crate::common::language::Produce;
+use crate::common::language::ProduceOptions;
 use crate::common::picture::ledger::LoadId;
 use crate::engine::time::Instant;
 use crate::protocol::codec::{Request, Response};
@@ -27,12 +27,12 @@ use tokio::task::JoinHandle;
 
 /// Records of this much time go in one batch.
 const TICK: Duration = Duration::from_millis(100);
-/// How long one turn may wait.
-const STEP: Duration = Duration::from_secs(1);
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a load's reader continues after the load.
-const READER_BEHIND: Duration = Duration::from_secs(1);
+const READER_LINGER: Duration = Duration::from_secs(1);
 /// Pause before something is asked again.
-const PAUSE: Duration = Duration::from_millis(250);
+const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// A load that runs, or has run.
 #[derive(Debug)]
@@ -50,33 +50,38 @@ impl Drop for LoadTask {
 }
 
 impl LoadTask {
-    pub(in crate::cluster::workload) fn demo(runtime: &Handle, shared: Arc<Shared>, id: LoadId) -> LoadTask {
-        LoadTask::begin(runtime, shared, id, Source::Demo, DEMO)
+    pub(in crate::cluster::workload) fn spawn_demo(
+        runtime: &Handle,
+        shared: Arc<WorkloadShared>,
+        id: LoadId,
+    ) -> LoadTask {
+        LoadTask::spawn(runtime, shared, id, RecordSource::Demo, DEMO)
     }
 
-    pub(in crate::cluster::workload) fn steady(
+    pub(in crate::cluster::workload) fn spawn_command(
         runtime: &Handle,
-        shared: Arc<Shared>,
+        shared: Arc<WorkloadShared>,
         id: LoadId,
-        produce: Produce,
+        produce: ProduceOptions,
     ) -> LoadTask {
         let name = produce.load_name().to_owned();
-        LoadTask::begin(runtime, shared, id, Source::Command(Box::new(produce)), &name)
+        LoadTask::spawn(runtime, shared, id, RecordSource::Command(Box::new(produce)), &name)
     }
 
-    fn begin(runtime: &Handle, shared: Arc<Shared>, id: LoadId, source: Source, name: &str) -> LoadTask {
+    fn spawn(runtime: &Handle, shared: Arc<WorkloadShared>, id: LoadId, source: RecordSource, name: &str) -> LoadTask {
         let (stop, stopped) = watch::channel(false);
-        let status = Arc::new(Mutex::new(LoadStatus { runs: true, ..LoadStatus::default() }));
-        lock(&shared.ledger).begin(id, source.acks());
+        let status = Arc::new(Mutex::new(LoadStatus { is_running: true, ..LoadStatus::default() }));
+        lock(&shared.ledger).start_load(id, source.acks());
         let topics = source.topics();
-        let load = Load::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
-        let run = Run { shared, source, status: Arc::clone(&status), stopped, client_id: load.client_id.clone() };
+        let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
+        let run =
+            LoadRunner { shared, source, status: Arc::clone(&status), stopped, client_id: load.client_id.clone() };
         let task = runtime.spawn(run.run(load));
         LoadTask { task, stop, status, topics }
     }
 
-    pub(in crate::cluster::workload) fn runs(&self) -> bool {
-        lock(&self.status).runs && !*self.stop.borrow()
+    pub(in crate::cluster::workload) fn is_running(&self) -> bool {
+        lock(&self.status).is_running && !*self.stop.borrow()
     }
 
     pub(in crate::cluster::workload) fn stop(&self) {
@@ -89,104 +94,104 @@ impl LoadTask {
     }
 
     /// Ends it at once: what is under way is not waited for.
-    pub(in crate::cluster::workload) fn abandon(&self) {
+    pub(in crate::cluster::workload) fn abort(&self) {
         self.stop.send_replace(true);
         self.task.abort();
     }
 
     pub(in crate::cluster::workload) fn status(&self) -> LoadStatus {
-        LoadStatus { runs: self.runs(), ..*lock(&self.status) }
+        LoadStatus { is_running: self.is_running(), ..*lock(&self.status) }
     }
 }
 
-/// A load at work.
-struct Run {
-    shared: Arc<Shared>,
-    source: Source,
+/// The state of a load's task.
+struct LoadRunner {
+    shared: Arc<WorkloadShared>,
+    source: RecordSource,
     status: Arc<Mutex<LoadStatus>>,
     stopped: watch::Receiver<bool>,
     client_id: String,
 }
 
-/// A task that ends with what holds it.
-struct Follower(JoinHandle<()>);
+/// A task that is aborted when this is dropped.
+struct AbortOnDrop(JoinHandle<()>);
 
-impl Drop for Follower {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.abort();
     }
 }
 
-impl Run {
-    async fn run(mut self, load: Load) {
+impl LoadRunner {
+    async fn run(mut self, load: LoadProducer) {
         let mut stopped = self.stopped.clone();
         let prepared = tokio::select! {
-            start = self.prepare() => Some(start),
+            start = self.prepare_topics() => Some(start),
             _ = stopped.wait_for(|stopped| *stopped) => None,
         };
         let Some(start) = prepared else { return };
-        let (follower, ready) = self.start_follower(start);
+        let (follower, ready) = self.start_ledger_consumer(start);
         self.start_demo_readers(start);
         self.write(load, &ready).await;
-        lock(&self.status).runs = false;
-        tokio::time::sleep(READER_BEHIND).await;
+        lock(&self.status).is_running = false;
+        tokio::time::sleep(READER_LINGER).await;
         drop(follower);
     }
 
     /// Creates the topics. Returns where readers have to start to miss no record of this load.
-    async fn prepare(&mut self) -> Start {
+    async fn prepare_topics(&mut self) -> StartOffset {
         let topics = self.source.topics();
         let are_there = loop {
-            match self.ask(Metadata::request(Some(&topics), false)).await {
+            match self.send_request(MetadataCache::request(Some(&topics), false)).await {
                 Some(Response::Metadata(response)) => {
                     break response.topics.iter().all(|topic| topic.error_code == 0 && !topic.partitions.is_empty());
                 }
-                _ => tokio::time::sleep(PAUSE).await,
+                _ => tokio::time::sleep(RETRY_BACKOFF).await,
             }
         };
-        if matches!(self.source, Source::Demo) {
+        if matches!(self.source, RecordSource::Demo) {
             loop {
-                let answer = self.ask(demo::create_topics()).await;
-                let Some(Response::CreateTopics(response)) = answer else { continue };
+                let result = self.send_request(demo::create_topics_request()).await;
+                let Some(Response::CreateTopics(response)) = result else { continue };
                 let is_there =
                     |code| matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::TopicAlreadyExists);
                 if response.topics.iter().all(|topic| is_there(topic.error_code)) {
                     break;
                 }
                 // Brokers may still be registering, or the controller is being elected.
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_BACKOFF).await;
             }
         }
         // Existing records are not ours. In new topics all records are, from the first on.
-        if are_there { Start::Latest } else { Start::Earliest }
+        if are_there { StartOffset::Latest } else { StartOffset::Earliest }
     }
 
-    async fn ask(&self, request: Request) -> Option<Response> {
+    async fn send_request(&self, request: Request) -> Option<Response> {
         // If the first broker is down, the next one is asked. This ends with the load.
-        let admin = Admin::new(Target::Any, request, u64::MAX);
-        let mut driver = Driver::open(admin, self.shared.access(&self.client_id));
-        while driver.machine.outcome.is_none() {
+        let admin = AdminCall::new(RequestTarget::Any, request, u64::MAX);
+        let mut driver = ClientDriver::open(admin, self.shared.access(&self.client_id));
+        while driver.client.outcome.is_none() {
             driver.step(Duration::from_secs(1)).await;
         }
-        let outcome = driver.machine.outcome.take()?;
+        let outcome = driver.client.outcome.take()?;
         if outcome.is_err() {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_BACKOFF).await;
         }
         outcome.ok()
     }
 
     /// Starts the reader for the ledger. The receiver becomes true once it has all positions.
-    fn start_follower(&self, start: Start) -> (Follower, watch::Receiver<bool>) {
-        let (tell, told) = watch::channel(false);
+    fn start_ledger_consumer(&self, start: StartOffset) -> (AbortOnDrop, watch::Receiver<bool>) {
+        let (ready_sender, ready) = watch::channel(false);
         let client_id = format!("{}-reader", self.client_id);
         let (topics, partitions) = (self.source.topics(), self.source.partitions());
-        let reading = follow(Arc::clone(&self.shared), topics, partitions, start, client_id, tell);
-        (Follower(tokio::spawn(reading)), told)
+        let reading = run_ledger_consumer(Arc::clone(&self.shared), topics, partitions, start, client_id, ready_sender);
+        (AbortOnDrop(tokio::spawn(reading)), ready)
     }
 
     /// Starts the group that reads the demo. Commands can pause, slow or kill members, as with `consume --name`.
-    fn start_demo_readers(&self, start: Start) {
-        if !matches!(self.source, Source::Demo) {
+    fn start_demo_readers(&self, start: StartOffset) {
+        if !matches!(self.source, RecordSource::Demo) {
             return;
         }
         let mut readers = lock(&self.shared.readers);
@@ -195,31 +200,31 @@ impl Run {
             return;
         }
         for name in (1..=demo::READERS).map(demo::reader_name) {
-            let machine = demo::reader(self.shared.session_timeout_ms, start != Start::Latest);
-            let reader = Steady::new(&name, demo::GROUP, machine, Instant::ZERO);
+            let consumer = demo::reader(self.shared.session_timeout_ms, start != StartOffset::Latest);
+            let reader = PacedConsumer::new(&name, demo::GROUP, consumer, Instant::ZERO);
             let access = self.shared.access(&name);
-            readers.insert(name, ReaderTask::begin(&Handle::current(), access, reader, None));
+            readers.insert(name, ConsumerTask::spawn(&Handle::current(), access, reader, None));
         }
     }
 
     /// Writes until it is stopped or its count is reached, and waits for what is under way.
-    async fn write(&self, load: Load, has_reader: &watch::Receiver<bool>) {
-        let mut driver = Driver::open(load, self.shared.access(&self.client_id));
+    async fn write(&self, load: LoadProducer, has_reader: &watch::Receiver<bool>) {
+        let mut driver = ClientDriver::open(load, self.shared.access(&self.client_id));
         loop {
             let now = Instant::from_millis(driver.now_ms());
             if *self.stopped.borrow() {
-                driver.machine.stop(now);
+                driver.client.stop(now);
             }
-            let pace = *lock(&self.shared.pace);
-            driver.machine.write(now, wall_ms(), pace, usize::from(*has_reader.borrow()));
-            if driver.machine.is_done(now) {
+            let speed = *lock(&self.shared.speed);
+            driver.client.send_due(now, wall_ms(), speed, usize::from(*has_reader.borrow()));
+            if driver.client.is_done(now) {
                 return;
             }
-            let wait = driver.machine.next_at().since(now).min(STEP);
+            let wait = driver.client.next_at().since(now).min(POLL_TIMEOUT);
             driver.step(wait).await;
             let now = Instant::from_millis(driver.now_ms());
-            driver.machine.tell(now, &mut lock(&self.shared.ledger), &mut |_| {});
-            *lock(&self.status) = driver.machine.status;
+            driver.client.report_deliveries(now, &mut lock(&self.shared.ledger), &mut |_| {});
+            *lock(&self.status) = driver.client.status;
         }
     }
 }

@@ -1,10 +1,10 @@
 //! The task that continues moves of partitions until all have ended.
 //!
-//! Not here: the next step (`admin::moves`).
+//! Not here: the next step (`admin::reassignment`).
 
-use crate::common::admin::dial::Driver;
-use crate::common::admin::dial::access::Access;
-use crate::common::admin::moves::{Mover, MoverMachine};
+use crate::common::admin::net::ClientDriver;
+use crate::common::admin::net::config::ConnectionConfig;
+use crate::common::admin::reassignment::{Reassigner, ReassignmentRunner};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -12,15 +12,16 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-/// How long one turn may wait.
-const STEP: Duration = Duration::from_secs(1);
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// See the module. It ends with its handle: the cluster completes its moves.
+/// The task that continues partition moves. It ends when it is dropped; the cluster completes the moves that have
+/// started.
 #[derive(Debug)]
 pub(in crate::cluster::workload) struct MoverTask {
     task: JoinHandle<()>,
     stop: watch::Sender<bool>,
-    has_tidied: Arc<AtomicBool>,
+    throttles_cleared: Arc<AtomicBool>,
 }
 
 impl Drop for MoverTask {
@@ -30,19 +31,19 @@ impl Drop for MoverTask {
 }
 
 impl MoverTask {
-    pub(super) fn begin(runtime: &Handle, access: Access, mover: Mover) -> MoverTask {
+    pub(super) fn spawn(runtime: &Handle, access: ConnectionConfig, mover: Reassigner) -> MoverTask {
         let (stop, stopped) = watch::channel(false);
-        let has_tidied = Arc::new(AtomicBool::new(false));
-        let task = runtime.spawn(keep_moving(access, mover, stopped, Arc::clone(&has_tidied)));
-        MoverTask { task, stop, has_tidied }
+        let throttles_cleared = Arc::new(AtomicBool::new(false));
+        let task = runtime.spawn(run_mover(access, mover, stopped, Arc::clone(&throttles_cleared)));
+        MoverTask { task, stop, throttles_cleared }
     }
 
     /// Whether it has removed throttles that an earlier move had left; true only once.
-    pub(in crate::cluster::workload) fn take_tidied(&self) -> bool {
-        self.has_tidied.swap(false, Ordering::Relaxed)
+    pub(in crate::cluster::workload) fn take_throttles_cleared(&self) -> bool {
+        self.throttles_cleared.swap(false, Ordering::Relaxed)
     }
 
-    pub(super) fn runs(&self) -> bool {
+    pub(super) fn is_running(&self) -> bool {
         !self.task.is_finished()
     }
 
@@ -52,13 +53,18 @@ impl MoverTask {
     }
 }
 
-async fn keep_moving(access: Access, mover: Mover, mut stopped: watch::Receiver<bool>, has_tidied: Arc<AtomicBool>) {
-    let mut driver = Driver::open(MoverMachine::new(mover, 0), access);
-    while !driver.machine.is_done() {
+async fn run_mover(
+    access: ConnectionConfig,
+    mover: Reassigner,
+    mut stopped: watch::Receiver<bool>,
+    throttles_cleared: Arc<AtomicBool>,
+) {
+    let mut driver = ClientDriver::open(ReassignmentRunner::new(mover, 0), access);
+    while !driver.client.is_done() {
         if stopped.has_changed().unwrap_or(false) && *stopped.borrow_and_update() {
-            driver.machine.stop();
+            driver.client.stop();
         }
-        driver.step(STEP).await;
+        driver.step(POLL_TIMEOUT).await;
     }
-    has_tidied.store(driver.machine.mover.has_tidied(), Ordering::Relaxed);
+    throttles_cleared.store(driver.client.reassigner.removed_stale_throttles(), Ordering::Relaxed);
 }

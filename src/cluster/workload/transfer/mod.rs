@@ -17,20 +17,20 @@ use std::time::Duration;
 pub const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 /// A younger transaction was not aborted for its age.
 const ABORTED_AFTER: Duration = Duration::from_secs(50);
-/// How long one turn may wait.
-const STEP: Duration = Duration::from_millis(250);
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 /// How long an open transaction may take once the user ends the command.
-const FAREWELL: Duration = Duration::from_secs(10);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How a transfer ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum End {
+pub enum TransferOutcome {
     /// Everything that was wanted is done.
     Done,
     /// The user has ended it.
     Interrupted,
     /// The open transaction was given up, for this reason. A new run continues from the committed position.
-    GivenUp(String),
+    Aborted(String),
     /// Another process has started the same.
     Replaced,
     /// It cannot continue, for this reason.
@@ -38,40 +38,46 @@ pub enum End {
 }
 
 /// A producer of this name, for clusters of any age.
-pub(in crate::cluster) fn producer(transactional_id: &str) -> TransactionalProducer {
+pub(in crate::cluster) fn transfer_producer(transactional_id: &str) -> TransactionalProducer {
     let options = TransactionOptions {
         transactional_id: transactional_id.to_owned(),
         transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
         request_timeout_ms: 30_000,
         retry_backoff_ms: 20,
     };
-    TransactionalProducer::new(options).naming_partitions()
+    TransactionalProducer::new(options).with_transactions_v1()
 }
 
-/// [`given_up`] for a transaction whose largest record is this: it is named if its topic refuses it.
-pub(in crate::cluster) fn given_up_with(error: Option<ErrorCode>, after: Duration, largest: &Largest) -> End {
-    match (given_up(error, after), largest) {
-        (End::Failed(reason), Some((topic, size))) if error == Some(ErrorCode::MessageTooLarge) => {
-            End::Failed(format!("{reason}: the largest one is for {topic} and has {size} bytes"))
+/// [`abort_outcome`] for a transaction with this largest record, which is named if its topic rejects it.
+pub(in crate::cluster) fn abort_outcome_with(
+    error: Option<ErrorCode>,
+    after: Duration,
+    largest: &LargestRecord,
+) -> TransferOutcome {
+    match (abort_outcome(error, after), largest) {
+        (TransferOutcome::Failed(reason), Some((topic, size))) if error == Some(ErrorCode::MessageTooLarge) => {
+            TransferOutcome::Failed(format!("{reason}: the largest one is for {topic} and has {size} bytes"))
         }
         (end, _) => end,
     }
 }
 
 /// The topic and the size of the largest record of a transaction, in bytes.
-pub(in crate::cluster) type Largest = Option<(String, usize)>;
+pub(in crate::cluster) type LargestRecord = Option<(String, usize)>;
 
-pub(in crate::cluster) fn largest(records: &[ProducerRecord]) -> Largest {
+pub(in crate::cluster) fn largest_record(records: &[ProducerRecord]) -> LargestRecord {
     let largest = records.iter().max_by_key(|record| record.size());
     largest.map(|record| (record.topic.clone(), record.size()))
 }
 
 /// How a transfer ends whose transaction was given up after this time.
-pub(in crate::cluster) fn given_up(error: Option<ErrorCode>, after: Duration) -> End {
+pub(in crate::cluster) fn abort_outcome(error: Option<ErrorCode>, after: Duration) -> TransferOutcome {
     let reason = error.map_or_else(|| "the transaction was aborted".to_owned(), |error| error.to_string());
     match error {
         // A timeout fences a producer in the same way as another producer with its id.
-        Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch) if after < ABORTED_AFTER => End::Replaced,
+        Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch) if after < ABORTED_AFTER => {
+            TransferOutcome::Replaced
+        }
         None
         | Some(
             ErrorCode::ProducerFenced
@@ -81,10 +87,10 @@ pub(in crate::cluster) fn given_up(error: Option<ErrorCode>, after: Duration) ->
             | ErrorCode::TransactionAbortable
             | ErrorCode::UnknownProducerId
             | ErrorCode::OutOfOrderSequenceNumber,
-        ) => End::GivenUp(reason),
+        ) => TransferOutcome::Aborted(reason),
         Some(ErrorCode::MessageTooLarge) => {
-            End::Failed(format!("{reason}: a record is larger than max.message.bytes allows there"))
+            TransferOutcome::Failed(format!("{reason}: a record is larger than max.message.bytes allows there"))
         }
-        Some(_) => End::Failed(reason),
+        Some(_) => TransferOutcome::Failed(reason),
     }
 }

@@ -3,13 +3,13 @@
 //!
 //! Invariant: the start offset changes only while the group has no members, as the cluster requires.
 
-use super::super::{Ask, Trouble, answer_to, check, table, topics};
-use super::describe::{Described, Member, group_data, heading, names};
-use super::{NOTHING, Offsets, group_id, topic_of};
-use crate::client::Target;
+use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
+use super::describe::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
+use super::{PLACEHOLDER, PartitionOffsets, group_id, topic_metadata};
+use crate::client::RequestTarget;
 use crate::client::metadata::topic_name;
 use crate::common::language::Reply;
-use crate::engine::group::snapshot::SHARE;
+use crate::engine::group::snapshot::SHARE_GROUP_TYPE;
 use crate::protocol::ids::BrokerId;
 use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::alter_share_group_offsets_request as alter;
@@ -21,13 +21,17 @@ use kafka_protocol::messages::{
 use serde_json::{Value, json};
 
 /// A share group; `None` if the cluster cannot describe it.
-pub(super) fn described(group: &str, coordinator: BrokerId, ask: &mut dyn Ask) -> Result<Option<Described>, Trouble> {
+pub(super) fn describe_share_group(
+    group: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<Option<GroupDescription>, AdminError> {
     let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
-    let Ok(response) = answer_to!(ask, Target::Broker(coordinator), ShareGroupDescribe, request) else {
+    let Ok(response) = send_request!(transport, RequestTarget::Broker(coordinator), ShareGroupDescribe, request) else {
         return Ok(None);
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
-    check(group, found.error_code, found.error_message.as_ref())?;
+    check_error(group, found.error_code, found.error_message.as_ref())?;
     let owns = |assignment: &told::Assignment| {
         let topics = assignment.topic_partitions.iter();
         let of = |topic: &told::TopicPartitions| {
@@ -36,18 +40,18 @@ pub(super) fn described(group: &str, coordinator: BrokerId, ask: &mut dyn Ask) -
         };
         topics.flat_map(of).collect()
     };
-    let member = |member: told::Member| Member {
+    let member = |member: told::Member| MemberDescription {
         tasks: Vec::new(),
-        owns: owns(&member.assignment),
+        assigned: owns(&member.assignment),
         id: member.member_id.to_string(),
         instance: None,
         client: member.client_id.to_string(),
         host: member.client_host.to_string(),
         epoch: Some(member.member_epoch),
     };
-    Ok(Some(Described {
+    Ok(Some(GroupDescription {
         state: found.group_state.to_string(),
-        protocol_type: SHARE.to_owned(),
+        protocol_type: SHARE_GROUP_TYPE.to_owned(),
         protocol: found.assignor_name.to_string(),
         epochs: Some((found.group_epoch, found.assignment_epoch)),
         members: found.members.into_iter().map(member).collect(),
@@ -55,13 +59,18 @@ pub(super) fn described(group: &str, coordinator: BrokerId, ask: &mut dyn Ask) -
 }
 
 /// The start offset of each partition, if it has one.
-pub(super) fn starts(group: &str, coordinator: BrokerId, ask: &mut dyn Ask) -> Result<Offsets, Trouble> {
-    let asked = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(group_id(group)).with_topics(None);
-    let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![asked]);
-    let response = answer_to!(ask, Target::Broker(coordinator), DescribeShareGroupOffsets, request)?;
-    let mut offsets = Offsets::new();
+pub(super) fn start_offsets(
+    group: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<PartitionOffsets, AdminError> {
+    let request_group =
+        DescribeShareGroupOffsetsRequestGroup::default().with_group_id(group_id(group)).with_topics(None);
+    let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![request_group]);
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeShareGroupOffsets, request)?;
+    let mut offsets = PartitionOffsets::new();
     for found in response.groups {
-        check(group, found.error_code, found.error_message.as_ref())?;
+        check_error(group, found.error_code, found.error_message.as_ref())?;
         for topic in found.topics {
             let name = topic.topic_name.0.to_string();
             let known = topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
@@ -72,12 +81,12 @@ pub(super) fn starts(group: &str, coordinator: BrokerId, ask: &mut dyn Ask) -> R
 }
 
 /// Changes start offsets.
-pub(super) fn begin_at(
+pub(super) fn alter_start_offsets(
     group: &str,
-    offsets: &Offsets,
+    offsets: &PartitionOffsets,
     coordinator: BrokerId,
-    ask: &mut dyn Ask,
-) -> Result<(), Trouble> {
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
     let mut topics: SortedMap<&str, Vec<alter::AlterShareGroupOffsetsRequestPartition>> = SortedMap::new();
     for ((topic, partition), offset) in offsets {
         let partition = alter::AlterShareGroupOffsetsRequestPartition::default()
@@ -93,53 +102,53 @@ pub(super) fn begin_at(
     let request = AlterShareGroupOffsetsRequest::default()
         .with_group_id(group_id(group))
         .with_topics(topics.into_iter().map(topic).collect());
-    let response = answer_to!(ask, Target::Broker(coordinator), AlterShareGroupOffsets, request)?;
-    check(group, response.error_code, response.error_message.as_ref())?;
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), AlterShareGroupOffsets, request)?;
+    check_error(group, response.error_code, response.error_message.as_ref())?;
     let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
-    partitions.try_for_each(|one| check(group, one.error_code, one.error_message.as_ref()))
+    partitions.try_for_each(|one| check_error(group, one.error_code, one.error_message.as_ref()))
 }
 
 /// The description of a share group.
 pub(super) fn describe(
     name: &str,
-    group: &Described,
+    group: &GroupDescription,
     coordinator: BrokerId,
-    ask: &mut dyn Ask,
-) -> Result<Reply, Trouble> {
-    let starts = starts(name, coordinator, ask)?;
-    let names = names(&group.members);
-    let mut readers: SortedMap<(String, i32), Vec<&Member>> = SortedMap::new();
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let starts = start_offsets(name, coordinator, transport)?;
+    let names = member_names(&group.members);
+    let mut readers: SortedMap<(String, i32), Vec<&MemberDescription>> = SortedMap::new();
     for member in &group.members {
-        for place in &member.owns {
-            readers.entry(place.clone()).or_default().push(member);
+        for partition in &member.assigned {
+            readers.entry(partition.clone()).or_default().push(member);
         }
     }
-    let places: SortedSet<&(String, i32)> = starts.keys().chain(readers.keys()).collect();
-    let mut ends = Offsets::new();
-    for topic in places.iter().map(|(topic, _)| topic).collect::<SortedSet<&String>>() {
+    let keys: SortedSet<&(String, i32)> = starts.keys().chain(readers.keys()).collect();
+    let mut ends = PartitionOffsets::new();
+    for topic in keys.iter().map(|(topic, _)| topic).collect::<SortedSet<&String>>() {
         // The end of a deleted topic is unknown.
-        let Ok(found) = topic_of(topic, ask) else { continue };
-        let latest = topics::offsets(&found, topics::LATEST, ask);
+        let Ok(found) = topic_metadata(topic, transport) else { continue };
+        let latest = topics::offsets(&found, topics::LATEST, transport);
         ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
     }
     let (mut rows, mut data) = (Vec::new(), Vec::new());
-    for place in places {
-        let (start, end) = (starts.get(place).copied(), ends.get(place).copied());
-        let members: Vec<&Member> = readers.get(place).cloned().unwrap_or_default();
+    for partition in keys {
+        let (start, end) = (starts.get(partition).copied(), ends.get(partition).copied());
+        let members: Vec<&MemberDescription> = readers.get(partition).cloned().unwrap_or_default();
         let shown: Vec<&str> = members.iter().map(|member| names[member.id.as_str()].as_str()).collect();
-        let shown = if shown.is_empty() { NOTHING.to_owned() } else { shown.join(", ") };
-        let told = |number: Option<i64>| number.map_or_else(|| NOTHING.to_owned(), |number| number.to_string());
-        rows.push(vec![format!("{}/{}", place.0, place.1), told(start), told(end), shown]);
+        let shown = if shown.is_empty() { PLACEHOLDER.to_owned() } else { shown.join(", ") };
+        let render = |number: Option<i64>| number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string());
+        rows.push(vec![format!("{}/{}", partition.0, partition.1), render(start), render(end), shown]);
         data.push(json!({
-            "topic": place.0, "partition": place.1, "start": start, "end": end,
+            "topic": partition.0, "partition": partition.1, "start": start, "end": end,
             "members": members.iter().map(|member| member.id.as_str()).collect::<Vec<_>>(),
         }));
     }
     let partitions = match rows.is_empty() {
         true => "nothing read".to_owned(),
-        false => table(&["PARTITION", "START", "END", "MEMBERS"], &rows),
+        false => format_table(&["PARTITION", "START", "END", "MEMBERS"], &rows),
     };
-    let text = format!("{}\n{partitions}", heading(name, group, coordinator));
+    let text = format!("{}\n{partitions}", format_heading(name, group, coordinator));
     let data: Vec<Value> = data;
-    Ok(Reply::told(text, group_data(name, group, coordinator, data)))
+    Ok(Reply::with_data(text, group_json(name, group, coordinator, data)))
 }

@@ -2,22 +2,22 @@
 //!
 //! Not here: the requests (`admin::acls`, `admin::accounts`), and the rules of access (`engine::access::acl`).
 
-mod data;
-mod texts;
-mod verbs;
+mod commands;
+mod help;
+mod json;
 
-pub use data::{AclData, CredentialData, QuotaData};
-pub(super) use texts::TEXTS;
-pub use verbs::{AclChange, AclCommand, CredentialCommand, QuotaCommand, Whose};
+pub use commands::{AclChange, AclCommand, CredentialCommand, QuotaCommand, QuotaTarget};
+pub(super) use help::COMMAND_HELP;
+pub use json::{AclJson, CredentialJson, QuotaJson};
 
 use super::display::quote as quoted;
-use crate::engine::access::acl::{Acl, CLUSTER, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use crate::engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use crate::sorted::Sorting;
 use std::fmt;
 use std::str::FromStr;
 
 /// A kind of resource as a word of a line: `topic`, `transactional-id`.
-pub fn kind_word(kind: ResourceType) -> &'static str {
+pub fn resource_type_name(kind: ResourceType) -> &'static str {
     match kind {
         ResourceType::Topic => "topic",
         ResourceType::Group => "group",
@@ -39,7 +39,7 @@ pub struct AclResource {
 impl AclResource {
     /// The cluster as a whole.
     pub fn cluster() -> AclResource {
-        AclResource { kind: ResourceType::Cluster, name: CLUSTER.to_owned() }
+        AclResource { kind: ResourceType::Cluster, name: CLUSTER_NAME.to_owned() }
     }
 }
 
@@ -50,7 +50,7 @@ impl FromStr for AclResource {
             AclFilter { kind: Some(ResourceType::Cluster), .. } => Ok(AclResource::cluster()),
             AclFilter { kind: Some(kind), name: Some(name) } => Ok(AclResource { kind, name }),
             AclFilter { kind: Some(kind), name: None } => {
-                let kind = kind_word(kind);
+                let kind = resource_type_name(kind);
                 Err(format!("which {kind}? `{kind} NAME`, or '*' for every one"))
             }
             AclFilter { kind: None, .. } => Err("on which resource? topic orders, group billing or cluster".to_owned()),
@@ -62,7 +62,7 @@ impl fmt::Display for AclResource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             ResourceType::Cluster => f.write_str("cluster"),
-            kind => write!(f, "{} {}", kind_word(kind), self.name),
+            kind => write!(f, "{} {}", resource_type_name(kind), self.name),
         }
     }
 }
@@ -84,11 +84,11 @@ impl FromStr for AclFilter {
         let (kind, name) = text.split_once(' ').map_or((text, None), |(kind, name)| (kind, Some(name)));
         let kind: ResourceType = kind.parse()?;
         match (kind, name) {
-            (ResourceType::Cluster, Some(name)) if name != CLUSTER => {
+            (ResourceType::Cluster, Some(name)) if name != CLUSTER_NAME => {
                 Err(format!("`cluster {name}`: the cluster has no other name here"))
             }
             (ResourceType::Cluster, _) => Ok(AclFilter { kind: Some(kind), name: None }),
-            (_, Some("")) => Err(format!("which {}?", kind_word(kind))),
+            (_, Some("")) => Err(format!("which {}?", resource_type_name(kind))),
             (_, name) => Ok(AclFilter { kind: Some(kind), name: name.map(str::to_owned) }),
         }
     }
@@ -115,7 +115,7 @@ impl fmt::Display for AclOperations {
 }
 
 /// Reads a principal. `app` is short for `User:app`, the only type that Kafka's own authorizer knows.
-pub fn principal(text: &str) -> Result<String, String> {
+pub fn parse_principal(text: &str) -> Result<String, String> {
     match text.split_once(':') {
         None if text.is_empty() => Err("name a user, such as User:app".to_owned()),
         Some((_, "")) => Err(format!("`{text}` has no name: write User:app")),
@@ -142,7 +142,7 @@ impl AclChange {
         self.operations.0.iter().map(acl).collect()
     }
 
-    pub fn of(acl: &Acl) -> AclChange {
+    pub fn from_acl(acl: &Acl) -> AclChange {
         AclChange {
             principal: acl.principal.clone(),
             operations: AclOperations(vec![acl.operation]),
@@ -153,8 +153,8 @@ impl AclChange {
         }
     }
 
-    /// The options of `kafka-acls.sh` that say the same.
-    pub fn options_of_tools(&self, verb: &str) -> String {
+    /// The equivalent options of `kafka-acls.sh`.
+    pub fn kafka_acls_options(&self, verb: &str) -> String {
         let permission = if self.deny { "deny" } else { "allow" };
         let mut options = format!("--{verb} --{permission}-principal {}", quoted(&self.principal));
         if self.host != WILDCARD {
@@ -165,7 +165,7 @@ impl AclChange {
         options.push_str(&match self.resource.kind {
             ResourceType::Cluster => " --cluster".to_owned(),
             ResourceType::User => format!(" --user-principal {name}"),
-            kind => format!(" --{} {name}", kind_word(kind)),
+            kind => format!(" --{} {name}", resource_type_name(kind)),
         });
         options.push_str(if self.prefixed { " --resource-pattern-type prefixed" } else { "" });
         options

@@ -5,16 +5,16 @@
 //!
 //! Not here: the columns of the list (`words`).
 
-use super::{Body, words};
+use super::{MessageBody, summary};
 use crate::common::picture::view::{WireDetail, WireField};
 use crate::engine::controller::secrets;
 use crate::protocol::api::ApiKey;
 use crate::protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use crate::protocol::error::ErrorCode;
+use crate::protocol::field_tree::FieldTree;
 use crate::protocol::peer::{PeerBody, PeerMessage};
 use crate::protocol::records;
 use crate::protocol::schema::FieldType;
-use crate::protocol::tree::FieldTree;
 use bytes::Bytes;
 use std::ops::Range;
 
@@ -27,13 +27,13 @@ const VALUE_CHARACTERS: usize = 80;
 const RECORDS_SHOWN: usize = 3;
 
 /// A message's contents.
-pub(super) fn detail(id: u64, body: &Body) -> WireDetail {
-    let facts = words::facts(body);
-    let meaning = meaning(facts.api, facts.is_response);
-    let (mut frame, tree) = words::frame_and_tree(body, DETAIL_FIELDS);
+pub(super) fn message_detail(id: u64, body: &MessageBody) -> WireDetail {
+    let summary = summary::summarize(body);
+    let meaning = api_description(summary.api, summary.is_response);
+    let (mut frame, tree) = summary::frame_and_tree(body, DETAIL_FIELDS);
     let (fields, left_out) = match (body, tree) {
-        (Body::Peer(message), _) => fields_of_peer(message),
-        (_, Some(tree)) => (fields_of_frame(&frame, &tree), tree.left_out),
+        (MessageBody::Peer(message), _) => fields_of_peer(message),
+        (_, Some(tree)) => (fields_of_frame(&frame, &tree), tree.omitted),
         (_, None) => (Vec::new(), 0),
     };
     frame.truncate(DETAIL_BYTES);
@@ -44,28 +44,28 @@ fn fields_of_frame(frame: &[u8], tree: &FieldTree) -> Vec<WireField> {
     let mut fields = Vec::new();
     let mut api = None;
     for node in &tree.nodes {
-        let value = node.text(frame);
+        let value = node.format_value(frame);
         if node.name == "RequestApiKey" {
             api = value.parse().ok().and_then(ApiKey::from_key);
         }
         fields.push(WireField {
             name: node.index.map_or_else(|| node.name.to_owned(), |index| format!("{} {index}", node.name)),
-            note: note(node.name, &value, api),
-            value: shortened(&value),
+            note: value_note(node.name, &value, api),
+            value: truncate_value(&value),
             depth: node.depth,
             range: Some(node.range.clone()),
         });
         if node.kind == FieldType::Records
             && let Some(content) = &node.content
         {
-            batches(frame, content.clone(), node.depth + 1, &mut fields);
+            push_batch_fields(frame, content.clone(), node.depth + 1, &mut fields);
         }
     }
     fields
 }
 
 /// What a value means.
-fn note(name: &str, value: &str, api: Option<ApiKey>) -> String {
+fn value_note(name: &str, value: &str, api: Option<ApiKey>) -> String {
     let note = match (name, value) {
         ("RequestApiKey", _) => api.map_or("", ApiKey::name),
         ("Acks", "-1") => "all in-sync replicas",
@@ -82,7 +82,7 @@ fn note(name: &str, value: &str, api: Option<ApiKey>) -> String {
 }
 
 /// The headers of the record batches in a range of a frame, and the first records of each.
-fn batches(frame: &[u8], range: Range<usize>, depth: usize, fields: &mut Vec<WireField>) {
+fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &mut Vec<WireField>) {
     let mut at = range.start;
     while fields.len() < DETAIL_FIELDS
         && at + HEADER_SIZE <= range.end
@@ -103,7 +103,7 @@ fn batches(frame: &[u8], range: Range<usize>, depth: usize, fields: &mut Vec<Wir
             None => "",
         };
         let assigned = if header.leader_epoch < 0 { "the leader assigns it" } else { "" };
-        let attributes = attributes(&header);
+        let attributes = format_attributes(&header);
         for (name, value, note, from, to) in [
             ("BaseOffset", header.base_offset.to_string(), assigned, 0, 8),
             ("BatchLength", header.length.to_string(), "", 8, 12),
@@ -124,7 +124,7 @@ fn batches(frame: &[u8], range: Range<usize>, depth: usize, fields: &mut Vec<Wir
         for record in batch.iter().flat_map(records::decode).flatten().take(RECORDS_SHOWN) {
             let key = record.key.as_deref().map_or_else(|| "null".into(), String::from_utf8_lossy);
             let value = record.value.as_deref().map_or_else(|| "null".into(), String::from_utf8_lossy);
-            field("Record", shortened(&format!("{key}: {value}")), String::new(), 1, at + HEADER_SIZE..end);
+            field("Record", truncate_value(&format!("{key}: {value}")), String::new(), 1, at + HEADER_SIZE..end);
         }
         if header.length <= 0 {
             return;
@@ -134,7 +134,7 @@ fn batches(frame: &[u8], range: Range<usize>, depth: usize, fields: &mut Vec<Wir
 }
 
 /// `gzip, transactional`.
-fn attributes(header: &BatchHeader) -> String {
+fn format_attributes(header: &BatchHeader) -> String {
     let compression = match header.compression() {
         0 => "uncompressed",
         1 => "gzip",
@@ -151,9 +151,11 @@ fn attributes(header: &BatchHeader) -> String {
 /// Typed messages are never encoded: their fields are those of the Rust types, in Rust's debug format.
 fn fields_of_peer(message: &PeerMessage) -> (Vec<WireField>, usize) {
     let text = match &message.body {
-        PeerBody::Request(request) => format!("{:#?}", secrets::shown_between(request).as_ref().unwrap_or(request)),
+        PeerBody::Request(request) => {
+            format!("{:#?}", secrets::redact_peer_request(request).as_ref().unwrap_or(request))
+        }
         PeerBody::Response(response) => {
-            format!("{:#?}", secrets::shown_answer_between(response).as_ref().unwrap_or(response))
+            format!("{:#?}", secrets::redact_peer_response(response).as_ref().unwrap_or(response))
         }
     };
     let mut fields = Vec::new();
@@ -173,13 +175,13 @@ fn fields_of_peer(message: &PeerMessage) -> (Vec<WireField>, usize) {
         let (name, value) = trimmed.split_once(": ").unwrap_or((trimmed.trim_end_matches(':'), ""));
         // The type of a nested structure is not shown.
         let value = if has_more { "" } else { value };
-        let (name, value, note) = (name.to_owned(), shortened(value), String::new());
+        let (name, value, note) = (name.to_owned(), truncate_value(value), String::new());
         fields.push(WireField { name, value, note, depth, range: None });
     }
     (fields, left_out)
 }
 
-fn shortened(text: &str) -> String {
+fn truncate_value(text: &str) -> String {
     match text.char_indices().nth(VALUE_CHARACTERS) {
         Some((at, _)) => format!("{}…", &text[..at]),
         None => text.to_owned(),
@@ -187,7 +189,7 @@ fn shortened(text: &str) -> String {
 }
 
 /// The purpose of such a message.
-fn meaning(api: &str, is_response: bool) -> &'static str {
+fn api_description(api: &str, is_response: bool) -> &'static str {
     match (api, is_response) {
         ("Produce", false) => "A producer asks the partition's leader to append records.",
         ("Produce", true) => {

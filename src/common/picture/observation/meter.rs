@@ -14,7 +14,7 @@ const ANCHOR_MS: u64 = 500;
 
 /// The rate of a counter.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Rate {
+pub(super) struct RateMeter {
     /// The start of the present mean.
     from: Option<(u64, u64)>,
     /// The start of the next mean.
@@ -22,11 +22,11 @@ pub(super) struct Rate {
     per_second: u64,
 }
 
-impl Rate {
+impl RateMeter {
     /// Takes a reading of the counter.
-    pub(super) fn read(&mut self, at_ms: u64, value: u64) {
+    pub(super) fn record(&mut self, at_ms: u64, value: u64) {
         let Some((from_ms, from)) = self.from.filter(|(from_ms, from)| *from <= value && *from_ms <= at_ms) else {
-            *self = Rate { from: Some((at_ms, value)), next: (at_ms, value), per_second: 0 };
+            *self = RateMeter { from: Some((at_ms, value)), next: (at_ms, value), per_second: 0 };
             return;
         };
         let passed_ms = at_ms - from_ms;
@@ -48,7 +48,7 @@ impl Rate {
     }
 
     /// Whether another reading of the same value would change nothing.
-    pub(super) fn is_still(&self, value: u64) -> bool {
+    pub(super) fn is_unchanged(&self, value: u64) -> bool {
         self.per_second == 0 && self.from.is_some_and(|(_, from)| from == value) && self.next.1 == value
     }
 }
@@ -56,7 +56,7 @@ impl Rate {
 /// Samples at even distances, the newest last.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(bound(deserialize = "T: Deserialize<'de> + Send + Sync + 'static"))]
-pub(super) struct Samples<T> {
+pub(super) struct SampleRing<T> {
     every_ms: u64,
     length: usize,
     /// The slot of the last sample: its time divided by `every_ms`.
@@ -67,10 +67,10 @@ pub(super) struct Samples<T> {
     newest: Option<T>,
 }
 
-impl<T: Copy + Default> Samples<T> {
+impl<T: Copy + Default> SampleRing<T> {
     /// A ring of `length` samples, one each `every_ms`.
-    pub(super) fn new(every_ms: u64, length: usize) -> Samples<T> {
-        Samples { every_ms, length, last: None, ring: Arc::default(), newest: None }
+    pub(super) fn new(every_ms: u64, length: usize) -> SampleRing<T> {
+        SampleRing { every_ms, length, last: None, ring: Arc::default(), newest: None }
     }
 
     /// Takes a sample. Within one slot the last one counts; slots that were missed repeat it.
@@ -106,13 +106,13 @@ impl<T: Copy + Default> Samples<T> {
     }
 
     /// The size of its ring in memory, if it is not shared.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn memory_bytes(&self) -> usize {
         self.ring.capacity() * size_of::<T>()
     }
 
     /// The same, or 0 if it is shared with another.
-    pub(super) fn bytes_beyond(&self, other: &Samples<T>) -> usize {
-        if Arc::ptr_eq(&self.ring, &other.ring) { 0 } else { self.bytes() }
+    pub(super) fn unshared_bytes(&self, other: &SampleRing<T>) -> usize {
+        if Arc::ptr_eq(&self.ring, &other.ring) { 0 } else { self.memory_bytes() }
     }
 
     /// Whether every sample has this value.
@@ -124,7 +124,7 @@ impl<T: Copy + Default> Samples<T> {
     }
 
     /// Whether another sample in this slot, of the same value, would change nothing.
-    pub(super) fn is_still(&self, at_ms: u64, sample: T) -> bool
+    pub(super) fn is_unchanged(&self, at_ms: u64, sample: T) -> bool
     where
         T: PartialEq,
     {
@@ -134,15 +134,15 @@ impl<T: Copy + Default> Samples<T> {
     /// The `window_ms` before a time as `columns` values, oldest first, each folded from its samples. Columns before the first sample have
     /// the default value.
     pub(super) fn columns_until(&self, at_ms: u64, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
-        let wanted = window_ms.div_ceil(self.every_ms).max(1);
+        let slots = window_ms.div_ceil(self.every_ms).max(1);
         let later = self.last.map_or(0, |last| last.saturating_sub(at_ms / self.every_ms));
         let have = (self.len() as u64).saturating_sub(later);
         let column = |index: u64| {
             // Counted back from the sample of that time, so that the last column ends there.
-            let back = |index: u64| wanted - wanted * index / columns as u64;
+            let back = |index: u64| slots - slots * index / columns as u64;
             let (from, to) = (back(index), back(index + 1).min(back(index).saturating_sub(1)));
-            let place = |back: u64| usize::try_from(have.saturating_sub(back)).unwrap_or(0);
-            let samples: Vec<T> = self.range(place(from), place(to)).collect();
+            let index_of = |back: u64| usize::try_from(have.saturating_sub(back)).unwrap_or(0);
+            let samples: Vec<T> = self.range(index_of(from), index_of(to)).collect();
             if from > have && samples.is_empty() { T::default() } else { fold(&samples) }
         };
         (0..columns as u64).map(column).collect()
@@ -160,32 +160,32 @@ mod tests {
 
     #[test]
     fn a_rate_is_the_mean_of_the_last_second_and_falls_to_zero() {
-        let mut rate = Rate::default();
+        let mut rate = RateMeter::default();
         for tick in 0..40_u64 {
-            rate.read(tick * 100, 5_000 + tick * 20);
+            rate.record(tick * 100, 5_000 + tick * 20);
         }
         assert_eq!(rate.per_second(), 200);
         let still = 5_000 + 39 * 20;
         for tick in 40..60_u64 {
-            rate.read(tick * 100, still);
+            rate.record(tick * 100, still);
         }
         assert_eq!(rate.per_second(), 0);
-        assert!(rate.is_still(still) && !rate.is_still(still + 1));
+        assert!(rate.is_unchanged(still) && !rate.is_unchanged(still + 1));
     }
 
     #[test]
-    fn a_counter_that_falls_begins_anew() {
-        let mut rate = Rate::default();
-        (0..20_u64).for_each(|tick| rate.read(tick * 100, 1_000_000 + tick));
-        rate.read(2_000, 3);
+    fn a_counter_that_falls_restarts_the_measurement() {
+        let mut rate = RateMeter::default();
+        (0..20_u64).for_each(|tick| rate.record(tick * 100, 1_000_000 + tick));
+        rate.record(2_000, 3);
         assert_eq!(rate.per_second(), 0);
-        (21..40_u64).for_each(|tick| rate.read(tick * 100, 3 + (tick - 20) * 10));
+        (21..40_u64).for_each(|tick| rate.record(tick * 100, 3 + (tick - 20) * 10));
         assert_eq!(rate.per_second(), 100);
     }
 
     #[test]
     fn the_newest_samples_come_last_and_missed_slots_repeat() {
-        let mut samples = Samples::new(100, 5);
+        let mut samples = SampleRing::new(100, 5);
         samples.push(0, 1_u32);
         samples.push(50, 2);
         samples.push(300, 3);
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn columns_end_now_whether_they_are_wider_or_narrower_than_a_sample() {
-        let mut samples = Samples::new(250, 100);
+        let mut samples = SampleRing::new(250, 100);
         (0..40_u32).for_each(|slot| samples.push(u64::from(slot) * 250, slot));
         let most = |samples: &[u32]| samples.iter().copied().max().unwrap_or(0);
         assert_eq!(samples.columns(2_000, 4, most), [33, 35, 37, 39]);

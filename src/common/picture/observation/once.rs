@@ -2,7 +2,7 @@
 //! number.
 //!
 //! `#[serde(with = "once")]` is for an `Arc`, [`option`] and [`values`] for those in an `Option` or a map. They work
-//! only inside [`writing`] and [`reading`].
+//! only inside [`with_write_table`] and [`with_read_table`].
 //!
 //! Invariant: a number identifies one `Arc`, and is shared again after reading. A reference to nothing, or to another
 //! type, is an error.
@@ -24,7 +24,7 @@ thread_local! {
 }
 
 /// Writes a recording. All written values have to live until the end, because an `Arc` is identified by its address.
-pub(super) fn writing<T>(write: impl FnOnce() -> T) -> T {
+pub(super) fn with_write_table<T>(write: impl FnOnce() -> T) -> T {
     WRITTEN.set(Some(HashMap::new()));
     let done = write();
     WRITTEN.set(None);
@@ -32,7 +32,7 @@ pub(super) fn writing<T>(write: impl FnOnce() -> T) -> T {
 }
 
 /// Reads a recording.
-pub(super) fn reading<T>(read: impl FnOnce() -> T) -> T {
+pub(super) fn with_read_table<T>(read: impl FnOnce() -> T) -> T {
     READ.set(Some(HashMap::new()));
     let done = read();
     READ.set(None);
@@ -40,15 +40,15 @@ pub(super) fn reading<T>(read: impl FnOnce() -> T) -> T {
 }
 
 /// A shared value that is written or read.
-pub(super) struct Once<T>(pub(super) T);
+pub(super) struct Deduplicated<T>(pub(super) T);
 
-impl<T: Serialize> Serialize for Once<&Arc<T>> {
+impl<T: Serialize> Serialize for Deduplicated<&Arc<T>> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let place = Arc::as_ptr(self.0).addr();
+        let address = Arc::as_ptr(self.0).addr();
         let known = WRITTEN.with_borrow_mut(|written| {
             let written = written.as_mut()?;
             let next = u32::try_from(written.len()).ok()?;
-            let number = *written.entry(place).or_insert(next);
+            let number = *written.entry(address).or_insert(next);
             Some((number, number == next))
         });
         let (number, is_new) =
@@ -57,13 +57,13 @@ impl<T: Serialize> Serialize for Once<&Arc<T>> {
     }
 }
 
-impl<'de, T: Deserialize<'de> + Any + Send + Sync> Deserialize<'de> for Once<Arc<T>> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Once<Arc<T>>, D::Error> {
+impl<'de, T: Deserialize<'de> + Any + Send + Sync> Deserialize<'de> for Deduplicated<Arc<T>> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Deduplicated<Arc<T>>, D::Error> {
         let (number, new) = <(u32, Option<T>)>::deserialize(from)?;
         let Some(new) = new else {
             let known = READ.with_borrow(|read| read.as_ref()?.get(&number).cloned());
             let known = known.and_then(|known| known.downcast().ok());
-            return known.map(Once).ok_or_else(|| D::Error::custom("it refers to something that is not there"));
+            return known.map(Deduplicated).ok_or_else(|| D::Error::custom("it refers to something that is not there"));
         };
         let new = Arc::new(new);
         READ.with_borrow_mut(|read| {
@@ -71,13 +71,13 @@ impl<'de, T: Deserialize<'de> + Any + Send + Sync> Deserialize<'de> for Once<Arc
                 read.insert(number, Arc::<T>::clone(&new));
             }
         });
-        Ok(Once(new))
+        Ok(Deduplicated(new))
     }
 }
 
 /// Writes an `Arc`.
 pub(super) fn serialize<T: Serialize, S: Serializer>(shared: &Arc<T>, to: S) -> Result<S::Ok, S::Error> {
-    Once(shared).serialize(to)
+    Deduplicated(shared).serialize(to)
 }
 
 /// Reads an `Arc`.
@@ -86,18 +86,18 @@ where
     T: Deserialize<'de> + Any + Send + Sync,
     D: Deserializer<'de>,
 {
-    Once::deserialize(from).map(|once| once.0)
+    Deduplicated::deserialize(from).map(|once| once.0)
 }
 
 /// The same for an `Option`.
 pub(super) mod option {
-    use super::{Any, Arc, Deserialize, Deserializer, Once, Serialize, Serializer};
+    use super::{Any, Arc, Deduplicated, Deserialize, Deserializer, Serialize, Serializer};
 
     pub(in super::super) fn serialize<T: Serialize, S: Serializer>(
         shared: &Option<Arc<T>>,
         to: S,
     ) -> Result<S::Ok, S::Error> {
-        shared.as_ref().map(Once).serialize(to)
+        shared.as_ref().map(Deduplicated).serialize(to)
     }
 
     pub(in super::super) fn deserialize<'de, T, D>(from: D) -> Result<Option<Arc<T>>, D::Error>
@@ -105,20 +105,20 @@ pub(super) mod option {
         T: Deserialize<'de> + Any + Send + Sync,
         D: Deserializer<'de>,
     {
-        let read = Option::<Once<Arc<T>>>::deserialize(from)?;
+        let read = Option::<Deduplicated<Arc<T>>>::deserialize(from)?;
         Ok(read.map(|once| once.0))
     }
 }
 
 /// The same for the values of a map.
 pub(super) mod values {
-    use super::{Any, Arc, Deserialize, Deserializer, Once, Serialize, Serializer, SortedMap};
+    use super::{Any, Arc, Deduplicated, Deserialize, Deserializer, Serialize, Serializer, SortedMap};
 
     pub(in super::super) fn serialize<K: Serialize, V: Serialize, S: Serializer>(
         map: &SortedMap<K, Arc<V>>,
         to: S,
     ) -> Result<S::Ok, S::Error> {
-        to.collect_map(map.iter().map(|(key, value)| (key, Once(value))))
+        to.collect_map(map.iter().map(|(key, value)| (key, Deduplicated(value))))
     }
 
     pub(in super::super) fn deserialize<'de, K, V, D>(from: D) -> Result<SortedMap<K, Arc<V>>, D::Error>
@@ -127,7 +127,7 @@ pub(super) mod values {
         V: Deserialize<'de> + Any + Send + Sync,
         D: Deserializer<'de>,
     {
-        let read = SortedMap::<K, Once<Arc<V>>>::deserialize(from)?;
+        let read = SortedMap::<K, Deduplicated<Arc<V>>>::deserialize(from)?;
         Ok(read.into_iter().map(|(key, once)| (key, once.0)).collect())
     }
 }
@@ -135,15 +135,15 @@ pub(super) mod values {
 #[cfg(test)]
 mod tests {
     use super::super::recording::pack::packed;
-    use super::super::recording::unpack::{Fault, Unpacker};
+    use super::super::recording::unpack::{MsgpackDeserializer, MsgpackError};
     use super::*;
 
-    fn unpacked<T: for<'de> Deserialize<'de>>(mut bytes: &[u8]) -> Result<T, Fault> {
-        T::deserialize(&mut Unpacker::new(&mut bytes))
+    fn unpacked<T: for<'de> Deserialize<'de>>(mut bytes: &[u8]) -> Result<T, MsgpackError> {
+        T::deserialize(&mut MsgpackDeserializer::new(&mut bytes))
     }
 
     #[derive(Serialize, Deserialize)]
-    struct Picture {
+    struct State {
         #[serde(with = "super")]
         name: Arc<String>,
         #[serde(with = "super::option")]
@@ -155,18 +155,18 @@ mod tests {
     #[test]
     fn what_is_shared_is_written_once_and_shared_again() {
         let name = Arc::new("a long name that is there once".to_owned());
-        let picture = Picture {
+        let state = State {
             name: Arc::clone(&name),
             other: Some(Arc::clone(&name)),
             numbered: SortedMap::from([(1, Arc::new("another".to_owned())), (2, name)]),
         };
-        let bytes = writing(|| packed(&picture)).expect("written");
+        let bytes = with_write_table(|| packed(&state)).expect("written");
         assert_eq!(bytes.windows(6).filter(|part| part == b"a long").count(), 1);
-        let read: Picture = reading(|| unpacked(&bytes)).expect("read");
+        let read: State = with_read_table(|| unpacked(&bytes)).expect("read");
         assert!(read.other.is_some_and(|other| Arc::ptr_eq(&other, &read.name)));
         assert!(Arc::ptr_eq(&read.numbered[&2], &read.name) && *read.numbered[&1] == "another");
-        assert!(packed(&picture).is_err(), "nothing is being written");
+        assert!(packed(&state).is_err(), "nothing is being written");
         let dangling = packed(&(7_u32, None::<String>)).expect("written");
-        assert!(reading(|| unpacked::<Once<Arc<String>>>(&dangling).is_err()));
+        assert!(with_read_table(|| unpacked::<Deduplicated<Arc<String>>>(&dangling).is_err()));
     }
 }

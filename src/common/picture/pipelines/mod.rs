@@ -6,9 +6,9 @@
 
 mod graph;
 mod names;
-pub mod tap;
+pub mod record_pairs;
 #[cfg(test)]
 mod tests;
 
-pub use graph::{GroupSight, Sight, Waiting, draw};
+pub use graph::{GraphInput, GroupInput, TopicLag, build_pipelines};
 pub use names::ApplicationKind;

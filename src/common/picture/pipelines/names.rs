@@ -28,7 +28,7 @@ pub enum ApplicationKind {
 
 impl ApplicationKind {
     /// Its name for people; empty for plain clients.
-    pub fn word(self) -> &'static str {
+    pub fn label(self) -> &'static str {
         match self {
             ApplicationKind::Clients => "",
             ApplicationKind::Streams => "Kafka Streams",
@@ -42,13 +42,13 @@ impl ApplicationKind {
 
 /// An application, as derived from the names of its clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Named {
+pub struct ApplicationName {
     pub name: String,
     pub kind: ApplicationKind,
 }
 
-fn named(name: &str, kind: ApplicationKind) -> Option<Named> {
-    (!name.is_empty()).then(|| Named { name: name.to_owned(), kind })
+fn named(name: &str, kind: ApplicationKind) -> Option<ApplicationName> {
+    (!name.is_empty()).then(|| ApplicationName { name: name.to_owned(), kind })
 }
 
 /// The length of a UUID with dashes.
@@ -84,9 +84,9 @@ fn without_number(text: &str) -> &str {
 }
 
 /// The application that a client names in its client id.
-pub fn of_client(client_id: &str) -> Option<Named> {
+pub fn application_of_client(client_id: &str) -> Option<ApplicationName> {
     if let Some((name, rest)) = around_uuid(client_id)
-        && (instance_of_streams(client_id).is_some() || rest == "-admin")
+        && (streams_instance(client_id).is_some() || rest == "-admin")
     {
         return named(name, ApplicationKind::Streams);
     }
@@ -99,7 +99,7 @@ pub fn of_client(client_id: &str) -> Option<Named> {
 }
 
 /// The common prefix of the clients of one instance of Kafka Streams: its `client.id`, or `APP-UUID`.
-pub fn instance_of_streams(client_id: &str) -> Option<&str> {
+pub fn streams_instance(client_id: &str) -> Option<&str> {
     let threads = ["-StreamThread-", "-StateUpdater-"];
     let of_thread = threads.iter().find_map(|thread| {
         let (instance, rest) = client_id.rsplit_once(thread)?;
@@ -111,13 +111,13 @@ pub fn instance_of_streams(client_id: &str) -> Option<&str> {
 }
 
 /// The worker of Kafka Connect that a client may belong to, and the internal topic that it is for; every worker has the first three.
-pub fn keeper_of_connect(client_id: &str) -> Option<(&str, &'static str)> {
-    const KEPT: [&str; 4] = ["configs", "offsets", "statuses", "configs-leader"];
-    KEPT.into_iter().find_map(|kept| Some((client_id.strip_suffix(kept)?.strip_suffix('-')?, kept)))
+pub fn connect_worker(client_id: &str) -> Option<(&str, &'static str)> {
+    const SUFFIXES: [&str; 4] = ["configs", "offsets", "statuses", "configs-leader"];
+    SUFFIXES.into_iter().find_map(|suffix| Some((client_id.strip_suffix(suffix)?.strip_suffix('-')?, suffix)))
 }
 
 /// The application that a transactional id names: `APP-UUID-1` of Kafka Streams.
-pub fn of_transactional_id(id: &str) -> Option<Named> {
+pub fn application_of_transactional_id(id: &str) -> Option<ApplicationName> {
     let (name, rest) = around_uuid(id)?;
     let number = rest.strip_prefix('-')?;
     is_number(number).then(|| named(name, ApplicationKind::Streams)).flatten()
@@ -125,37 +125,37 @@ pub fn of_transactional_id(id: &str) -> Option<Named> {
 
 /// The application in a transactional id: `enrich-1` and `enrich-2` belong to `enrich`. Flink appends the numbers of the subtask and of the
 /// transaction (`enrich-0-112`).
-pub fn without_counts(id: &str) -> &str {
+pub fn strip_counters(id: &str) -> &str {
     let without_uuid = around_uuid(id).filter(|(_, rest)| rest.is_empty()).map_or(id, |(name, _)| name);
     let shorter = without_number(without_uuid);
-    if shorter.len() == id.len() || shorter.is_empty() { id } else { without_counts(shorter) }
+    if shorter.len() == id.len() || shorter.is_empty() { id } else { strip_counters(shorter) }
 }
 
 /// The application of a group, by its name and the client ids of its members.
-pub fn of_group<'a>(group: &str, client_ids: impl Iterator<Item = &'a str> + Clone) -> Named {
+pub fn application_of_group<'a>(group: &str, client_ids: impl Iterator<Item = &'a str> + Clone) -> ApplicationName {
     if let Some(rest) = group.strip_prefix("spark-kafka-source-") {
         // spark-kafka-source-QUERY-HASH-driver-0: each query has its own id.
-        return Named {
+        return ApplicationName {
             name: format!("spark-{}", rest.split('-').next().unwrap_or(rest)),
             kind: ApplicationKind::Spark,
         };
     }
-    let by_clients = client_ids.clone().find_map(of_client);
-    let of_kind = |kind| Named { name: group.to_owned(), kind };
+    let by_clients = client_ids.clone().find_map(application_of_client);
+    let of_kind = |kind| ApplicationName { name: group.to_owned(), kind };
     match by_clients {
         Some(found) if found.kind == ApplicationKind::Connect && group == format!("connect-{}", found.name) => found,
-        _ if client_ids.clone().any(|id| instance_of_streams(id).is_some()) => of_kind(ApplicationKind::Streams),
+        _ if client_ids.clone().any(|id| streams_instance(id).is_some()) => of_kind(ApplicationKind::Streams),
         _ => of_kind(ApplicationKind::Clients),
     }
 }
 
 /// Whether a client id is one of Flink's, which commits in a group without being a member: `GROUP-0` is the first subtask.
-pub fn is_subtask_of_flink(client_id: &str, group: &str) -> bool {
+pub fn is_flink_subtask(client_id: &str, group: &str) -> bool {
     client_id.strip_prefix(group).and_then(|rest| rest.strip_prefix('-')).is_some_and(is_number)
 }
 
 /// Whether a topic is internal to an application of Kafka Streams: a changelog or repartition topic.
-pub fn is_of_streams(topic: &str, application: &str) -> bool {
+pub fn is_streams_internal_topic(topic: &str, application: &str) -> bool {
     let rest = topic.strip_prefix(application).and_then(|rest| rest.strip_prefix('-'));
     rest.is_some_and(|rest| rest.ends_with("-changelog") || rest.ends_with("-repartition"))
 }
@@ -191,7 +191,7 @@ pub fn is_shared(client_id: &str) -> bool {
 }
 
 /// Whether a client only observes: the console, or the consumer that reads a load's records for the ledger.
-pub fn only_looks(client_id: &str) -> bool {
+pub fn is_observer(client_id: &str) -> bool {
     client_id == "kafkarium" || client_id.starts_with("kafkarium-") && client_id.ends_with("-reader")
 }
 
@@ -201,7 +201,7 @@ mod tests {
 
     const ID: &str = "4c1b2a3d-0e5f-4a6b-8c7d-9e0f1a2b3c4d";
 
-    fn told(found: Option<Named>) -> Option<(String, ApplicationKind)> {
+    fn name_and_kind(found: Option<ApplicationName>) -> Option<(String, ApplicationKind)> {
         found.map(|found| (found.name, found.kind))
     }
 
@@ -215,31 +215,41 @@ mod tests {
             "StateUpdater-1-restore-consumer",
             "admin",
         ] {
-            assert_eq!(told(of_client(&format!("big-orders-{ID}-{role}"))), streams("big-orders"), "{role}");
+            assert_eq!(
+                name_and_kind(application_of_client(&format!("big-orders-{ID}-{role}"))),
+                streams("big-orders"),
+                "{role}"
+            );
         }
-        assert_eq!(told(of_client(&format!("a-{ID}-global-consumer"))), streams("a"));
-        assert_eq!(told(of_transactional_id(&format!("big-orders-{ID}-3"))), streams("big-orders"));
+        assert_eq!(name_and_kind(application_of_client(&format!("a-{ID}-global-consumer"))), streams("a"));
+        assert_eq!(
+            name_and_kind(application_of_transactional_id(&format!("big-orders-{ID}-3"))),
+            streams("big-orders")
+        );
         let connect = Some(("pg-sink".to_owned(), ApplicationKind::Connect));
-        assert_eq!(told(of_client("connector-producer-pg-sink-0")), connect);
-        assert_eq!(told(of_client("connector-consumer-pg-sink-11")), connect);
-        assert_eq!(told(of_client("kafkarium-demo")), Some(("demo".to_owned(), ApplicationKind::Load)));
+        assert_eq!(name_and_kind(application_of_client("connector-producer-pg-sink-0")), connect);
+        assert_eq!(name_and_kind(application_of_client("connector-consumer-pg-sink-11")), connect);
+        assert_eq!(
+            name_and_kind(application_of_client("kafkarium-demo")),
+            Some(("demo".to_owned(), ApplicationKind::Load))
+        );
     }
 
     #[test]
     fn other_names_are_left_as_they_are() {
         for name in ["billing", "", "connector-", "kafkarium-", "big-orders-StreamThread-1", &format!("-{ID}-admin")] {
-            assert_eq!(of_client(name), None, "{name}");
+            assert_eq!(application_of_client(name), None, "{name}");
         }
-        assert_eq!(of_transactional_id(&format!("a-{ID}")), None);
-        assert_eq!(of_transactional_id("kafka-sink-0-1"), None);
+        assert_eq!(application_of_transactional_id(&format!("a-{ID}")), None);
+        assert_eq!(application_of_transactional_id("kafka-sink-0-1"), None);
         // A byte index may lie within a character.
-        assert_eq!(of_client(&"é-".repeat(30)), None);
+        assert_eq!(application_of_client(&"é-".repeat(30)), None);
     }
 
     #[test]
     fn a_group_is_called_by_what_runs_it() {
         let group = |name: &str, client: &str| {
-            let found = of_group(name, [client].into_iter());
+            let found = application_of_group(name, [client].into_iter());
             (found.name, found.kind)
         };
         assert_eq!(group("connect-pg", "connector-consumer-pg-0"), ("pg".to_owned(), ApplicationKind::Connect));
@@ -258,12 +268,15 @@ mod tests {
             ("-StreamThread-1-consumer", None),
             ("shop-1", None),
         ] {
-            assert_eq!(instance_of_streams(id), instance, "{id}");
+            assert_eq!(streams_instance(id), instance, "{id}");
         }
-        assert_eq!(keeper_of_connect("connect-configs"), Some(("connect", "configs")));
-        assert_eq!(keeper_of_connect("connect-configs-leader"), Some(("connect", "configs-leader")));
-        assert_eq!(keeper_of_connect("configs"), None);
-        assert!(is_of_streams("shop-sums-changelog", "shop") && !is_of_streams("shopping-sums-changelog", "shop"));
+        assert_eq!(connect_worker("connect-configs"), Some(("connect", "configs")));
+        assert_eq!(connect_worker("connect-configs-leader"), Some(("connect", "configs-leader")));
+        assert_eq!(connect_worker("configs"), None);
+        assert!(
+            is_streams_internal_topic("shop-sums-changelog", "shop")
+                && !is_streams_internal_topic("shopping-sums-changelog", "shop")
+        );
     }
 
     #[test]
@@ -276,12 +289,12 @@ mod tests {
             ("-7", "-7"),
             (&format!("shop-{ID}"), "shop"),
         ] {
-            assert_eq!(without_counts(id), name, "{id}");
+            assert_eq!(strip_counters(id), name, "{id}");
         }
     }
 
     #[test]
-    fn default_names_say_nothing() {
+    fn default_client_ids_identify_no_client() {
         assert_eq!((default_name("producer-8"), default_name("consumer-null-3")), (Some("producer"), Some("consumer")));
         for name in [
             "",
@@ -298,6 +311,6 @@ mod tests {
             assert!(!is_default(name) && !is_shared(name), "{name}");
         }
         assert!(is_shared("kafkarium") && is_shared("rdkafka") && !is_shared("kafkarium-demo"));
-        assert!(only_looks("kafkarium") && only_looks("kafkarium-demo-reader") && !only_looks("kafkarium-demo"));
+        assert!(is_observer("kafkarium") && is_observer("kafkarium-demo-reader") && !is_observer("kafkarium-demo"));
     }
 }

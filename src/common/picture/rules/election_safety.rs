@@ -10,16 +10,16 @@ pub const RULE: &str = "ElectionSafety";
 
 /// The leader of each epoch.
 #[derive(Debug, Clone, Default)]
-pub struct Leaders {
+pub struct EpochLeaders {
     known: LargeMap<(PartitionId, i32), BrokerId>,
 }
 
-impl Leaders {
+impl EpochLeaders {
     /// Checks an event of a broker.
     ///
     /// # Errors
     /// If another broker leads in the same epoch.
-    pub fn hear(&mut self, broker: BrokerId, kind: &EventKind) -> Result<(), Violation> {
+    pub fn check_event(&mut self, broker: BrokerId, kind: &EventKind) -> Result<(), Violation> {
         let (partition, epoch) = match *kind {
             EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } => (PartitionId::METADATA, epoch),
             EventKind::BecameLeader { partition, leader_epoch, .. } => (partition, leader_epoch),
@@ -45,19 +45,19 @@ mod tests {
     }
 
     #[test]
-    fn two_leaders_of_one_epoch_are_told_also_when_one_of_them_tells_late() {
-        let mut leaders = Leaders::default();
+    fn two_leaders_of_one_epoch_are_detected_also_with_a_late_event() {
+        let mut leaders = EpochLeaders::default();
         let (one, other) = (BrokerId(1), BrokerId(2));
-        assert_eq!(leaders.hear(one, &leads(3)), Ok(()));
-        assert_eq!(leaders.hear(other, &leads(4)), Ok(()));
-        assert_eq!(leaders.hear(one, &leads(3)), Ok(()));
-        assert_eq!(leaders.hear(other, &leads(3)).map_err(|wrong| wrong.rule), Err(RULE));
+        assert_eq!(leaders.check_event(one, &leads(3)), Ok(()));
+        assert_eq!(leaders.check_event(other, &leads(4)), Ok(()));
+        assert_eq!(leaders.check_event(one, &leads(3)), Ok(()));
+        assert_eq!(leaders.check_event(other, &leads(3)).map_err(|wrong| wrong.rule), Err(RULE));
     }
 
     #[test]
     fn memory_is_bounded_however_often_leaders_change() {
-        let mut leaders = Leaders::default();
-        (0..10_000).for_each(|epoch| leaders.hear(BrokerId(epoch % 3), &leads(epoch)).expect("one each"));
+        let mut leaders = EpochLeaders::default();
+        (0..10_000).for_each(|epoch| leaders.check_event(BrokerId(epoch % 3), &leads(epoch)).expect("one each"));
         assert!(leaders.known.len() <= 65, "{}", leaders.known.len());
     }
 }

@@ -19,7 +19,7 @@ impl HighWatermarks {
     ///
     /// # Errors
     /// If it was higher before in this epoch.
-    pub fn is_at(
+    pub fn check_leader(
         &mut self,
         leader: BrokerId,
         partition: PartitionId,
@@ -40,12 +40,12 @@ impl HighWatermarks {
     ///
     /// # Errors
     /// If its high watermark is beyond its log end, or lower than before in the same epoch.
-    pub fn stands(&mut self, broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), Violation> {
-        within_log(broker, replica)?;
+    pub fn check_replica(&mut self, broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), Violation> {
+        check_within_log(broker, replica)?;
         if replica.role != ReplicaRole::Leader {
             return Ok(());
         }
-        self.is_at(broker, replica.partition, replica.leader_epoch, replica.high_watermark)
+        self.check_leader(broker, replica.partition, replica.leader_epoch, replica.high_watermark)
     }
 }
 
@@ -53,7 +53,7 @@ impl HighWatermarks {
 ///
 /// # Errors
 /// If it is.
-pub fn within_log(broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), Violation> {
+pub fn check_within_log(broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), Violation> {
     let (partition, offset, end) = (replica.partition, replica.high_watermark, replica.log_end);
     if offset <= end {
         return Ok(());
@@ -66,7 +66,7 @@ pub fn within_log(broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), Vio
 ///
 /// # Errors
 /// If it does.
-pub fn begins(broker: BrokerId, kind: &EventKind) -> Result<(), Violation> {
+pub fn check_epoch_start(broker: BrokerId, kind: &EventKind) -> Result<(), Violation> {
     match kind {
         EventKind::BecameLeader { partition, leader_epoch, log_end, high_watermark } if high_watermark > log_end => {
             let what = format!(

@@ -11,7 +11,7 @@ pub const RULE: &str = "LeaderInIsr";
 ///
 /// # Errors
 /// The first violation.
-pub fn judge(
+pub fn check(
     topic: &str,
     id: PartitionId,
     before: Option<&PartitionState>,

@@ -14,21 +14,21 @@ pub mod valid_isr_and_elr;
 
 use crate::engine::config::ClusterConfig;
 use crate::engine::controller::image::{MetadataDelta, MetadataImage};
-use crate::engine::io::{OwnWords, own_words};
+use crate::engine::io::{StaticStr, deserialize_static_str};
 use crate::engine::observe::{BrokerSnapshot, Event};
 use crate::protocol::ids::PartitionId;
 use crate::sorted::LargeMap;
-use election_safety::Leaders;
+use election_safety::EpochLeaders;
 use high_watermark_monotonic::HighWatermarks;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The rules that [`Rules`] checks.
+/// The rules that [`RuleChecker`] checks.
 pub const NAMES: [&str; 4] =
     [election_safety::RULE, high_watermark_monotonic::RULE, leader_in_isr::RULE, valid_isr_and_elr::RULE];
 
 /// How many epochs of a partition are kept: a leader that was cut off may report late that it led.
-const EPOCHS_KEPT: i32 = 64;
+const EPOCHS_RETAINED: i32 = 64;
 
 /// A rule was broken.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,8 +58,8 @@ pub struct RulesVerdict {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokenRule {
     /// Its name in the literature.
-    #[serde(deserialize_with = "own_words")]
-    pub rule: OwnWords,
+    #[serde(deserialize_with = "deserialize_static_str")]
+    pub rule: StaticStr,
     /// The violation.
     pub what: String,
     /// When it was seen.
@@ -68,28 +68,28 @@ pub struct BrokenRule {
 
 /// All of these rules, with their state, for a cluster that is seen from outside.
 #[derive(Debug, Clone, Default)]
-pub struct Rules {
-    leaders: Leaders,
+pub struct RuleChecker {
+    leaders: EpochLeaders,
     high_watermarks: HighWatermarks,
 }
 
-impl Rules {
+impl RuleChecker {
     /// Checks an event of a broker.
     ///
     /// # Errors
     /// The rule that is broken.
-    pub fn event(&mut self, event: &Event) -> Result<(), Violation> {
-        self.leaders.hear(event.id.broker, &event.kind)?;
-        high_watermark_monotonic::begins(event.id.broker, &event.kind)
+    pub fn check_event(&mut self, event: &Event) -> Result<(), Violation> {
+        self.leaders.check_event(event.id.broker, &event.kind)?;
+        high_watermark_monotonic::check_epoch_start(event.id.broker, &event.kind)
     }
 
     /// Checks the snapshot of a broker.
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub fn snapshot(&mut self, snapshot: &BrokerSnapshot) -> Result<(), Violation> {
+    pub fn check_snapshot(&mut self, snapshot: &BrokerSnapshot) -> Result<(), Violation> {
         let mut replicas = snapshot.replicas.iter();
-        replicas.try_for_each(|replica| self.high_watermarks.stands(snapshot.broker, replica))
+        replicas.try_for_each(|replica| self.high_watermarks.check_replica(snapshot.broker, replica))
     }
 }
 
@@ -97,28 +97,28 @@ impl Rules {
 ///
 /// # Errors
 /// The first rule that is broken.
-pub fn decided(
+pub fn check_metadata_change(
     cluster: &ClusterConfig,
     before: &MetadataImage,
     image: &MetadataImage,
     delta: &MetadataDelta,
 ) -> Result<(), Violation> {
-    let judge = |id: PartitionId| {
+    let check = |id: PartitionId| {
         let Some(topic) = image.topics.get(&id.topic) else { return Ok(()) };
         let Some(state) = topic.partitions.get(&id.partition) else { return Ok(()) };
-        leader_in_isr::judge(&topic.name, id, before.partition(id), state)?;
-        valid_isr_and_elr::judge(image, cluster, &topic.name, id, state)
+        leader_in_isr::check(&topic.name, id, before.partition(id), state)?;
+        valid_isr_and_elr::check(image, cluster, &topic.name, id, state)
     };
     if delta.brokers.is_empty() {
-        return delta.partitions.iter().copied().try_for_each(judge);
+        return delta.partitions.iter().copied().try_for_each(check);
     }
     // A change of a broker, such as fencing, can affect every partition.
-    image.partitions().try_for_each(|(id, _, _)| judge(id))
+    image.partitions().try_for_each(|(id, _, _)| check(id))
 }
 
 /// Keeps only the newest epochs of a partition, after one was added.
 fn forget_old_epochs<V>(map: &mut LargeMap<(PartitionId, i32), V>, (id, epoch): (PartitionId, i32)) {
-    while let Some((&oldest, _)) = map.range((id, i32::MIN)..(id, epoch.saturating_sub(EPOCHS_KEPT))).next() {
+    while let Some((&oldest, _)) = map.range((id, i32::MIN)..(id, epoch.saturating_sub(EPOCHS_RETAINED))).next() {
         map.remove(&oldest);
     }
 }

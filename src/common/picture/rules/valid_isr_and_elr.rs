@@ -14,7 +14,7 @@ pub const RULE: &str = "ValidIsrAndElr";
 ///
 /// # Errors
 /// If it is not valid.
-pub fn judge(
+pub fn check(
     image: &MetadataImage,
     cluster: &ClusterConfig,
     topic: &str,

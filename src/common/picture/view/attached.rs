@@ -6,9 +6,10 @@
 
 use crate::protocol::ids::BrokerId;
 
-/// See the module.
+/// The state of the connection to an attached cluster: whether it may be changed, the age of its data, and what is
+/// missing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Attached {
+pub struct AttachedStatus {
     /// Whether commands may change the cluster.
     pub may_change: bool,
     /// Whether its entry in `clusters.toml` forbids changes.
@@ -18,43 +19,43 @@ pub struct Attached {
     /// Whether it is reached with TLS or a login: Kafka's own tools need a file for that.
     pub needs_config: bool,
     /// The age of the newest response of any broker, in milliseconds. `None`: none has arrived yet.
-    pub heard_ms_ago: Option<u64>,
+    pub last_response_age_ms: Option<u64>,
     /// The error of each address while no broker answers; empty otherwise.
-    pub silence: Vec<(String, String)>,
+    pub connection_errors: Vec<(String, String)>,
     /// What is missing.
-    pub unseen: Vec<Unseen>,
+    pub missing: Vec<MissingData>,
     /// Brokers that have not answered since the first request to them: the start of the outage is unknown.
-    pub found_silent: Vec<BrokerId>,
+    pub silent_from_start: Vec<BrokerId>,
     /// A request for data in view has no response yet.
-    pub is_asking: bool,
+    pub is_loading: bool,
 }
 
-impl Attached {
+impl AttachedStatus {
     /// Whether a broker answers, but refuses our login.
     pub fn is_login_refused(&self) -> bool {
-        self.silence.iter().any(|(_, reason)| reason.contains("login refused"))
+        self.connection_errors.iter().any(|(_, reason)| reason.contains("login refused"))
     }
 }
 
 /// Data that is missing.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Unseen {
-    pub part: Part,
+pub struct MissingData {
+    pub kind: DataKind,
     /// The reason, as Kafka's error if there is one: `CLUSTER_AUTHORIZATION_FAILED`.
-    pub why: String,
+    pub reason: String,
     /// The right that would provide it: `Describe on the cluster shows it`. Empty: the user can do nothing.
     pub remedy: String,
 }
 
 /// Kinds of data that a cluster may refuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
+pub enum DataKind {
     /// The topics themselves.
     Topics,
     /// High watermarks and log ends.
     Offsets,
     /// The log end offset of each follower.
-    Copies,
+    FollowerOffsets,
     /// Sizes of logs, and the brokers' disks.
     Sizes,
     /// The controller and the metadata quorum.
@@ -67,22 +68,22 @@ pub enum Part {
     /// Settings of topics and brokers.
     Settings,
     /// Reassignments that are in progress.
-    Moves,
+    Reassignments,
 }
 
-impl Part {
-    pub fn words(self) -> &'static str {
+impl DataKind {
+    pub fn label(self) -> &'static str {
         match self {
-            Part::Topics => "topics",
-            Part::Offsets => "offsets",
-            Part::Copies => "the followers' log ends",
-            Part::Sizes => "sizes of logs and disks",
-            Part::Quorum => "the metadata quorum",
-            Part::Groups => "groups",
-            Part::Transactions => "transactions",
-            Part::Producers => "producers",
-            Part::Settings => "settings",
-            Part::Moves => "moves of partitions",
+            DataKind::Topics => "topics",
+            DataKind::Offsets => "offsets",
+            DataKind::FollowerOffsets => "the followers' log ends",
+            DataKind::Sizes => "sizes of logs and disks",
+            DataKind::Quorum => "the metadata quorum",
+            DataKind::Groups => "groups",
+            DataKind::Transactions => "transactions",
+            DataKind::Producers => "producers",
+            DataKind::Settings => "settings",
+            DataKind::Reassignments => "moves of partitions",
         }
     }
 }

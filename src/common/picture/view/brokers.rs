@@ -25,7 +25,7 @@ pub struct BrokerCard {
     /// be.
     pub fenced_at_ms: Option<u64>,
     /// While the controller is about to fence it: the time of its last heartbeat.
-    pub heard_at_ms: Option<u64>,
+    pub last_heartbeat_ms: Option<u64>,
     /// Its role in the metadata quorum.
     pub quorum: QuorumRole,
     /// Partitions it leads.
@@ -109,7 +109,7 @@ impl BrokerState {
     }
 
     /// In a few words, with the reason of a crash.
-    pub fn words(&self) -> String {
+    pub fn description(&self) -> String {
         match self {
             BrokerState::Crashed { message } => format!("crashed: {message}"),
             BrokerState::PowerLost => "without power".to_owned(),
@@ -119,7 +119,7 @@ impl BrokerState {
     }
 
     /// Whether clients can get an answer from it.
-    pub fn answers(&self) -> bool {
+    pub fn is_responsive(&self) -> bool {
         matches!(self, BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping)
     }
 

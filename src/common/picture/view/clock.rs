@@ -31,7 +31,7 @@ impl Default for ClockMode {
 
 /// Which simulated cluster is shown, and at which step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct WorldFacts {
+pub struct SimulationInfo {
     /// The seed of everything random.
     pub seed: u64,
     /// The branch of the history: 1 at first, one more for each command that was run in the past.

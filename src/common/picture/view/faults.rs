@@ -1,11 +1,11 @@
 //! The data of the Faults screen: the details of a link, and the effects of a command.
 //!
-//! Invariant: an unknown value is `None` or a [`PointKind::Unknown`], never zero.
+//! Invariant: an unknown value is `None` or a [`ImpactKind::Unknown`], never zero.
 //!
 //! Not here: the list of active faults, which every screen needs ([`super::ActiveFault`]).
 
-use super::{BrokerId, Weight};
-use crate::common::link::LinkFaults;
+use super::{BrokerId, Severity};
+use crate::common::link_faults::LinkFaults;
 
 /// The link and the forecast that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -22,7 +22,7 @@ pub struct FaultsView {
     /// The requested link.
     pub link: Option<LinkView>,
     /// The effects of the requested line.
-    pub outlook: Option<Outlook>,
+    pub impact: Option<CommandImpact>,
 }
 
 /// One direction of a link.
@@ -39,11 +39,11 @@ pub struct LinkView {
     /// Messages that were lost on it since then.
     pub lost: u64,
     /// Its traffic; `None` if the host does not count it.
-    pub traffic: Option<Traffic>,
+    pub traffic: Option<LinkTraffic>,
     /// Partitions that the sender leads and the receiver replicates: their records pass here.
-    pub copies: Copies,
+    pub copies: LinkReplication,
     /// Partitions that the receiver leads and the sender replicates: the fetch requests pass here.
-    pub asks: Copies,
+    pub reverse_copies: LinkReplication,
     /// The sender is the active controller: metadata passes here.
     pub from_controller: bool,
     /// The receiver is the active controller: heartbeats pass here.
@@ -56,7 +56,7 @@ pub struct LinkView {
 
 /// What passes over a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Traffic {
+pub struct LinkTraffic {
     /// Messages; `None` where only bytes are counted.
     pub messages: Option<u64>,
     /// Their bytes, as they would be on a wire.
@@ -67,7 +67,7 @@ pub struct Traffic {
 
 /// Partitions that one end of a link replicates from the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Copies {
+pub struct LinkReplication {
     pub partitions: u32,
     /// Of those, how many replicas are in sync.
     pub in_sync: u32,
@@ -77,18 +77,18 @@ pub struct Copies {
 
 /// The effects of a command, the worst last.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Outlook {
+pub struct CommandImpact {
     /// The requested line.
     pub line: String,
     /// Never empty.
-    pub points: Vec<Point>,
+    pub points: Vec<ImpactPoint>,
 }
 
 /// One effect of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Point {
+pub struct ImpactPoint {
     /// What kind of thing.
-    pub kind: PointKind,
+    pub kind: ImpactKind,
     /// How many, where it counts something.
     pub count: Option<u64>,
     /// The rest of the sentence: `partitions elect a new leader`.
@@ -97,7 +97,7 @@ pub struct Point {
 
 /// Kinds of effect, for their glyph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PointKind {
+pub enum ImpactKind {
     /// Partitions get another leader.
     NewLeader,
     /// Partitions are left without a leader.
@@ -105,7 +105,7 @@ pub enum PointKind {
     /// Partitions refuse writes.
     BelowMin,
     /// Partitions have one replica fewer.
-    FewerCopies,
+    FewerReplicas,
     /// Records may be lost.
     AtRisk,
     /// An effect on the quorum, which still works.
@@ -113,7 +113,7 @@ pub enum PointKind {
     /// The quorum can no longer decide.
     NoQuorum,
     /// Any other effect, with its weight.
-    Said(Weight),
+    Other(Severity),
     /// It is not known.
     Unknown,
 }

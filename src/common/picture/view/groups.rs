@@ -7,9 +7,9 @@
 
 use super::{BrokerId, PartitionName};
 use crate::engine::group::offsets::lag;
-use crate::engine::group::snapshot::{SHARE, STREAMS};
-use crate::engine::share::snapshot::ShareStretch;
-use crate::protocol::telemetry::Measured;
+use crate::engine::group::snapshot::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use crate::engine::share::snapshot::ShareRecordRange;
+use crate::protocol::telemetry::ClientMetrics;
 use crate::sorted::Sorting;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -98,7 +98,7 @@ pub struct StuckGroup {
     /// How many partitions have no new commits.
     pub partitions: usize,
     /// For how long, in milliseconds.
-    pub stands_ms: u64,
+    pub stalled_ms: u64,
     /// How many records wait there.
     pub behind: u64,
 }
@@ -134,7 +134,7 @@ pub struct GroupDetail {
     /// The deadline of its state: members that miss it are removed.
     pub state_ends_ms: Option<u64>,
     /// Whether its members read while it rebalances: those of KIP-848 do, and those of cooperative assignors.
-    pub reads_on: bool,
+    pub reads_during_rebalance: bool,
     /// Whether it is a group of KIP-848.
     pub is_consumer_protocol: bool,
     /// Whether it is a group of Kafka Streams whose tasks are known (KIP-1071).
@@ -158,12 +158,12 @@ pub struct GroupDetail {
     /// The last rebalances, the newest first.
     pub rebalances: Vec<GroupRebalance>,
     /// The delivery state of the records that a share group reads, by name.
-    pub shared: Vec<SharedPartition>,
+    pub shared: Vec<SharePartitionView>,
 }
 
 /// A partition as a share group reads it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SharedPartition {
+pub struct SharePartitionView {
     pub name: PartitionName,
     /// The first record that is not yet acknowledged or archived.
     pub start: i64,
@@ -180,7 +180,7 @@ pub struct SharedPartition {
     /// The maximum number of deliveries of a record.
     pub delivery_limit: i16,
     /// The delivery states of the records from `start` to `end`, in order.
-    pub stretches: Vec<ShareStretch>,
+    pub ranges: Vec<ShareRecordRange>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -191,7 +191,7 @@ pub struct GroupMember {
     /// Its `group.instance.id`.
     pub instance: Option<Arc<str>>,
     /// The time of its last request; `None` while it waits for the coordinator's response.
-    pub seen_ms: Option<u64>,
+    pub last_request_ms: Option<u64>,
     /// Its session timeout, in milliseconds.
     pub session_timeout_ms: u64,
     /// The address of its client.
@@ -204,11 +204,11 @@ pub struct GroupMember {
     pub epoch: Option<i32>,
     /// The partitions that it reads.
     pub owns: Vec<PartitionName>,
-    pub gives_back: Vec<PartitionName>,
+    pub revoking: Vec<PartitionName>,
     /// The partitions that it is assigned and does not read yet.
-    pub awaits: Vec<PartitionName>,
+    pub pending_assignment: Vec<PartitionName>,
     /// The metrics that its client reports.
-    pub measured: Measured,
+    pub measured: ClientMetrics,
     /// How long brokers throttle its client after a request, because it has used up a quota, in milliseconds; 0: not at all.
     pub throttle_ms: u64,
     /// Its tasks, if the group is one of Kafka Streams.
@@ -224,7 +224,7 @@ impl GroupMember {
         let is_of_broker = self.id.strip_prefix(&*self.client).is_some_and(|id| id.starts_with('-'));
         // A member that chooses its own id takes a UUID, or a name.
         let is_name = !is_of_broker && self.id.len() < ENCODED_UUID;
-        let own = if is_name { self.id.to_string() } else { short_of(&self.id) };
+        let own = if is_name { self.id.to_string() } else { short_id(&self.id) };
         if self.client.is_empty() { own } else { format!("{} {own}", self.client) }
     }
 }
@@ -232,7 +232,7 @@ impl GroupMember {
 /// The length of a UUID in base 64.
 const ENCODED_UUID: usize = 22;
 
-fn short_of(id: &str) -> String {
+fn short_id(id: &str) -> String {
     id.rsplit('-').next().unwrap_or(id).chars().take(4).collect()
 }
 
@@ -245,9 +245,9 @@ pub fn with_short_ids(text: &str) -> String {
         let is_id = id.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
         if client.is_empty() && is_id {
             // The ids of members in KIP-848 do not contain the client id.
-            return Some(format!("member {}", short_of(id)));
+            return Some(format!("member {}", short_id(id)));
         }
-        Some(format!("{} {}", client.strip_suffix('-').filter(|_| is_id)?, short_of(id)))
+        Some(format!("{} {}", client.strip_suffix('-').filter(|_| is_id)?, short_id(id)))
     };
     let words = text.split(' ').map(|word| shortened(word).unwrap_or_else(|| word.to_owned()));
     words.collect::<Vec<_>>().join(" ")
@@ -268,7 +268,7 @@ pub struct GroupPartition {
     /// How long ago the committed offset was the end of the partition, in milliseconds; at most [`BEHIND_MAX_MS`].
     pub behind_ms: Option<u64>,
     /// How long the committed offset has not moved although records wait, in milliseconds.
-    pub stands_ms: u64,
+    pub stalled_ms: u64,
     /// The lag of the last minute, the newest last.
     pub lag_history: Vec<u64>,
 }
@@ -278,12 +278,12 @@ pub const BEHIND_MAX_MS: u64 = 60_000;
 
 /// Members commit every five seconds by default (`auto.commit.interval.ms`). A member that commits nothing for longer than this, in milliseconds,
 /// may be stuck.
-pub const STANDS_MS: u64 = 8_000;
+pub const STUCK_AFTER_MS: u64 = 8_000;
 
 impl GroupDetail {
     /// Whether its members share records.
     pub fn is_share(&self) -> bool {
-        self.other_kind.as_deref() == Some(SHARE)
+        self.other_kind.as_deref() == Some(SHARE_GROUP_TYPE)
     }
 
     /// Whether more than its state is known.
@@ -293,24 +293,24 @@ impl GroupDetail {
 
     /// The partitions whose member makes no progress although records wait, the longest wait first. The time before the group became stable does not
     /// count.
-    pub fn standing(&self, now_ms: u64) -> Vec<&GroupPartition> {
-        let is_new = now_ms.saturating_sub(self.since_ms) < STANDS_MS;
-        let stands = |one: &&GroupPartition| one.owner.is_some() && one.stands_ms >= STANDS_MS && !is_new;
-        let mut standing: Vec<&GroupPartition> = self.partitions.iter().filter(stands).collect();
-        standing.order_by_key(|one| std::cmp::Reverse(one.stands_ms));
-        standing
+    pub fn stalled_partitions(&self, now_ms: u64) -> Vec<&GroupPartition> {
+        let is_new = now_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS;
+        let is_stalled = |one: &&GroupPartition| one.owner.is_some() && one.stalled_ms >= STUCK_AFTER_MS && !is_new;
+        let mut stalled: Vec<&GroupPartition> = self.partitions.iter().filter(is_stalled).collect();
+        stalled.order_by_key(|one| std::cmp::Reverse(one.stalled_ms));
+        stalled
     }
 
     /// The partitions without progress, if there are any.
     pub fn stuck(&self, now_ms: u64) -> Option<StuckGroup> {
-        let standing = self.standing(now_ms);
-        let worst = standing.first().filter(|_| self.state == GroupState::Stable)?;
+        let stalled = self.stalled_partitions(now_ms);
+        let worst = stalled.first().filter(|_| self.state == GroupState::Stable)?;
         Some(StuckGroup {
             name: Arc::clone(&self.name),
             partition: worst.name.clone(),
-            partitions: standing.len(),
-            stands_ms: worst.stands_ms,
-            behind: standing.iter().filter_map(|one| one.lag()).sum(),
+            partitions: stalled.len(),
+            stalled_ms: worst.stalled_ms,
+            behind: stalled.iter().filter_map(|one| one.lag()).sum(),
         })
     }
 }
@@ -330,15 +330,15 @@ pub struct GroupRebalance {
     pub generation: Option<i32>,
     pub cause: String,
     /// Its result; `None` while it runs, and if another rebalance began before its end.
-    pub effect: Option<GroupEffect>,
+    pub effect: Option<RebalanceEffect>,
 }
 
 /// The types of groups, as in ListGroups, that are not consumer groups.
-pub const OTHER_KINDS: [&str; 2] = [SHARE, STREAMS];
+pub const OTHER_KINDS: [&str; 2] = [SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE];
 
 /// The result of a rebalance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GroupEffect {
+pub struct RebalanceEffect {
     /// Until every member read again, in milliseconds; `None`: it was not observed.
     pub took_ms: Option<u64>,
     /// How many partitions moved to another member.
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn members_with_names_of_their_own_are_told_apart() {
+    fn members_with_their_own_names_get_distinct_labels() {
         let label = |client: &str, id: &str| {
             let member = GroupMember { client: Arc::from(client), id: Arc::from(id), ..blank() };
             member.label()
@@ -375,16 +375,16 @@ mod tests {
             id: Arc::from(""),
             client: Arc::from(""),
             instance: None,
-            seen_ms: None,
+            last_request_ms: None,
             session_timeout_ms: 0,
             host: Arc::from(""),
             subscribes: Vec::new(),
             rebalance_timeout_ms: 0,
             epoch: None,
             owns: Vec::new(),
-            gives_back: Vec::new(),
-            awaits: Vec::new(),
-            measured: Measured::default(),
+            revoking: Vec::new(),
+            pending_assignment: Vec::new(),
+            measured: ClientMetrics::default(),
             throttle_ms: 0,
             tasks: Vec::new(),
         }

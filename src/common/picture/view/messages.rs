@@ -62,7 +62,7 @@ pub enum WireState {
 
 impl WireState {
     /// Whether it may still arrive.
-    pub fn is_under_way(self) -> bool {
+    pub fn is_in_flight(self) -> bool {
         matches!(self, WireState::InFlight(_) | WireState::Held)
     }
 }
@@ -143,7 +143,7 @@ pub struct WireView {
 
 impl WireView {
     /// Goes back to a moment of the past, in microseconds: only what was sent and had arrived by then remains.
-    pub fn go_back(&mut self, at_us: u64) {
+    pub fn rewind_to(&mut self, at_us: u64) {
         self.at_us = at_us;
         self.messages.retain(|message| message.sent_us <= at_us);
         for message in &mut self.messages {

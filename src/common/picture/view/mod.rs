@@ -1,4 +1,4 @@
-//! What the console draws: an immutable snapshot of the cluster, and the interface that returns it ([`ClusterPort`]).
+//! What the console draws: an immutable snapshot of the cluster, and the interface that returns it ([`ConsoleBackend`]).
 //!
 //! Invariants: everything in a [`ClusterView`] is of the same moment (`at_ms`). Its size depends on the [`ViewRequest`] and the number of brokers,
 //! never on the number of partitions. Counts are exact, and lists are windows. An unknown value is `None`, never 0.
@@ -9,6 +9,7 @@
 //! `wall`. Rates are means over the last second of that clock.
 
 mod attached;
+mod backend;
 mod brokers;
 mod clock;
 mod faults;
@@ -16,42 +17,46 @@ mod groups;
 mod lesson;
 mod messages;
 mod name;
+mod partition_detail;
 mod pipelines;
-mod port;
-mod question;
 mod quorum;
 mod recorded;
+mod sql;
 mod topics;
-mod xray;
 
 pub use crate::common::picture::rules::{BrokenRule, RulesVerdict};
 pub use crate::protocol::ids::BrokerId;
-pub use attached::{Attached, Part, Unseen};
+pub use attached::{AttachedStatus, DataKind, MissingData};
+pub use backend::*;
 pub use brokers::{BrokerCard, BrokerState, FaultChip, FaultKind, NextWake, QuorumRole};
-pub use clock::{ClockMode, WorldFacts, wall_at};
-pub use faults::{Copies, FaultsRequest, FaultsView, LinkView, Outlook, Point, PointKind, Traffic};
-pub use groups::STANDS_MS;
+pub use clock::{ClockMode, SimulationInfo, wall_at};
+pub use faults::{
+    CommandImpact, FaultsRequest, FaultsView, ImpactKind, ImpactPoint, LinkReplication, LinkTraffic, LinkView,
+};
+pub use groups::STUCK_AFTER_MS;
 pub use groups::{
-    BEHIND_MAX_MS, GroupDetail, GroupEffect, GroupMember, GroupPartition, GroupRebalance, GroupRow, GroupState,
-    GroupsRequest, GroupsView, OTHER_KINDS, OpenTransaction, SharedPartition, StuckGroup, TransactionRow,
+    BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartition, GroupRebalance, GroupRow, GroupState, GroupsRequest,
+    GroupsView, OTHER_KINDS, OpenTransaction, RebalanceEffect, SharePartitionView, StuckGroup, TransactionRow,
     with_short_ids,
 };
-pub use lesson::{LessonState, LessonView, Page, Turn};
+pub use lesson::{LessonAction, LessonPage, LessonState, LessonView};
 pub use messages::{WireDetail, WireEnd, WireField, WireMessage, WireRequest, WireState, WireView, short_client};
 pub use name::PartitionName;
-pub use pipelines::{Application, Bottleneck, Edge, PipedTopic, Pipelines, measured_words};
-pub use port::*;
-pub use question::{SqlAnswer, SqlCell, SqlState};
+pub use partition_detail::{
+    FollowerReader, PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaDetail, Truncation,
+    TruncationStage, epoch_at,
+};
+pub use pipelines::{Application, Bottleneck, PipelineEdge, PipelineTopic, Pipelines, format_client_metrics};
 pub use quorum::{
-    Ballot, Contest, MetadataLine, QuorumMessage, QuorumReplica, QuorumStanding, QuorumView, Reach, Term, Vote,
-    VoteNote,
+    Ballot, ElectionStatus, LeaderTerm, MetadataLine, QuorumMessage, QuorumReach, QuorumReplica, QuorumState,
+    QuorumView, VoteRecord, VoteState,
 };
-pub use recorded::Recorded;
+pub use recorded::RecordedRange;
+pub use sql::{SqlCell, SqlResult, SqlState};
 pub use topics::{
-    PlaceView, PlacementRequest, PlacementView, SetBy, TopicDetail, TopicRow, TopicSetting, TopicSort, TopicSums,
-    TopicsRequest, TopicsView,
+    PartitionView, PlacementRequest, PlacementView, SettingSource, TopicDetail, TopicRow, TopicSetting, TopicSort,
+    TopicSums, TopicsRequest, TopicsView,
 };
-pub use xray::{NearReader, Truncation, TruncationStage, XrayProducer, XrayReplica, XrayRequest, XrayView, epoch_at};
 
 use crate::sorted::SortedSet;
 use serde::{Deserialize, Serialize};
@@ -74,8 +79,8 @@ pub struct ViewRequest {
     pub opened: Option<SortedSet<Arc<str>>>,
     /// The selected partition: the host returns its index ([`PartitionRows::selected_index`]), in the window or not.
     pub selected: Option<PartitionName>,
-    /// Return the causes of this in [`ClusterView::why`].
-    pub why: Option<WhyAbout>,
+    /// Return the causes of this in [`ClusterView::explanation`].
+    pub explain: Option<ExplainSubject>,
     /// View this time in the recording instead of the present. Hosts that do not record ([`Capabilities::recall`]) ignore it.
     pub at_ms: Option<u64>,
     /// Where the timeline ends; `None`: at the viewed time.
@@ -99,9 +104,9 @@ pub struct ViewRequest {
     /// Include messages.
     pub wire: Option<WireRequest>,
     /// Include the replicas of this partition and the groups that read it.
-    pub place: Option<PartitionName>,
+    pub partition: Option<PartitionName>,
     /// Include the details of a partition.
-    pub xray: Option<XrayRequest>,
+    pub partition_detail: Option<PartitionDetailRequest>,
     /// Include the details of a link, and the effects of a command.
     pub faults: Option<FaultsRequest>,
 }
@@ -115,7 +120,7 @@ impl Default for ViewRequest {
             sort: RowSort::WorstFirst,
             opened: None,
             selected: None,
-            why: None,
+            explain: None,
             at_ms: None,
             end_ms: None,
             window_ms: 60_000,
@@ -127,8 +132,8 @@ impl Default for ViewRequest {
             pipelines: None,
             quorum: false,
             wire: None,
-            place: None,
-            xray: None,
+            partition: None,
+            partition_detail: None,
             faults: None,
         }
     }
@@ -158,9 +163,9 @@ pub struct ClusterView {
     pub utc_offset_s: i32,
     /// Which time this is.
     pub clock: ClockMode,
-    pub host: HostFacts,
+    pub host: HostInfo,
     /// Exact counts over all partitions, whatever the filter.
-    pub totals: Totals,
+    pub totals: PartitionTotals,
     /// All brokers, by id.
     pub brokers: Vec<BrokerCard>,
     /// The requested window of partitions.
@@ -168,17 +173,17 @@ pub struct ClusterView {
     /// The events in the requested window of time.
     pub timeline: Timeline,
     /// The facts behind the headline.
-    pub situation: Situation,
-    /// The causes requested in [`ViewRequest::why`].
-    pub why: Option<Why>,
+    pub health: HealthSummary,
+    /// The causes requested in [`ViewRequest::explain`].
+    pub explanation: Option<Explanation>,
     /// The result of the rules for the cluster itself.
     pub verdict: RulesVerdict,
     /// The result for the records of the host's own producers and consumers. `None`: the host has run no load.
-    pub ledger: Option<Ledger>,
+    pub ledger: Option<LedgerView>,
     /// Every active fault, newest first: `undo` and `heal` end them.
     pub faults: Vec<ActiveFault>,
     /// The recorded range, if there is a recording.
-    pub recorded: Option<Recorded>,
+    pub recorded: Option<RecordedRange>,
     /// The open lesson, if there is one.
     pub lesson: Option<LessonView>,
     /// The consumer groups, as far as they were requested.
@@ -193,17 +198,17 @@ pub struct ClusterView {
     pub quorum: Option<Box<QuorumView>>,
     /// Messages, if they were requested and the host records them.
     pub wire: Option<WireView>,
-    /// The partition requested in [`ViewRequest::place`].
-    pub place: Option<PlaceView>,
+    /// The partition requested in [`ViewRequest::partition`].
+    pub partition: Option<PartitionView>,
     /// The details of a partition, if they were requested and it exists.
-    pub xray: Option<Box<XrayView>>,
+    pub partition_detail: Option<Box<PartitionDetailView>>,
     /// The link and the forecast requested in [`ViewRequest::faults`].
     pub link_faults: Option<Box<FaultsView>>,
 }
 
 /// What a host is and what it can do. The console does not offer anything else.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct HostFacts {
+pub struct HostInfo {
     /// `local`, or the name of the attached cluster.
     pub name: String,
     /// `HOST:PORT,…` for clients.
@@ -219,19 +224,19 @@ pub struct HostFacts {
     /// What is lost when the user quits, as a sentence: `The data of this run is removed.` `None`: nothing.
     pub quit_loses: Option<String>,
     /// The simulated cluster that is shown; `None` on a live cluster.
-    pub world: Option<WorldFacts>,
+    pub world: Option<SimulationInfo>,
     /// The state of the connection to an attached cluster; `None` if this process hosts the cluster.
-    pub attached: Option<Attached>,
+    pub attached: Option<AttachedStatus>,
 }
 
-impl HostFacts {
+impl HostInfo {
     /// Whether this is only a recording: it can be viewed at any recorded time, and there is no cluster behind it.
     pub fn is_recording(&self) -> bool {
         self.can.recall && !self.can.pause
     }
 
     /// The options for Kafka's own tools: `HOST:PORT`, and a file with the settings if they need one. Empty: they cannot reach the cluster.
-    pub fn options_of_tools(&self) -> String {
+    pub fn kafka_tool_options(&self) -> String {
         let server = self.bootstrap_servers.split(',').next().unwrap_or_default();
         let needs_config = self.attached.as_ref().is_some_and(|attached| attached.needs_config);
         if needs_config { format!("{server} --command-config FILE") } else { server.to_owned() }
@@ -272,7 +277,7 @@ pub struct Capabilities {
 
 /// Exact counts over all partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Totals {
+pub struct PartitionTotals {
     pub partitions: u32,
     pub no_leader: u32,
     /// Partitions whose high watermark does not move although records wait above it.
@@ -338,10 +343,10 @@ pub enum PartitionSeverity {
 
 /// Partitions of a topic that share one row. With 0 partitions, the row belongs to one partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Folded {
+pub struct FoldedPartitions {
     pub partitions: u32,
     /// How many of them are under-replicated. The others are in sync.
-    pub short: u32,
+    pub under_replicated: u32,
 }
 
 /// One partition with all its replicas.
@@ -350,7 +355,7 @@ pub struct PartitionRow {
     /// The partition, or the topic if its partitions share the row.
     pub name: PartitionName,
     /// The partitions that share the row.
-    pub folded: Folded,
+    pub folded: FoldedPartitions,
     pub severity: PartitionSeverity,
     pub leader: Option<BrokerId>,
     pub leader_epoch: i32,
@@ -398,7 +403,7 @@ pub struct ReplicaBar {
     /// Records of the leader it does not have.
     pub behind: u64,
     /// Records at its end that will be truncated, because they diverge from the leader's log.
-    pub to_cut: u64,
+    pub to_truncate: u64,
     /// Whether it is in the ISR.
     pub in_isr: bool,
 }
@@ -565,9 +570,9 @@ impl EventKind {
 
 /// The facts behind the headline. Fields without a present problem are empty.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Situation {
+pub struct HealthSummary {
     /// The broker that was lost last, if that still has effects or had some within the last half minute.
-    pub last_death: Option<Death>,
+    pub last_outage: Option<OutageSummary>,
     /// Brokers that are back and catching up.
     pub catching_up: Vec<CatchUp>,
     /// The worst partitions, at most three of each severity except `Healthy`, worst first.
@@ -575,7 +580,7 @@ pub struct Situation {
     /// Since when there is no active controller.
     pub no_controller_since_ms: Option<u64>,
     /// Why the quorum cannot decide, and which voters may be elected.
-    pub contest: Option<Contest>,
+    pub election: Option<ElectionStatus>,
     /// The group that has made no progress for longest.
     pub stuck: Option<StuckGroup>,
     /// Records that were lost according to the ledger, with the rule that lost them.
@@ -588,7 +593,7 @@ pub struct Situation {
 
 /// The loss of a broker, and its effects.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Death {
+pub struct OutageSummary {
     pub broker: BrokerId,
     pub at_ms: u64,
     /// How: [`BrokerState::Killed`], `PowerLost`, `Stopped`, `Suspended` or `Crashed`.
@@ -614,7 +619,7 @@ pub struct CatchUp {
     /// Records that it still has to fetch.
     pub records: u64,
     /// Records that it truncated, because no other replica had them.
-    pub cut: u64,
+    pub truncated: u64,
 }
 
 /// A partition in the headline.
@@ -639,7 +644,7 @@ pub struct DiskLoss {
     /// The loss is certain.
     pub is_certain: bool,
     /// No other replica has the records.
-    pub is_for_good: bool,
+    pub is_permanent: bool,
 }
 
 /// Records that are known to be lost.
@@ -658,7 +663,7 @@ pub struct LostRecords {
 
 /// The ledger's counts of the records of the host's own clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Ledger {
+pub struct LedgerView {
     /// Acknowledged to the producer.
     pub acked: u64,
     /// Of those, seen readable below the high watermark.
@@ -675,7 +680,7 @@ pub struct Ledger {
 
 /// The subject of a "why?".
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum WhyAbout {
+pub enum ExplainSubject {
     /// The worst problem; without one, the course of the latest loss.
     Headline,
     /// The active faults.
@@ -698,19 +703,19 @@ pub enum WhyAbout {
 
 /// A chain of causes, the first cause first.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Why {
+pub struct Explanation {
     /// The subject, as in the request.
-    pub about: WhyAbout,
+    pub about: ExplainSubject,
     /// As a question: `Why does payments-2's high watermark stand at 40,418?`
     pub question: String,
-    pub steps: Vec<WhyStep>,
+    pub steps: Vec<ExplanationStep>,
     /// The first cause is no longer kept.
     pub truncated: bool,
 }
 
 /// One step in a chain of causes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WhyStep {
+pub struct ExplanationStep {
     /// When it happened, or will happen if nothing changes (`expected`).
     pub at_ms: u64,
     pub kind: EventKind,

@@ -20,12 +20,12 @@ impl PartitionName {
     }
 
     /// All partitions of a topic: this name sorts before theirs.
-    pub fn whole(topic: &Arc<str>) -> PartitionName {
+    pub fn all_of_topic(topic: &Arc<str>) -> PartitionName {
         PartitionName { topic: Arc::clone(topic), partition: -1 }
     }
 
     /// Whether it means all partitions of the topic.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_all_of_topic(&self) -> bool {
         self.partition < 0
     }
 
@@ -37,6 +37,6 @@ impl PartitionName {
 
 impl fmt::Display for PartitionName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_whole() { f.write_str(&self.topic) } else { write!(f, "{}-{}", self.topic, self.partition) }
+        if self.is_all_of_topic() { f.write_str(&self.topic) } else { write!(f, "{}-{}", self.topic, self.partition) }
     }
 }

@@ -6,11 +6,11 @@
 //! Not here: how applications are found (`pipelines`), and the display.
 
 use super::PartitionSeverity;
-use crate::common::language::predicate::Does;
-use crate::common::picture::observation::flows::Process;
+use crate::common::language::predicate::TopicAccess;
+use crate::common::picture::observation::client_traffic::LocalProcess;
 use crate::common::picture::pipelines::ApplicationKind;
-use crate::engine::time::span;
-use crate::protocol::telemetry::Measured;
+use crate::engine::time::format_duration;
+use crate::protocol::telemetry::ClientMetrics;
 use serde::Serialize;
 use std::fmt;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub struct Pipelines {
     /// The applications that write or read, by name.
     pub applications: Vec<Application>,
     /// The topics that are written or read, by name.
-    pub topics: Vec<PipedTopic>,
+    pub topics: Vec<PipelineTopic>,
     /// The application with the longest delay, if records wait for any.
     pub bottleneck: Option<Bottleneck>,
 }
@@ -40,13 +40,13 @@ pub struct Application {
     /// The software of its clients: `librdkafka 2.8.0`.
     pub software: Vec<Arc<str>>,
     /// Its processes on the brokers' machine.
-    pub processes: Vec<Process>,
+    pub processes: Vec<LocalProcess>,
     /// Why its clients are taken for one application, if they do not report it themselves.
     pub guessed: Option<String>,
     /// What it reads, by topic.
-    pub reads: Vec<Edge>,
+    pub reads: Vec<PipelineEdge>,
     /// What it writes, by topic.
-    pub writes: Vec<Edge>,
+    pub writes: Vec<PipelineEdge>,
     /// Records a second over the last minute, the newest last: what it reads, or writes if it reads nothing.
     #[serde(skip)]
     pub history: Vec<u64>,
@@ -55,13 +55,13 @@ pub struct Application {
     /// The longest recent time that brokers throttled it because it has used up a quota, in milliseconds.
     pub throttle_ms: u64,
     /// The metrics that its clients report, the worst of each.
-    #[serde(skip_serializing_if = "Measured::is_empty")]
-    pub measured: Measured,
+    #[serde(skip_serializing_if = "ClientMetrics::is_empty")]
+    pub measured: ClientMetrics,
 }
 
 /// The traffic between an application and a topic.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
-pub struct Edge {
+pub struct PipelineEdge {
     pub topic: Arc<str>,
     /// Records a second; `None` if they are not counted.
     pub records_per_s: Option<u64>,
@@ -80,7 +80,7 @@ pub struct Edge {
 
 /// A topic between applications.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
-pub struct PipedTopic {
+pub struct PipelineTopic {
     pub name: Arc<str>,
     pub partitions: usize,
     /// Records a second that all producers write to it.
@@ -125,21 +125,21 @@ impl fmt::Display for Bottleneck {
 
 impl Application {
     /// The topics that it reads, or those that it writes.
-    pub fn edges(&self, does: Does) -> &[Edge] {
-        match does {
-            Does::Read => &self.reads,
-            Does::Write => &self.writes,
+    pub fn edges(&self, access: TopicAccess) -> &[PipelineEdge] {
+        match access {
+            TopicAccess::Read => &self.reads,
+            TopicAccess::Write => &self.writes,
         }
     }
 }
 
 /// The metrics that a client reports, each as a name and a value.
-pub fn measured_words(measured: &Measured) -> Vec<(&'static str, String)> {
+pub fn format_client_metrics(measured: &ClientMetrics) -> Vec<(&'static str, String)> {
     let time = |us: u64| match us {
         ..10_000 => format!("{}.{} ms", us / 1_000, us / 100 % 10),
-        _ => span(us / 1_000),
+        _ => format_duration(us / 1_000),
     };
-    let told = [
+    let metrics = [
         ("sends take", measured.request_latency_us.map(time)),
         ("queued for", measured.queue_time_us.map(time)),
         ("sent again", measured.retries.map(|records| records.to_string())),
@@ -147,7 +147,7 @@ pub fn measured_words(measured: &Measured) -> Vec<(&'static str, String)> {
         ("idle", measured.idle_ratio.map(|ratio| format!("{} %", ratio / 10_000))),
         ("commits in", measured.commit_latency_us.map(time)),
     ];
-    told.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    metrics.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }
 
 impl Pipelines {
@@ -156,8 +156,8 @@ impl Pipelines {
     }
 
     /// The applications that write or read a topic, by name.
-    pub fn who(&self, does: Does, topic: &str) -> Vec<String> {
-        let is_so = |one: &&Application| one.edges(does).iter().any(|edge| *edge.topic == *topic);
+    pub fn applications_of(&self, access: TopicAccess, topic: &str) -> Vec<String> {
+        let is_so = |one: &&Application| one.edges(access).iter().any(|edge| *edge.topic == *topic);
         self.applications.iter().filter(is_so).map(|one| one.name.to_string()).collect()
     }
 }

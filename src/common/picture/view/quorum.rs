@@ -22,18 +22,18 @@ pub struct QuorumView {
     /// The present candidates; if there are none, those with votes in the present epoch.
     pub ballots: Vec<Ballot>,
     /// The last votes that were requested, the newest first.
-    pub answers: Vec<VoteNote>,
+    pub votes: Vec<VoteRecord>,
     /// Requests of the quorum that are in flight, elections first.
     pub messages: Vec<QuorumMessage>,
     /// The leaders and their terms, the oldest first.
-    pub terms: Vec<Term>,
+    pub terms: Vec<LeaderTerm>,
     /// The newest records of the metadata log, the newest first.
     pub records: Vec<MetadataLine>,
 }
 
 /// The state of a broker in the quorum (Kafka's `QuorumState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum QuorumStanding {
+pub enum QuorumState {
     /// It is not known yet.
     #[default]
     Unknown,
@@ -55,13 +55,13 @@ pub enum QuorumStanding {
 
 /// Whether a broker can reach the other voters; an observer, the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum Reach {
+pub enum QuorumReach {
     /// It reaches a majority of the voters, itself included.
     #[default]
     Majority,
     /// It runs, and too few voters run or can be reached.
-    Few,
-    Frozen,
+    Minority,
+    Suspended,
     /// Its process is gone.
     Down,
 }
@@ -73,9 +73,9 @@ pub struct QuorumReplica {
     /// Whether it votes.
     pub is_voter: bool,
     /// Its state, or its last one.
-    pub standing: QuorumStanding,
+    pub state: QuorumState,
     /// Whether it can reach a majority.
-    pub reach: Reach,
+    pub reach: QuorumReach,
     /// Links to other voters that are cut.
     pub cut_from: Vec<BrokerId>,
     pub epoch: i32,
@@ -107,11 +107,11 @@ pub struct QuorumReplica {
 
 impl QuorumReplica {
     /// A broker that has reported nothing yet.
-    pub fn unheard(broker: BrokerId, is_voter: bool, reach: Reach) -> QuorumReplica {
+    pub fn unreported(broker: BrokerId, is_voter: bool, reach: QuorumReach) -> QuorumReplica {
         QuorumReplica {
             broker,
             is_voter,
-            standing: QuorumStanding::Unknown,
+            state: QuorumState::Unknown,
             reach,
             cut_from: Vec::new(),
             epoch: 0,
@@ -155,24 +155,24 @@ pub struct Ballot {
     /// It has won.
     pub is_won: bool,
     /// The voters by id, with the candidate.
-    pub votes: Vec<(BrokerId, Vote)>,
+    pub votes: Vec<(BrokerId, VoteState)>,
 }
 
 impl Ballot {
     /// How many votes it has.
     pub fn granted(&self) -> usize {
-        self.votes.iter().filter(|(_, vote)| *vote == Vote::Granted).count()
+        self.votes.iter().filter(|(_, vote)| *vote == VoteState::Granted).count()
     }
 }
 
 /// A voter's answer to a candidate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Vote {
+pub enum VoteState {
     Granted,
     /// The request is in flight.
-    Asked,
+    Requested,
     /// None: it was not asked, or its answer is no longer known.
-    Open,
+    Unknown,
     /// No, for this reason: `it chose 3`.
     Refused(String),
     /// None: it is down or cannot be reached: `down`, `link is cut`.
@@ -181,7 +181,7 @@ pub enum Vote {
 
 /// A vote that was requested.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct VoteNote {
+pub struct VoteRecord {
     pub at_ms: u64,
     /// The epoch of the election.
     pub epoch: i32,
@@ -190,7 +190,7 @@ pub struct VoteNote {
     /// It is a pre-vote.
     pub is_pre_vote: bool,
     /// The reason of a refusal; `None`: the vote was granted.
-    pub refusal: Option<String>,
+    pub rejection: Option<String>,
 }
 
 /// A request of the quorum that is in flight.
@@ -198,7 +198,7 @@ pub struct VoteNote {
 pub struct QuorumMessage {
     pub from: BrokerId,
     pub to: BrokerId,
-    /// Its name: `Vote`.
+    /// Its name: `VoteState`.
     pub name: &'static str,
     /// Its contents: `epoch 12, log end 4,417`.
     pub detail: String,
@@ -208,7 +208,7 @@ pub struct QuorumMessage {
 
 /// The leader of an epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Term {
+pub struct LeaderTerm {
     pub epoch: i32,
     pub leader: BrokerId,
     pub from_ms: u64,
@@ -232,7 +232,7 @@ pub struct MetadataLine {
 
 /// Why the quorum cannot decide: there is no leader, or the leader cannot reach a majority.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Contest {
+pub struct ElectionStatus {
     /// The epoch that is contested.
     pub epoch: i32,
     pub voters: usize,
@@ -245,7 +245,7 @@ pub struct Contest {
     /// The leader that cannot reach a majority, and when it resigns.
     pub cut_off: Option<(BrokerId, Option<u64>)>,
     /// The candidates: the broker, its votes, and whether they are pre-votes; most votes first.
-    pub standing: Vec<(BrokerId, usize, bool)>,
+    pub candidates: Vec<(BrokerId, usize, bool)>,
     /// The votes of the epoch are split so that no candidate can win: how many each candidate has.
     pub split: Option<Vec<(BrokerId, usize)>>,
     /// The voter that becomes a candidate next, and when.

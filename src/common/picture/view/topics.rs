@@ -96,7 +96,7 @@ pub struct TopicRow {
     /// How many settings are set on the topic itself.
     pub changed: u32,
     /// Whether the cluster returns its settings: if not, `min_isr`, `cleanup` and `changed` mean nothing.
-    pub tells_settings: bool,
+    pub has_settings: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -120,7 +120,7 @@ pub struct TopicSetting {
     /// Its value; `None` for null.
     pub value: Option<String>,
     /// Where the value was set.
-    pub set_by: SetBy,
+    pub set_by: SettingSource,
     /// Kafka's default.
     pub default: Option<&'static str>,
     pub doc: &'static str,
@@ -128,7 +128,7 @@ pub struct TopicSetting {
 
 /// Where a value was set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SetBy {
+pub enum SettingSource {
     Topic,
     /// On the brokers, while they run.
     Brokers,
@@ -140,7 +140,7 @@ pub enum SetBy {
 
 /// A partition with the committed offsets of the groups that read it.
 #[derive(Debug, Clone, PartialEq)]
-pub struct PlaceView {
+pub struct PartitionView {
     /// The partition with its replicas.
     pub row: PartitionRow,
     /// Groups with a committed offset in it, by name, each with that offset: it has read all records below. At most 100.
@@ -160,7 +160,7 @@ pub struct PlacementRequest {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PlacementView {
     /// The request.
-    pub of: PlacementRequest,
+    pub request: PlacementRequest,
     /// The replicas of each partition, the preferred leader first. Empty where `problem` is not.
     pub rows: Vec<Vec<BrokerId>>,
     /// Why it is impossible, in Kafka's words.

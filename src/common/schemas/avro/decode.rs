@@ -5,11 +5,11 @@
 //!
 //! Invariant: the length of the text and the depth of the stack are bounded for any input.
 
-use super::super::Misfit;
+use super::super::SchemaError;
 use super::super::json::quote;
-use super::meaning::{Meaning, decimal};
-use super::{Avro, Shape, Type};
-use crate::common::language::values::count;
+use super::logical_type::{LogicalType, format_decimal};
+use super::{AvroSchema, AvroType, NamedKind};
+use crate::common::language::values::pluralize;
 use std::fmt::Write;
 
 /// The most levels of nested values: JSON parsers accept no more.
@@ -17,192 +17,196 @@ const DEPTH_MAX: usize = 100;
 /// The longest text, in bytes: a fixed part, and a part for each byte of the record. An array of a billion nulls takes no bytes.
 const TEXT_MAX: (usize, usize) = (1 << 20, 256);
 
-impl Avro {
+impl AvroSchema {
     /// The record's value in JSON.
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub fn decode(&self, bytes: &[u8]) -> Result<String, Misfit> {
+    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaError> {
         let text_max = TEXT_MAX.0 + TEXT_MAX.1 * bytes.len();
         let mut reader =
-            Reader { avro: self, rest: bytes, text: String::with_capacity(bytes.len() * 2), text_max, depth: 0 };
-        reader.value(&self.root)?;
+            Decoder { avro: self, rest: bytes, text: String::with_capacity(bytes.len() * 2), text_max, depth: 0 };
+        reader.decode_value(&self.root)?;
         match reader.rest.len() {
             0 => Ok(reader.text),
-            left => Err(Misfit::new(format!("{left} bytes are left after its end"))),
+            left => Err(SchemaError::new(format!("{left} bytes are left after its end"))),
         }
     }
 }
 
-struct Reader<'a> {
-    avro: &'a Avro,
+struct Decoder<'a> {
+    avro: &'a AvroSchema,
     rest: &'a [u8],
     text: String,
     text_max: usize,
     depth: usize,
 }
 
-type Done = Result<(), Misfit>;
+type DecodeResult = Result<(), SchemaError>;
 
 /// Bytes as text, one character each, as in Avro's own JSON.
 fn quote_bytes(bytes: &[u8], text: &mut String) {
     quote(&bytes.iter().map(|byte| char::from(*byte)).collect::<String>(), text);
 }
 
-impl<'a> Reader<'a> {
-    fn take(&mut self, length: usize) -> Result<&'a [u8], Misfit> {
+impl<'a> Decoder<'a> {
+    fn read_exact(&mut self, length: usize) -> Result<&'a [u8], SchemaError> {
         let Some((taken, rest)) = self.rest.split_at_checked(length) else {
-            return Err(Misfit::new(format!("it needs {}, and {} are left", count(length, "byte"), self.rest.len())));
+            return Err(SchemaError::new(format!(
+                "it needs {}, and {} are left",
+                pluralize(length, "byte"),
+                self.rest.len()
+            )));
         };
         self.rest = rest;
         Ok(taken)
     }
 
     /// An int or a long: seven bits per byte, the lowest first, in zigzag encoding.
-    fn number(&mut self) -> Result<i64, Misfit> {
+    fn read_long(&mut self) -> Result<i64, SchemaError> {
         let mut value = 0_u64;
         for shift in (0..70).step_by(7) {
-            let byte = self.take(1)?[0];
+            let byte = self.read_exact(1)?[0];
             value |= u64::from(byte & 0x7f).checked_shl(shift).unwrap_or(0);
             if byte < 0x80 {
                 return Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
             }
         }
-        Err(Misfit::new("a number has no end".to_owned()))
+        Err(SchemaError::new("a number has no end".to_owned()))
     }
 
-    fn int(&mut self) -> Result<i64, Misfit> {
-        let value = self.number()?;
-        i32::try_from(value).map_or_else(|_| Err(Misfit::new(format!("{value} is no int"))), |_| Ok(value))
+    fn read_int(&mut self) -> Result<i64, SchemaError> {
+        let value = self.read_long()?;
+        i32::try_from(value).map_or_else(|_| Err(SchemaError::new(format!("{value} is no int"))), |_| Ok(value))
     }
 
-    fn run(&mut self) -> Result<&'a [u8], Misfit> {
-        let length = self.number()?;
-        let length = usize::try_from(length).map_err(|_| Misfit::new(format!("{length} is no length")))?;
-        self.take(length)
+    fn read_bytes(&mut self) -> Result<&'a [u8], SchemaError> {
+        let length = self.read_long()?;
+        let length = usize::try_from(length).map_err(|_| SchemaError::new(format!("{length} is no length")))?;
+        self.read_exact(length)
     }
 
-    fn string(&mut self) -> Result<&'a str, Misfit> {
-        std::str::from_utf8(self.run()?).map_err(|_| Misfit::new("a string is no UTF-8 text".to_owned()))
+    fn read_string(&mut self) -> Result<&'a str, SchemaError> {
+        std::str::from_utf8(self.read_bytes()?).map_err(|_| SchemaError::new("a string is no UTF-8 text".to_owned()))
     }
 
-    fn float(&mut self, value: f64, shown: String) {
+    fn write_float(&mut self, value: f64, shown: String) {
         // JSON has no numbers for these: they are text.
         if value.is_finite() { self.text.push_str(&shown) } else { quote(&shown, &mut self.text) }
     }
 
-    fn value(&mut self, kind: &Type) -> Done {
+    fn decode_value(&mut self, kind: &AvroType) -> DecodeResult {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(Misfit::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
+            return Err(SchemaError::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
         }
         if self.text.len() > self.text_max {
-            return Err(Misfit::new("it would be too long as text".to_owned()));
+            return Err(SchemaError::new("it would be too long as text".to_owned()));
         }
         match kind {
-            Type::Null => self.text.push_str("null"),
-            Type::Boolean => match self.take(1)?[0] {
+            AvroType::Null => self.text.push_str("null"),
+            AvroType::Boolean => match self.read_exact(1)?[0] {
                 0 => self.text.push_str("false"),
                 1 => self.text.push_str("true"),
-                other => return Err(Misfit::new(format!("{other} is no truth value"))),
+                other => return Err(SchemaError::new(format!("{other} is no truth value"))),
             },
-            Type::Int => self.write(|reader| reader.int())?,
-            Type::Long => self.write(|reader| reader.number())?,
-            Type::Float => {
-                let value = f32::from_le_bytes(self.take(4)?.try_into().expect("four bytes"));
-                self.float(value.into(), format!("{value:?}"));
+            AvroType::Int => self.decode_integer(|reader| reader.read_int())?,
+            AvroType::Long => self.decode_integer(|reader| reader.read_long())?,
+            AvroType::Float => {
+                let value = f32::from_le_bytes(self.read_exact(4)?.try_into().expect("four bytes"));
+                self.write_float(value.into(), format!("{value:?}"));
             }
-            Type::Double => {
-                let value = f64::from_le_bytes(self.take(8)?.try_into().expect("eight bytes"));
-                self.float(value, format!("{value:?}"));
+            AvroType::Double => {
+                let value = f64::from_le_bytes(self.read_exact(8)?.try_into().expect("eight bytes"));
+                self.write_float(value, format!("{value:?}"));
             }
-            Type::Bytes => quote_bytes(self.run()?, &mut self.text),
-            Type::String => quote(self.string()?, &mut self.text),
-            Type::Array(items) => self.blocks(['[', ']'], |reader| reader.value(items))?,
-            Type::Map(values) => self.blocks(['{', '}'], |reader| {
-                let key = reader.string()?;
+            AvroType::Bytes => quote_bytes(self.read_bytes()?, &mut self.text),
+            AvroType::String => quote(self.read_string()?, &mut self.text),
+            AvroType::Array(items) => self.decode_blocks(['[', ']'], |reader| reader.decode_value(items))?,
+            AvroType::Map(values) => self.decode_blocks(['{', '}'], |reader| {
+                let key = reader.read_string()?;
                 quote(key, &mut reader.text);
                 reader.text.push(':');
-                reader.value(values).map_err(|misfit| misfit.inside(key))
+                reader.decode_value(values).map_err(|error| error.in_field(key))
             })?,
-            Type::Union(branches) => self.union(branches)?,
-            Type::Named(place) => self.named(*place)?,
-            Type::Meant(meaning) => self.meant(*meaning)?,
+            AvroType::Union(branches) => self.decode_union(branches)?,
+            AvroType::Named(index) => self.decode_named(*index)?,
+            AvroType::Logical(logical) => self.decode_logical(*logical)?,
         }
         self.depth -= 1;
         Ok(())
     }
 
-    fn write(&mut self, read: impl FnOnce(&mut Self) -> Result<i64, Misfit>) -> Done {
+    fn decode_integer(&mut self, read: impl FnOnce(&mut Self) -> Result<i64, SchemaError>) -> DecodeResult {
         let value = read(self)?;
         let _ = write!(self.text, "{value}");
         Ok(())
     }
 
     /// Arrays and maps come in blocks, each after its count; a negative count is followed by the size of the block.
-    fn blocks(&mut self, [open, close]: [char; 2], item: impl Fn(&mut Self) -> Done) -> Done {
+    fn decode_blocks(&mut self, [open, close]: [char; 2], item: impl Fn(&mut Self) -> DecodeResult) -> DecodeResult {
         self.text.push(open);
-        let mut place = 0_usize;
+        let mut index = 0_usize;
         loop {
-            let mut count = self.number()?;
+            let mut count = self.read_long()?;
             if count == 0 {
                 break;
             }
             if count < 0 {
-                self.number()?;
-                count = count.checked_neg().ok_or_else(|| Misfit::new(format!("{count} is no count")))?;
+                self.read_long()?;
+                count = count.checked_neg().ok_or_else(|| SchemaError::new(format!("{count} is no count")))?;
             }
             for _ in 0..count {
-                if place > 0 {
+                if index > 0 {
                     self.text.push(',');
                 }
-                item(self).map_err(|misfit| if open == '[' { misfit.inside(&place.to_string()) } else { misfit })?;
-                place += 1;
+                item(self).map_err(|error| if open == '[' { error.in_field(&index.to_string()) } else { error })?;
+                index += 1;
             }
         }
         self.text.push(close);
         Ok(())
     }
 
-    fn union(&mut self, branches: &[Type]) -> Done {
-        let chosen = self.number()?;
+    fn decode_union(&mut self, branches: &[AvroType]) -> DecodeResult {
+        let chosen = self.read_long()?;
         let branch = usize::try_from(chosen).ok().and_then(|chosen| branches.get(chosen));
         let branch =
-            branch.ok_or_else(|| Misfit::new(format!("type {chosen} of a union that has {}", branches.len())))?;
-        if *branch == Type::Null || !self.avro.is_ambiguous(branches) {
-            return self.value(branch);
+            branch.ok_or_else(|| SchemaError::new(format!("type {chosen} of a union that has {}", branches.len())))?;
+        if *branch == AvroType::Null || !self.avro.is_ambiguous(branches) {
+            return self.decode_value(branch);
         }
         self.text.push('{');
-        quote(self.avro.name(branch), &mut self.text);
+        quote(self.avro.type_name(branch), &mut self.text);
         self.text.push(':');
-        self.value(branch)?;
+        self.decode_value(branch)?;
         self.text.push('}');
         Ok(())
     }
 
-    fn named(&mut self, place: usize) -> Done {
-        match &self.avro.named(place).shape {
-            Shape::Record(fields) => {
+    fn decode_named(&mut self, index: usize) -> DecodeResult {
+        match &self.avro.named_type(index).shape {
+            NamedKind::Record(fields) => {
                 self.text.push('{');
-                for (place, field) in fields.iter().enumerate() {
-                    if place > 0 {
+                for (index, field) in fields.iter().enumerate() {
+                    if index > 0 {
                         self.text.push(',');
                     }
                     quote(&field.name, &mut self.text);
                     self.text.push(':');
-                    self.value(&field.kind).map_err(|misfit| misfit.inside(&field.name))?;
+                    self.decode_value(&field.kind).map_err(|error| error.in_field(&field.name))?;
                 }
                 self.text.push('}');
             }
-            Shape::Enum { symbols, .. } => {
-                let chosen = self.number()?;
+            NamedKind::Enum { symbols, .. } => {
+                let chosen = self.read_long()?;
                 let symbol = usize::try_from(chosen).ok().and_then(|chosen| symbols.get(chosen));
-                let symbol = symbol.ok_or_else(|| Misfit::new(format!("symbol {chosen} of {}", symbols.len())))?;
+                let symbol = symbol.ok_or_else(|| SchemaError::new(format!("symbol {chosen} of {}", symbols.len())))?;
                 quote(symbol, &mut self.text);
             }
-            Shape::Fixed { size, stands } => {
-                let bytes = self.take(*size)?;
-                match stands.show(bytes) {
+            NamedKind::Fixed { size, logical_type } => {
+                let bytes = self.read_exact(*size)?;
+                match logical_type.format(bytes) {
                     Some(text) => quote(&text, &mut self.text),
                     None => quote_bytes(bytes, &mut self.text),
                 }
@@ -211,17 +215,17 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn meant(&mut self, meaning: Meaning) -> Done {
-        if let Meaning::Decimal { scale } = meaning {
-            let bytes = self.run()?;
-            match decimal(bytes, scale) {
+    fn decode_logical(&mut self, logical: LogicalType) -> DecodeResult {
+        if let LogicalType::Decimal { scale } = logical {
+            let bytes = self.read_bytes()?;
+            match format_decimal(bytes, scale) {
                 Some(digits) => quote(&digits, &mut self.text),
                 None => quote_bytes(bytes, &mut self.text),
             }
             return Ok(());
         }
-        let value = if *meaning.base() == Type::Int { self.int()? } else { self.number()? };
-        match meaning.show(value) {
+        let value = if *logical.underlying_type() == AvroType::Int { self.read_int()? } else { self.read_long()? };
+        match logical.format(value) {
             Some(shown) => quote(&shown, &mut self.text),
             None => {
                 let _ = write!(self.text, "{value}");

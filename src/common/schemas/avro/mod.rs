@@ -12,16 +12,16 @@ mod compare;
 mod decode;
 mod encode;
 mod fixed;
-mod meaning;
+mod logical_type;
 mod resolved;
 
 use super::json::Json;
 use crate::sorted::SortedMap;
-use fixed::Stands;
-use meaning::Meaning;
+use fixed::FixedLogicalType;
+use logical_type::LogicalType;
 
 #[derive(Debug, Clone, PartialEq)]
-enum Type {
+enum AvroType {
     Null,
     Boolean,
     Int,
@@ -30,111 +30,114 @@ enum Type {
     Double,
     Bytes,
     String,
-    Array(Box<Type>),
-    Map(Box<Type>),
-    Union(Vec<Type>),
+    Array(Box<AvroType>),
+    Map(Box<AvroType>),
+    Union(Vec<AvroType>),
     /// Its index among the named types.
     Named(usize),
     /// A number or bytes with a logical type.
-    Meant(Meaning),
+    Logical(LogicalType),
 }
 
 /// A type with a name.
 #[derive(Debug, Clone, PartialEq)]
-struct Named {
+struct NamedType {
     /// With its namespace.
     name: String,
     /// With their namespaces.
     aliases: Vec<String>,
-    shape: Shape,
+    shape: NamedKind,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-enum Shape {
-    Record(Vec<Field>),
+enum NamedKind {
+    Record(Vec<RecordField>),
     Enum { symbols: Vec<String>, default: Option<String> },
-    Fixed { size: usize, stands: Stands },
+    Fixed { size: usize, logical_type: FixedLogicalType },
 }
 
 #[derive(Debug, Clone, PartialEq)]
-struct Field {
+struct RecordField {
     name: String,
     aliases: Vec<String>,
-    kind: Type,
+    kind: AvroType,
     default: Option<Json>,
 }
 
 /// A schema.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Avro {
-    names: Vec<Named>,
-    root: Type,
+pub struct AvroSchema {
+    names: Vec<NamedType>,
+    root: AvroType,
 }
 
-impl Avro {
+impl AvroSchema {
     /// Parses a schema. `others` are its references, each after its own references.
     ///
     /// # Errors
     /// Why it is invalid.
-    pub fn parse(schema: &Json, others: &[&Json]) -> Result<Avro, String> {
-        let mut reading = Reading::default();
+    pub fn parse(schema: &Json, others: &[&Json]) -> Result<AvroSchema, String> {
+        let mut parser = SchemaParser::default();
         for other in others {
-            reading.kind(other, "")?;
+            parser.parse_type(other, "")?;
         }
-        let root = reading.kind(schema, "")?;
-        Ok(Avro { names: reading.names, root })
+        let root = parser.parse_type(schema, "")?;
+        Ok(AvroSchema { names: parser.names, root })
     }
 
-    fn named(&self, place: usize) -> &Named {
-        &self.names[place]
+    fn named_type(&self, index: usize) -> &NamedType {
+        &self.names[index]
     }
 
     /// A type's name in messages and in JSON.
-    fn name<'a>(&'a self, kind: &'a Type) -> &'a str {
+    fn type_name<'a>(&'a self, kind: &'a AvroType) -> &'a str {
         match kind {
-            Type::Null => "null",
-            Type::Boolean => "boolean",
-            Type::Int => "int",
-            Type::Long => "long",
-            Type::Float => "float",
-            Type::Double => "double",
-            Type::Bytes => "bytes",
-            Type::String => "string",
-            Type::Array(_) => "array",
-            Type::Map(_) => "map",
-            Type::Union(_) => "union",
-            Type::Named(place) => &self.named(*place).name,
-            Type::Meant(meaning) => self.name(meaning.base()),
+            AvroType::Null => "null",
+            AvroType::Boolean => "boolean",
+            AvroType::Int => "int",
+            AvroType::Long => "long",
+            AvroType::Float => "float",
+            AvroType::Double => "double",
+            AvroType::Bytes => "bytes",
+            AvroType::String => "string",
+            AvroType::Array(_) => "array",
+            AvroType::Map(_) => "map",
+            AvroType::Union(_) => "union",
+            AvroType::Named(index) => &self.named_type(*index).name,
+            AvroType::Logical(logical) => self.type_name(logical.underlying_type()),
         }
     }
 
     /// The JSON type of a type's values. In a union of types with the same one, each value names its type.
-    fn look(&self, kind: &Type) -> Look {
+    fn json_kind(&self, kind: &AvroType) -> JsonKind {
         match kind {
-            Type::Null => Look::Null,
-            Type::Boolean => Look::Truth,
-            Type::Int | Type::Long | Type::Float | Type::Double => Look::Number,
-            Type::Bytes | Type::String | Type::Meant(_) => Look::Text,
-            Type::Array(_) => Look::List,
-            Type::Map(_) | Type::Union(_) => Look::Object,
-            Type::Named(place) => match self.named(*place).shape {
-                Shape::Record(_) => Look::Object,
-                Shape::Enum { .. } | Shape::Fixed { .. } => Look::Text,
+            AvroType::Null => JsonKind::Null,
+            AvroType::Boolean => JsonKind::Bool,
+            AvroType::Int | AvroType::Long | AvroType::Float | AvroType::Double => JsonKind::Number,
+            AvroType::Bytes | AvroType::String | AvroType::Logical(_) => JsonKind::Text,
+            AvroType::Array(_) => JsonKind::List,
+            AvroType::Map(_) | AvroType::Union(_) => JsonKind::Object,
+            AvroType::Named(index) => match self.named_type(*index).shape {
+                NamedKind::Record(_) => JsonKind::Object,
+                NamedKind::Enum { .. } | NamedKind::Fixed { .. } => JsonKind::Text,
             },
         }
     }
 
     /// Whether two types of a union have the same JSON type.
-    fn is_ambiguous(&self, branches: &[Type]) -> bool {
-        let look = |branch| self.look(branch);
-        branches.iter().enumerate().any(|(place, one)| branches[..place].iter().any(|other| look(other) == look(one)))
+    fn is_ambiguous(&self, branches: &[AvroType]) -> bool {
+        let json_kind = |branch| self.json_kind(branch);
+        branches
+            .iter()
+            .enumerate()
+            .any(|(index, one)| branches[..index].iter().any(|other| json_kind(other) == json_kind(one)))
     }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Look {
+enum JsonKind {
     Null,
-    Truth,
+    Bool,
     Number,
     Text,
     List,
@@ -142,83 +145,83 @@ enum Look {
 }
 
 /// A name with its namespace: its own, the given one, or that of the enclosing type.
-fn full_name(name: &str, given: Option<&str>, around: &str) -> String {
-    let space = given.unwrap_or(around);
-    if name.contains('.') || space.is_empty() { name.to_owned() } else { format!("{space}.{name}") }
+fn full_name(name: &str, given: Option<&str>, enclosing: &str) -> String {
+    let namespace = given.unwrap_or(enclosing);
+    if name.contains('.') || namespace.is_empty() { name.to_owned() } else { format!("{namespace}.{name}") }
 }
 
 /// The namespace of a full name.
-fn space_of(name: &str) -> &str {
-    name.rsplit_once('.').map_or("", |(space, _)| space)
+fn namespace_of(name: &str) -> &str {
+    name.rsplit_once('.').map_or("", |(namespace, _)| namespace)
 }
 
-fn is_name(text: &str) -> bool {
-    let mut signs = text.chars();
-    signs.next().is_some_and(|first| first.is_ascii_alphabetic() || first == '_')
-        && signs.all(|sign| sign.is_ascii_alphanumeric() || sign == '_')
+fn is_valid_name(text: &str) -> bool {
+    let mut chars = text.chars();
+    chars.next().is_some_and(|first| first.is_ascii_alphabetic() || first == '_')
+        && chars.all(|ch| ch.is_ascii_alphanumeric() || ch == '_')
 }
 
-fn primitive(name: &str) -> Option<Type> {
+fn primitive_type(name: &str) -> Option<AvroType> {
     Some(match name {
-        "null" => Type::Null,
-        "boolean" => Type::Boolean,
-        "int" => Type::Int,
-        "long" => Type::Long,
-        "float" => Type::Float,
-        "double" => Type::Double,
-        "bytes" => Type::Bytes,
-        "string" => Type::String,
+        "null" => AvroType::Null,
+        "boolean" => AvroType::Boolean,
+        "int" => AvroType::Int,
+        "long" => AvroType::Long,
+        "float" => AvroType::Float,
+        "double" => AvroType::Double,
+        "bytes" => AvroType::Bytes,
+        "string" => AvroType::String,
         _ => return None,
     })
 }
 
 #[derive(Default)]
-struct Reading {
-    names: Vec<Named>,
-    places: SortedMap<String, usize>,
+struct SchemaParser {
+    names: Vec<NamedType>,
+    indexes: SortedMap<String, usize>,
 }
 
-impl Reading {
-    fn kind(&mut self, json: &Json, space: &str) -> Result<Type, String> {
+impl SchemaParser {
+    fn parse_type(&mut self, json: &Json, namespace: &str) -> Result<AvroType, String> {
         match json {
-            Json::Text(name) => self.find(name, space),
-            Json::List(branches) => self.union(branches, space),
+            Json::Text(name) => self.resolve_name(name, namespace),
+            Json::List(branches) => self.parse_union(branches, namespace),
             Json::Object(_) => match json.get("type") {
                 Some(Json::Text(name)) => match name.as_str() {
-                    "record" | "error" | "enum" | "fixed" => self.declare(name, json, space),
-                    "array" => Ok(Type::Array(Box::new(self.part(json, "items", space)?))),
-                    "map" => Ok(Type::Map(Box::new(self.part(json, "values", space)?))),
-                    name => Ok(Meaning::of(self.find(name, space)?, json)),
+                    "record" | "error" | "enum" | "fixed" => self.parse_named(name, json, namespace),
+                    "array" => Ok(AvroType::Array(Box::new(self.parse_child_type(json, "items", namespace)?))),
+                    "map" => Ok(AvroType::Map(Box::new(self.parse_child_type(json, "values", namespace)?))),
+                    name => Ok(LogicalType::annotate(self.resolve_name(name, namespace)?, json)),
                 },
-                Some(nested) => Ok(Meaning::of(self.kind(nested, space)?, json)),
+                Some(nested) => Ok(LogicalType::annotate(self.parse_type(nested, namespace)?, json)),
                 None => Err(format!("No type: {json}")),
             },
-            other => Err(format!("{} is no type: {other}", other.kind())),
+            other => Err(format!("{} is no type: {other}", other.type_name())),
         }
     }
 
-    fn part(&mut self, json: &Json, name: &str, space: &str) -> Result<Type, String> {
+    fn parse_child_type(&mut self, json: &Json, name: &str, namespace: &str) -> Result<AvroType, String> {
         let part = json.get(name).ok_or_else(|| format!("`{name}` is missing: {json}"))?;
-        self.kind(part, space)
+        self.parse_type(part, namespace)
     }
 
-    fn find(&self, name: &str, space: &str) -> Result<Type, String> {
-        let known = |name: &str| self.places.get(name).map(|place| Type::Named(*place));
-        let found = primitive(name).or_else(|| known(&full_name(name, None, space))).or_else(|| known(name));
-        found.ok_or_else(|| format!("Undefined name: \"{}\"", full_name(name, None, space)))
+    fn resolve_name(&self, name: &str, namespace: &str) -> Result<AvroType, String> {
+        let known = |name: &str| self.indexes.get(name).map(|index| AvroType::Named(*index));
+        let found = primitive_type(name).or_else(|| known(&full_name(name, None, namespace))).or_else(|| known(name));
+        found.ok_or_else(|| format!("Undefined name: \"{}\"", full_name(name, None, namespace)))
     }
 
-    fn union(&mut self, branches: &[Json], space: &str) -> Result<Type, String> {
+    fn parse_union(&mut self, branches: &[Json], namespace: &str) -> Result<AvroType, String> {
         let mut kinds = Vec::with_capacity(branches.len());
         let mut seen = Vec::new();
         for branch in branches {
-            let kind = self.kind(branch, space)?;
+            let kind = self.parse_type(branch, namespace)?;
             let name = match &kind {
-                Type::Union(_) => return Err(format!("Nested union: {branch}")),
-                Type::Named(place) => self.names[*place].name.clone(),
-                Type::Meant(meaning) => format!("{:?}", meaning.base()).to_lowercase(),
-                Type::Array(_) => "array".to_owned(),
-                Type::Map(_) => "map".to_owned(),
+                AvroType::Union(_) => return Err(format!("Nested union: {branch}")),
+                AvroType::Named(index) => self.names[*index].name.clone(),
+                AvroType::Logical(logical) => format!("{:?}", logical.underlying_type()).to_lowercase(),
+                AvroType::Array(_) => "array".to_owned(),
+                AvroType::Map(_) => "map".to_owned(),
                 simple => format!("{simple:?}").to_lowercase(),
             };
             if seen.contains(&name) {
@@ -227,86 +230,87 @@ impl Reading {
             seen.push(name);
             kinds.push(kind);
         }
-        Ok(Type::Union(kinds))
+        Ok(AvroType::Union(kinds))
     }
 
     /// Reads a record, an enum or a fixed.
-    fn declare(&mut self, what: &str, json: &Json, around: &str) -> Result<Type, String> {
-        let short = json.text_of("name").ok_or_else(|| format!("No name in schema: {json}"))?;
-        let name = full_name(short, json.text_of("namespace"), around);
-        if let Some(part) = name.split('.').find(|part| !is_name(part)) {
+    fn parse_named(&mut self, what: &str, json: &Json, enclosing: &str) -> Result<AvroType, String> {
+        let short = json.get_str("name").ok_or_else(|| format!("No name in schema: {json}"))?;
+        let name = full_name(short, json.get_str("namespace"), enclosing);
+        if let Some(part) = name.split('.').find(|part| !is_valid_name(part)) {
             return Err(format!("Illegal character in: {part:?}"));
         }
-        if primitive(&name).is_some() {
+        if primitive_type(&name).is_some() {
             return Err(format!("Schemas may not be named after primitives: {name}"));
         }
-        let place = self.names.len();
-        if self.places.insert(name.clone(), place).is_some() {
+        let index = self.names.len();
+        if self.indexes.insert(name.clone(), index).is_some() {
             return Err(format!("Can't redefine: {name}"));
         }
-        let space = space_of(&name).to_owned();
-        let aliases = aliases(json).map(|alias| full_name(alias, None, &space)).collect();
+        let namespace = namespace_of(&name).to_owned();
+        let aliases = aliases(json).map(|alias| full_name(alias, None, &namespace)).collect();
         // A record may contain itself.
-        self.names.push(Named { name, aliases, shape: Shape::Record(Vec::new()) });
-        self.names[place].shape = match what {
-            "enum" => enumeration(json)?,
-            "fixed" => fixed(json)?,
-            _ => Shape::Record(self.fields(json, &space)?),
+        self.names.push(NamedType { name, aliases, shape: NamedKind::Record(Vec::new()) });
+        self.names[index].shape = match what {
+            "enum" => parse_enum(json)?,
+            "fixed" => parse_fixed(json)?,
+            _ => NamedKind::Record(self.parse_fields(json, &namespace)?),
         };
-        Ok(Type::Named(place))
+        Ok(AvroType::Named(index))
     }
 
-    fn fields(&mut self, json: &Json, space: &str) -> Result<Vec<Field>, String> {
+    fn parse_fields(&mut self, json: &Json, namespace: &str) -> Result<Vec<RecordField>, String> {
         let Some(Json::List(fields)) = json.get("fields") else {
             return Err(format!("Record has no fields: {json}"));
         };
-        let mut read: Vec<Field> = Vec::with_capacity(fields.len());
+        let mut read: Vec<RecordField> = Vec::with_capacity(fields.len());
         let mut names = SortedMap::new();
         for field in fields {
-            let name = field.text_of("name").ok_or_else(|| format!("No field name: {field}"))?;
-            if !is_name(name) {
+            let name = field.get_str("name").ok_or_else(|| format!("No field name: {field}"))?;
+            if !is_valid_name(name) {
                 return Err(format!("Illegal character in: {name:?}"));
             }
             if names.insert(name.to_owned(), ()).is_some() {
-                return Err(format!("Duplicate field {name} in record {}", json.text_of("name").unwrap_or_default()));
+                return Err(format!("Duplicate field {name} in record {}", json.get_str("name").unwrap_or_default()));
             }
             let kind = field.get("type").ok_or_else(|| format!("No field type: {field}"))?;
-            let kind = self.kind(kind, space).map_err(|why| format!("{name}: {why}"))?;
+            let kind = self.parse_type(kind, namespace).map_err(|reason| format!("{name}: {reason}"))?;
             let aliases = aliases(field).map(str::to_owned).collect();
-            read.push(Field { name: name.to_owned(), aliases, kind, default: field.get("default").cloned() });
+            read.push(RecordField { name: name.to_owned(), aliases, kind, default: field.get("default").cloned() });
         }
         Ok(read)
     }
 }
 
 fn aliases(json: &Json) -> impl Iterator<Item = &str> {
-    json.get("aliases").map_or(&[][..], Json::items).iter().filter_map(Json::text)
+    json.get("aliases").map_or(&[][..], Json::items).iter().filter_map(Json::as_str)
 }
 
-fn enumeration(json: &Json) -> Result<Shape, String> {
+fn parse_enum(json: &Json) -> Result<NamedKind, String> {
     let Some(Json::List(symbols)) = json.get("symbols") else {
         return Err(format!("Enum has no symbols: {json}"));
     };
     let mut read: Vec<String> = Vec::with_capacity(symbols.len());
     let mut seen = SortedMap::new();
     for symbol in symbols {
-        let symbol = symbol.text().filter(|text| is_name(text)).ok_or_else(|| format!("Illegal symbol: {symbol}"))?;
+        let symbol =
+            symbol.as_str().filter(|text| is_valid_name(text)).ok_or_else(|| format!("Illegal symbol: {symbol}"))?;
         if seen.insert(symbol, ()).is_some() {
             return Err(format!("Duplicate enum symbol: {symbol}"));
         }
         read.push(symbol.to_owned());
     }
-    let default = json.text_of("default").map(str::to_owned);
+    let default = json.get_str("default").map(str::to_owned);
     if let Some(default) = default.as_ref().filter(|default| !read.contains(default)) {
         return Err(format!("The Enum Default: {default} is not in the enum symbol set: {read:?}"));
     }
-    Ok(Shape::Enum { symbols: read, default })
+    Ok(NamedKind::Enum { symbols: read, default })
 }
 
-fn fixed(json: &Json) -> Result<Shape, String> {
-    let size = json.get("size").and_then(Json::whole).and_then(|size| usize::try_from(size).ok());
+fn parse_fixed(json: &Json) -> Result<NamedKind, String> {
+    let size = json.get("size").and_then(Json::as_i64).and_then(|size| usize::try_from(size).ok());
     let size = size.ok_or_else(|| format!("Invalid or no size: {json}"))?;
-    Ok(Shape::Fixed { size, stands: Stands::of(json, size) })
+    Ok(NamedKind::Fixed { size, logical_type: FixedLogicalType::from_schema(json, size) })
 }
 
 #[cfg(test)]

@@ -1,22 +1,22 @@
 //! Compatible and invalid schemas, and hostile schemas and records.
 
 use super::*;
-use crate::common::schemas::{Compatibility, Roles, Schema, SchemaKind, Text};
+use crate::common::schemas::{CompatibilityContext, CompatibilityLevel, Schema, SchemaKind, SchemaSource};
 use proptest::prelude::*;
 
 fn schema(text: &str) -> Schema {
-    let mut text = Text {
+    let mut text = SchemaSource {
         kind: SchemaKind::Avro,
         schema: text.to_owned(),
         references: Vec::new(),
         metadata: None,
         rule_set: None,
     };
-    Schema::parse(&mut text, &[], false).unwrap_or_else(|why| panic!("{}: {why}", text.schema))
+    Schema::parse(&mut text, &[], false).unwrap_or_else(|reason| panic!("{}: {reason}", text.schema))
 }
 
-fn canonical(text: &str, sorts: bool) -> String {
-    Avro::canonical(&Json::parse(text).expect("JSON"), sorts)
+fn canonical(text: &str, normalize: bool) -> String {
+    AvroSchema::canonical(&Json::parse(text).expect("JSON"), normalize)
 }
 
 fn record(fields: &str) -> String {
@@ -25,7 +25,7 @@ fn record(fields: &str) -> String {
 
 /// Two schemas, and whether the second can read records of the first.
 #[test]
-fn who_reads_whom() {
+fn compatibility_follows_the_avro_rules() {
     const ID: &str = r#"{"name":"id","type":"long"}"#;
     let of = |more: &str| record(&format!("{ID},{more}"));
     let enumeration =
@@ -74,22 +74,22 @@ fn who_reads_whom() {
         (list("int"), list("long"), &[]),
         (list("long"), list("int"), &["TYPE_MISMATCH"]),
     ] {
-        let found = Compatibility::Backward.check(&schema(&read), &schema(&written), "version 1", false);
+        let found = CompatibilityLevel::Backward.check(&schema(&read), &schema(&written), "version 1", false);
         let found: Vec<&str> = found.iter().map(|difference| difference.kind).collect();
         assert_eq!(found, kinds, "{written} read as {read}");
         // In the other direction the same pair has the same result.
-        let forward = Compatibility::Forward.check(&schema(&written), &schema(&read), "version 1", false);
+        let forward = CompatibilityLevel::Forward.check(&schema(&written), &schema(&read), "version 1", false);
         assert_eq!(forward.len(), kinds.len(), "{written} read as {read}");
-        let full = Compatibility::Full.check(&schema(&read), &schema(&written), "version 1", false);
+        let full = CompatibilityLevel::Full.check(&schema(&read), &schema(&written), "version 1", false);
         assert!(full.len() >= kinds.len());
-        assert!(Compatibility::None.check(&schema(&read), &schema(&written), "version 1", false).is_empty());
+        assert!(CompatibilityLevel::None.check(&schema(&read), &schema(&written), "version 1", false).is_empty());
     }
 }
 
 #[test]
-fn a_difference_says_where_it_is_and_whose() {
+fn an_incompatibility_names_its_path_and_schemas() {
     let (old, new) = (record(r#"{"name":"total","type":"double"}"#), record(r#"{"name":"sum","type":"double"}"#));
-    let found = Compatibility::Backward.check(&schema(&new), &schema(&old), "version 3", false);
+    let found = CompatibilityLevel::Backward.check(&schema(&new), &schema(&old), "version 3", false);
     assert_eq!(
         found.iter().map(ToString::to_string).collect::<Vec<_>>(),
         [
@@ -111,16 +111,16 @@ fn hostile_schemas_are_compared_in_time() {
         let mut records = vec![record(0, last)];
         records.extend((1..LENGTH).map(|name| record(name, &format!("\"R{}\"", name - 1))));
         let (schema, others) = records.split_last().expect("some");
-        Avro::parse(schema, &others.iter().collect::<Vec<_>>()).expect("a schema")
+        AvroSchema::parse(schema, &others.iter().collect::<Vec<_>>()).expect("a schema")
     };
-    let roles = Roles { reader: "one", writer: "other", is_lenient: false };
-    assert!(chain("\"int\"").cannot_read(&chain("\"int\""), roles).is_empty());
-    assert!(!chain("\"int\"").cannot_read(&chain("\"string\""), roles).is_empty());
+    let roles = CompatibilityContext { reader: "one", writer: "other", is_lenient: false };
+    assert!(chain("\"int\"").incompatibilities(&chain("\"int\""), roles).is_empty());
+    assert!(!chain("\"int\"").incompatibilities(&chain("\"string\""), roles).is_empty());
 }
 
 #[test]
-fn what_is_no_schema_is_told_why() {
-    let why = |text: &str| Avro::parse(&Json::parse(text).expect("JSON"), &[]).expect_err(text);
+fn an_invalid_schema_is_rejected_with_a_reason() {
+    let error_of = |text: &str| AvroSchema::parse(&Json::parse(text).expect("JSON"), &[]).expect_err(text);
     for (text, expected) in [
         ("\"text\"", "Undefined name"),
         ("7", "is no type"),
@@ -139,7 +139,7 @@ fn what_is_no_schema_is_told_why() {
         (r#"["int","int"]"#, "Duplicate in union"),
         (r#"{"type":"array"}"#, "`items` is missing"),
     ] {
-        assert!(why(text).contains(expected), "{}", why(text));
+        assert!(error_of(text).contains(expected), "{}", error_of(text));
     }
 }
 
@@ -180,7 +180,7 @@ fn values_are_written_as_people_read_them() {
     );
     let order = schema(&order);
     let text = r#"{"id":-7,"city":"Bern","at":"2026-01-31T12:00:00Z","total":"12.34","paid":{"Card":{"no":1}},"tags":{"a":[true,false],"b":[]}}"#;
-    let bytes = order.encode(&Json::parse(text).expect("JSON")).unwrap_or_else(|misfit| panic!("{misfit}"));
+    let bytes = order.encode(&Json::parse(text).expect("JSON")).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(order.decode(&bytes).as_deref(), Ok(text));
     // Avro's own JSON names the type of each value of a union.
     let own = text.replace("\"Bern\"", r#"{"string":"Bern"}"#);
@@ -188,16 +188,16 @@ fn values_are_written_as_people_read_them() {
 }
 
 #[test]
-fn what_does_not_fit_is_told_with_its_place() {
+fn a_schema_error_names_the_field_path() {
     let order = schema(&record(
         r#"{"name":"id","type":"long"},{"name":"lines","type":{"type":"array","items":{"type":"record","name":"Line",
            "fields":[{"name":"count","type":"int"}]}},"default":[]}"#,
     ));
-    let why = |text: &str| order.encode(&Json::parse(text).expect("JSON")).expect_err(text).to_string();
-    assert_eq!(why(r#"{"id":1,"lines":[{"count":1},{"count":"x"}]}"#), "lines.1.count: a string is no int");
-    assert_eq!(why(r#"{"id":1,"number":2}"#), "Order has no field number");
-    assert_eq!(why("{}"), "Order requires the field id");
-    assert_eq!(why(r#"{"id":1.5}"#), "id: a number is no long");
+    let error_of = |text: &str| order.encode(&Json::parse(text).expect("JSON")).expect_err(text).to_string();
+    assert_eq!(error_of(r#"{"id":1,"lines":[{"count":1},{"count":"x"}]}"#), "lines.1.count: a string is no int");
+    assert_eq!(error_of(r#"{"id":1,"number":2}"#), "Order has no field number");
+    assert_eq!(error_of("{}"), "Order requires the field id");
+    assert_eq!(error_of(r#"{"id":1.5}"#), "id: a number is no long");
     let bytes = order.encode(&Json::parse(r#"{"id":1}"#).expect("JSON")).expect("the default fills in");
     assert_eq!(bytes, [2, 0]);
     let wrong = |bytes: &[u8]| order.decode(bytes).expect_err("no order").to_string();
@@ -207,26 +207,27 @@ fn what_does_not_fit_is_told_with_its_place() {
 
 /// A schema contains defaults in encoded form, and each field of a value counts.
 #[test]
-fn defaults_are_what_the_schema_says_and_nothing_is_lost() {
+fn defaults_come_from_the_schema_and_nothing_is_lost() {
     let paid = r#"{"name":"paid","type":{"type":"bytes","logicalType":"decimal","precision":10,"scale":2},"default":"\u0001\u0000"}"#;
     let day = r#"{"name":"day","type":["null",{"type":"int","logicalType":"date"}],"default":1}"#;
     let id = r#"{"name":"u","type":{"type":"fixed","name":"U","size":16,"logicalType":"uuid"},"default":"0123456789abcdef"}"#;
     let schema = schema(&record(&format!("{paid},{day},{id}")));
-    let told = |text: &str| {
-        let bytes = schema.encode(&Json::parse_all(text).expect("JSON")).map_err(|misfit| misfit.to_string())?;
-        schema.decode(&bytes).map_err(|misfit| misfit.to_string())
+    let round_trip = |text: &str| {
+        let bytes =
+            schema.encode(&Json::parse_with_duplicates(text).expect("JSON")).map_err(|error| error.to_string())?;
+        schema.decode(&bytes).map_err(|error| error.to_string())
     };
     let uuid = "30313233-3435-3637-3839-616263646566";
-    assert_eq!(told("{}"), Ok(format!(r#"{{"paid":"2.56","day":"1970-01-02","u":"{uuid}"}}"#)));
+    assert_eq!(round_trip("{}"), Ok(format!(r#"{{"paid":"2.56","day":"1970-01-02","u":"{uuid}"}}"#)));
     let own = format!(r#"{{"paid":"10.50","day":null,"u":"{uuid}"}}"#);
-    assert_eq!(told(&own), Ok(own.clone()));
-    assert_eq!(told(&own.replace("\"10.50\"", "10.500")), Ok(own), "a number keeps its digits");
-    assert_eq!(told(r#"{"paid":"1","paid":"2"}"#), Err("paid is there twice".to_owned()));
+    assert_eq!(round_trip(&own), Ok(own.clone()));
+    assert_eq!(round_trip(&own.replace("\"10.50\"", "10.500")), Ok(own), "a number keeps its digits");
+    assert_eq!(round_trip(r#"{"paid":"1","paid":"2"}"#), Err("paid is there twice".to_owned()));
 }
 
 /// Bytes with endless content: a billion nulls, and a list that contains itself.
 #[test]
-fn hostile_records_have_an_end() {
+fn decoding_hostile_records_terminates() {
     let nulls = schema(r#"{"type":"array","items":"null"}"#);
     assert!(nulls.decode(&[0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f, 0]).is_err());
     let list = schema(&record(r#"{"name":"next","type":["null","Order"]}"#));
@@ -259,12 +260,12 @@ fn any_type() -> impl Strategy<Value = String> {
 proptest! {
     /// For any bytes: if they are a valid value, its JSON gives the same value.
     #[test]
-    fn what_is_decoded_is_encoded_again(kind in any_type(), bytes in proptest::collection::vec(any::<u8>(), 0..40)) {
+    fn decoded_values_round_trip(kind in any_type(), bytes in proptest::collection::vec(any::<u8>(), 0..40)) {
         let schema = schema(&kind);
         if let Ok(text) = schema.decode(&bytes) {
             let value = Json::parse(&text).expect("JSON");
-            let again = schema.encode(&value).map_err(|misfit| TestCaseError::fail(format!("{text}: {misfit}")))?;
-            let again = schema.decode(&again).map_err(|misfit| TestCaseError::fail(format!("{text}: {misfit}")))?;
+            let again = schema.encode(&value).map_err(|error| TestCaseError::fail(format!("{text}: {error}")))?;
+            let again = schema.decode(&again).map_err(|error| TestCaseError::fail(format!("{text}: {error}")))?;
             prop_assert_eq!(Json::parse(&again), Ok(value));
         }
     }

@@ -11,7 +11,7 @@
 mod compare;
 mod validate;
 
-use super::Misfit;
+use super::SchemaError;
 use super::json::Json;
 use crate::sorted::SortedMap;
 use regex_lite::Regex;
@@ -19,7 +19,7 @@ use regex_lite::Regex;
 /// The names of types.
 const TYPES: [&str; 7] = ["null", "boolean", "integer", "number", "string", "array", "object"];
 /// The longest chain of references.
-const HOPS_MAX: usize = 50;
+const REFERENCE_CHAIN_MAX: usize = 50;
 
 #[derive(Debug, Clone)]
 pub struct JsonSchema {
@@ -38,9 +38,9 @@ impl JsonSchema {
         let mut documents = vec![(String::new(), schema.clone())];
         documents.extend(others);
         let mut patterns = SortedMap::new();
-        documents.iter().for_each(|(_, document)| gather(document, &mut patterns));
+        documents.iter().for_each(|(_, document)| collect_patterns(document, &mut patterns));
         let read = JsonSchema { documents, patterns };
-        read.check(schema)?;
+        read.validate_schema(schema)?;
         Ok(read)
     }
 
@@ -49,22 +49,22 @@ impl JsonSchema {
     }
 
     /// Checks that types are known and references have a target.
-    fn check(&self, json: &Json) -> Result<(), String> {
+    fn validate_schema(&self, json: &Json) -> Result<(), String> {
         match json {
             Json::Bool(_) => return Ok(()),
             Json::Object(_) => {}
-            other => return Err(format!("{} is no schema: {other}", other.kind())),
+            other => return Err(format!("{} is no schema: {other}", other.type_name())),
         }
         let types = match json.get("type") {
             Some(Json::List(types)) => types.as_slice(),
             Some(one) => std::slice::from_ref(one),
             None => &[],
         };
-        if let Some(unknown) = types.iter().find(|name| name.text().is_none_or(|name| !TYPES.contains(&name))) {
+        if let Some(unknown) = types.iter().find(|name| name.as_str().is_none_or(|name| !TYPES.contains(&name))) {
             return Err(format!("{unknown} is no type"));
         }
-        if let Some(reference) = json.text_of("$ref")
-            && self.find(reference, 0).is_none()
+        if let Some(reference) = json.get_str("$ref")
+            && self.resolve_reference(reference, 0).is_none()
         {
             return Err(format!("the reference {reference} leads nowhere"));
         }
@@ -74,16 +74,16 @@ impl JsonSchema {
                     "properties" | "patternProperties" | "definitions" | "$defs" | "dependentSchemas",
                     Json::Object(parts),
                 ) => {
-                    parts.iter().try_for_each(|(_, part)| self.check(part))?;
+                    parts.iter().try_for_each(|(_, part)| self.validate_schema(part))?;
                 }
                 ("allOf" | "anyOf" | "oneOf" | "prefixItems", Json::List(parts)) | ("items", Json::List(parts)) => {
-                    parts.iter().try_for_each(|part| self.check(part))?;
+                    parts.iter().try_for_each(|part| self.validate_schema(part))?;
                 }
                 (
                     "items" | "additionalProperties" | "additionalItems" | "contains" | "not" | "if" | "then" | "else",
                     part,
                 ) => {
-                    self.check(part)?;
+                    self.validate_schema(part)?;
                 }
                 _ => {}
             }
@@ -92,41 +92,42 @@ impl JsonSchema {
     }
 
     /// The target of a reference in a document.
-    fn find(&self, reference: &str, from: usize) -> Option<LocatedSchema<'_>> {
-        let (name, inside) = reference.split_once('#').unwrap_or((reference, ""));
-        let (document, whole) = if name.is_empty() { (from, &self.documents[from].1) } else { self.named(name, from)? };
-        let schema = if inside.is_empty() || inside.starts_with('/') {
-            inside.split('/').skip(1).try_fold(whole, |at, part| {
-                let part = unescaped(part);
+    fn resolve_reference(&self, reference: &str, from: usize) -> Option<LocatedSchema<'_>> {
+        let (name, fragment) = reference.split_once('#').unwrap_or((reference, ""));
+        let (document, root) =
+            if name.is_empty() { (from, &self.documents[from].1) } else { self.find_document(name, from)? };
+        let schema = if fragment.is_empty() || fragment.starts_with('/') {
+            fragment.split('/').skip(1).try_fold(root, |at, part| {
+                let part = unescape_pointer(part);
                 match at {
                     Json::List(items) => items.get(part.parse::<usize>().ok()?),
                     at => at.get(&part),
                 }
             })?
         } else {
-            anchored(whole, inside)?
+            find_anchor(root, fragment)?
         };
         Some(LocatedSchema { schema, document })
     }
 
     /// The document or the schema with a name: that of a registered reference, or its own `$id`, which may be relative to that of the document with the
     /// reference.
-    fn named(&self, name: &str, from: usize) -> Option<(usize, &Json)> {
+    fn find_document(&self, name: &str, from: usize) -> Option<(usize, &Json)> {
         if let Some(document) = self.documents.iter().position(|(called, _)| called == name) {
             return Some((document, &self.documents[document].1));
         }
-        let wanted = joined(id_of(&self.documents[from].1).unwrap_or_default(), name);
+        let wanted = resolve_uri(schema_id(&self.documents[from].1).unwrap_or_default(), name);
         self.documents.iter().enumerate().find_map(|(document, (_, json))| {
-            let base = id_of(json).unwrap_or_default();
-            identified(json, base, &[name, &wanted]).map(|found| (document, found))
+            let base = schema_id(json).unwrap_or_default();
+            find_by_id(json, base, &[name, &wanted]).map(|found| (document, found))
         })
     }
 
     /// Follows references to a schema without one.
-    fn follow<'a>(&'a self, mut place: LocatedSchema<'a>) -> Option<LocatedSchema<'a>> {
-        for _ in 0..HOPS_MAX {
-            let Some(reference) = place.schema.text_of("$ref") else { return Some(place) };
-            place = self.find(reference, place.document)?;
+    fn resolve_refs<'a>(&'a self, mut located: LocatedSchema<'a>) -> Option<LocatedSchema<'a>> {
+        for _ in 0..REFERENCE_CHAIN_MAX {
+            let Some(reference) = located.schema.get_str("$ref") else { return Some(located) };
+            located = self.resolve_reference(reference, located.document)?;
         }
         None
     }
@@ -135,9 +136,9 @@ impl JsonSchema {
     ///
     /// # Errors
     /// What is invalid, and why.
-    pub fn decode(&self, bytes: &[u8]) -> Result<String, Misfit> {
-        let text = std::str::from_utf8(bytes).map_err(|_| Misfit::new("it is no UTF-8 text".to_owned()))?;
-        let json = Json::parse(text).map_err(|why| Misfit::new(format!("it is no JSON: {why}")))?;
+    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaError> {
+        let text = std::str::from_utf8(bytes).map_err(|_| SchemaError::new("it is no UTF-8 text".to_owned()))?;
+        let json = Json::parse(text).map_err(|reason| SchemaError::new(format!("it is no JSON: {reason}")))?;
         self.validate(&json)?;
         Ok(text.to_owned())
     }
@@ -146,7 +147,7 @@ impl JsonSchema {
     ///
     /// # Errors
     /// What is invalid, and why.
-    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, Misfit> {
+    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
         self.validate(value)?;
         Ok(value.to_string().into_bytes())
     }
@@ -161,19 +162,19 @@ struct LocatedSchema<'a> {
 
 impl<'a> LocatedSchema<'a> {
     /// A schema inside this one.
-    fn at(self, schema: &'a Json) -> LocatedSchema<'a> {
+    fn subschema(self, schema: &'a Json) -> LocatedSchema<'a> {
         LocatedSchema { schema, ..self }
     }
 }
 
 /// The `$id` of a schema.
-fn id_of(json: &Json) -> Option<&str> {
-    let own = ["$id", "id"].iter().find_map(|key| json.text_of(key));
+fn schema_id(json: &Json) -> Option<&str> {
+    let own = ["$id", "id"].iter().find_map(|key| json.get_str(key));
     own.map(|own| own.trim_end_matches('#')).filter(|own| !own.is_empty() && !own.starts_with('#'))
 }
 
 /// A name relative to that of its document: `order.json` in `http://shop/customer.json` is `http://shop/order.json`.
-fn joined(base: &str, name: &str) -> String {
+fn resolve_uri(base: &str, name: &str) -> String {
     let root = base.find("://").map_or(0, |at| base[at + 3..].find('/').map_or(base.len(), |slash| at + 3 + slash));
     if name.contains(':') || base.is_empty() {
         return name.to_owned();
@@ -193,15 +194,15 @@ fn joined(base: &str, name: &str) -> String {
 }
 
 /// The schema whose `$id` is one of these names, in a document or below it.
-fn identified<'a>(json: &'a Json, base: &str, names: &[&str]) -> Option<&'a Json> {
-    let own = id_of(json);
-    let is_it = own.is_some_and(|own| names.contains(&own) || names.contains(&joined(base, own).as_str()));
+fn find_by_id<'a>(json: &'a Json, base: &str, names: &[&str]) -> Option<&'a Json> {
+    let own = schema_id(json);
+    let is_it = own.is_some_and(|own| names.contains(&own) || names.contains(&resolve_uri(base, own).as_str()));
     let inner = json.fields().iter().map(|(_, value)| value).chain(json.items());
-    if is_it { Some(json) } else { inner.filter_map(|inner| identified(inner, base, names)).next() }
+    if is_it { Some(json) } else { inner.filter_map(|inner| find_by_id(inner, base, names)).next() }
 }
 
 /// A part of a JSON pointer (RFC 6901), without its escapes and those of URIs.
-fn unescaped(part: &str) -> String {
+fn unescape_pointer(part: &str) -> String {
     let mut bytes = Vec::with_capacity(part.len());
     let mut rest = part.as_bytes();
     while let [first, after @ ..] = rest {
@@ -214,25 +215,25 @@ fn unescaped(part: &str) -> String {
 }
 
 /// The schema with an anchor in a document.
-fn anchored<'a>(json: &'a Json, name: &str) -> Option<&'a Json> {
-    let is_it = json.text_of("$anchor") == Some(name)
-        || ["$id", "id"].iter().any(|key| json.text_of(key).and_then(|id| id.strip_prefix('#')) == Some(name));
+fn find_anchor<'a>(json: &'a Json, name: &str) -> Option<&'a Json> {
+    let is_it = json.get_str("$anchor") == Some(name)
+        || ["$id", "id"].iter().any(|key| json.get_str(key).and_then(|id| id.strip_prefix('#')) == Some(name));
     let inner = json.fields().iter().map(|(_, value)| value).chain(json.items());
-    if is_it { Some(json) } else { inner.filter_map(|inner| anchored(inner, name)).next() }
+    if is_it { Some(json) } else { inner.filter_map(|inner| find_anchor(inner, name)).next() }
 }
 
 /// Collects the patterns in a schema.
-fn gather(json: &Json, patterns: &mut SortedMap<String, Regex>) {
+fn collect_patterns(json: &Json, patterns: &mut SortedMap<String, Regex>) {
     let mut put = |pattern: &str| {
         if let Ok(regex) = Regex::new(pattern) {
             patterns.insert(pattern.to_owned(), regex);
         }
     };
-    json.text_of("pattern").into_iter().for_each(&mut put);
+    json.get_str("pattern").into_iter().for_each(&mut put);
     let named = json.get("patternProperties").map_or(&[][..], Json::fields);
     named.iter().for_each(|(pattern, _)| put(pattern));
-    json.fields().iter().for_each(|(_, value)| gather(value, patterns));
-    json.items().iter().for_each(|value| gather(value, patterns));
+    json.fields().iter().for_each(|(_, value)| collect_patterns(value, patterns));
+    json.items().iter().for_each(|value| collect_patterns(value, patterns));
 }
 
 #[cfg(test)]

@@ -1,21 +1,21 @@
 //! Compatible schemas, and invalid values.
 
 use super::*;
-use crate::common::schemas::Roles;
+use crate::common::schemas::CompatibilityContext;
 
 fn schema(text: &str) -> JsonSchema {
-    JsonSchema::parse(&Json::parse(text).expect("JSON"), Vec::new()).unwrap_or_else(|why| panic!("{text}: {why}"))
+    JsonSchema::parse(&Json::parse(text).expect("JSON"), Vec::new()).unwrap_or_else(|reason| panic!("{text}: {reason}"))
 }
 
 /// Two schemas, and whether all values of the first are valid for the second.
 #[test]
-fn who_reads_whom() {
+fn compatibility_follows_confluents_rules() {
     const OPEN: &str = r#"{"type":"object","properties":{"a":{"type":"string"}}}"#;
     const CLOSED: &str = r#"{"type":"object","properties":{"a":{"type":"string"}},"additionalProperties":false}"#;
     const MORE: &str = r#"{"type":"object","properties":{"a":{"type":"string"},"b":{"type":"integer"}}}"#;
     const LIST: &str = r##"{"type":"object","properties":{"next":{"$ref":"#"},"value":{"type":"integer"}}}"##;
     let closed_more = MORE.replace("}}}", "}},\"additionalProperties\":false}");
-    let duty = closed_more.replace("\"properties\"", "\"required\":[\"b\"],\"properties\"");
+    let required = closed_more.replace("\"properties\"", "\"required\":[\"b\"],\"properties\"");
     for (written, read, kind) in [
         (OPEN, OPEN, ""),
         (OPEN, "{}", ""),
@@ -24,8 +24,8 @@ fn who_reads_whom() {
         (MORE, OPEN, ""),
         (CLOSED, &closed_more, ""),
         (&closed_more, CLOSED, "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL"),
-        (CLOSED, &duty, "REQUIRED_PROPERTY_ADDED"),
-        (&closed_more, &duty, "REQUIRED_ATTRIBUTE_ADDED"),
+        (CLOSED, &required, "REQUIRED_PROPERTY_ADDED"),
+        (&closed_more, &required, "REQUIRED_ATTRIBUTE_ADDED"),
         (OPEN, CLOSED, "ADDITIONAL_PROPERTIES_REMOVED"),
         (CLOSED, OPEN, ""),
         (r#"{"type":"integer"}"#, r#"{"type":"number"}"#, ""),
@@ -46,21 +46,23 @@ fn who_reads_whom() {
         (LIST, &LIST.replace("integer", "number"), ""),
         (&LIST.replace("integer", "number"), LIST, "TYPE_NARROWED"),
     ] {
-        let found = schema(read)
-            .cannot_read(&schema(written), Roles { reader: "the new schema", writer: "version 1", is_lenient: false });
+        let found = schema(read).incompatibilities(
+            &schema(written),
+            CompatibilityContext { reader: "the new schema", writer: "version 1", is_lenient: false },
+        );
         let first = found.first().map_or("", |difference| difference.kind);
         assert_eq!(first, kind, "{written} read as {read}: {found:?}");
     }
 }
 
 #[test]
-fn what_does_not_fit_is_told_with_its_place() {
+fn a_schema_error_names_the_field_path() {
     let order = schema(
         r##"{"type":"object","required":["id"],"additionalProperties":false,"definitions":{"line":{"type":"object","properties":
             {"count":{"type":"integer","minimum":1}}}},"properties":{"id":{"type":"integer"},"city":{"type":["string","null"],"pattern":"^[A-Z]"},
             "lines":{"type":"array","items":{"$ref":"#/definitions/line"}},"kind":{"oneOf":[{"const":"a"},{"const":"b"}]}}}"##,
     );
-    for (value, why) in [
+    for (value, reason) in [
         (r#"{"id":1,"city":"Bern","lines":[{"count":2}],"kind":"b"}"#, ""),
         (r#"{"id":1,"city":null}"#, ""),
         (r#"{"city":"Bern"}"#, "the field id is missing"),
@@ -70,20 +72,21 @@ fn what_does_not_fit_is_told_with_its_place() {
         (r#"{"id":1,"lines":[{"count":1},{"count":0}]}"#, "lines.1.count: 0 is too small"),
         (r#"{"id":1,"kind":"c"}"#, "kind: it fits 0 of the schemas in oneOf, and should fit one"),
     ] {
-        let told = order.decode(value.as_bytes()).map(|_| String::new()).unwrap_or_else(|misfit| misfit.to_string());
-        assert_eq!(told, why, "{value}");
+        let error = order.decode(value.as_bytes()).map(|_| String::new()).unwrap_or_else(|failure| failure.to_string());
+        assert_eq!(error, reason, "{value}");
     }
     assert!(order.decode(b"{").is_err() && order.decode(b"\xff").is_err());
 }
 
 #[test]
-fn schemas_that_lead_into_themselves_have_an_end() {
+fn self_referencing_schemas_terminate() {
     let endless = schema(r##"{"allOf":[{"$ref":"#"},{"$ref":"#"}]}"##);
     assert!(endless.decode(b"1").is_err());
-    let _ = endless.cannot_read(&endless, Roles { reader: "one", writer: "other", is_lenient: false });
-    let why = |text: &str| JsonSchema::parse(&Json::parse(text).expect("JSON"), Vec::new()).expect_err(text);
-    assert!(why(r##"{"$ref":"#/definitions/none"}"##).contains("leads nowhere"));
-    assert!(why(r#"{"type":"text"}"#).contains("is no type") && why("7").contains("is no schema"));
+    let _ =
+        endless.incompatibilities(&endless, CompatibilityContext { reader: "one", writer: "other", is_lenient: false });
+    let error_of = |text: &str| JsonSchema::parse(&Json::parse(text).expect("JSON"), Vec::new()).expect_err(text);
+    assert!(error_of(r##"{"$ref":"#/definitions/none"}"##).contains("leads nowhere"));
+    assert!(error_of(r#"{"type":"text"}"#).contains("is no type") && error_of("7").contains("is no schema"));
 }
 
 #[test]
@@ -105,7 +108,7 @@ fn other_schemas_are_found_by_their_names() {
 
 /// A schema that contains another one with its own `$id`.
 #[test]
-fn schemas_are_found_by_the_names_that_they_have_inside() {
+fn embedded_schemas_are_found_by_id() {
     let order = schema(
         r#"{"$id":"http://shop/order.json","properties":{"line":{"$ref":"line.json"}},"$defs":{"line":{"$id":"line.json","type":"integer"}}}"#,
     );
@@ -114,7 +117,7 @@ fn schemas_are_found_by_the_names_that_they_have_inside() {
 
 /// Extensions of Kafka Connect and of users describe the schema, not its values.
 #[test]
-fn words_that_are_no_rules_change_nothing() {
+fn annotation_keywords_do_not_affect_compatibility() {
     let (old, new) = (
         schema(
             r#"{"type":"object","additionalProperties":false,"properties":{"a":{"type":"string","connect.index":0}}}"#,
@@ -124,7 +127,10 @@ fn words_that_are_no_rules_change_nothing() {
                 {"a":{"x-owner":{"b":1},"oneOf":[{"type":"null","title":"none"},{"type":"string"}]}}}"#,
         ),
     );
-    assert_eq!(new.cannot_read(&old, Roles { reader: "new", writer: "old", is_lenient: false }), []);
+    assert_eq!(
+        new.incompatibilities(&old, CompatibilityContext { reader: "new", writer: "old", is_lenient: false }),
+        []
+    );
 }
 
 #[test]
@@ -142,9 +148,11 @@ fn numbers_are_compared_to_their_last_digit() {
 }
 
 #[test]
-fn a_lenient_policy_passes_over_fields_that_nobody_names() {
+fn a_lenient_policy_ignores_undeclared_fields() {
     let old = schema(r#"{"type":"object","properties":{"a":{"type":"string"}}}"#);
     let new = schema(r#"{"type":"object","properties":{"a":{"type":"string"},"b":{"type":"string"}}}"#);
-    let found = |is_lenient| new.cannot_read(&old, Roles { reader: "new", writer: "old", is_lenient }).len();
+    let found = |is_lenient| {
+        new.incompatibilities(&old, CompatibilityContext { reader: "new", writer: "old", is_lenient }).len()
+    };
     assert_eq!((found(false), found(true)), (1, 0));
 }

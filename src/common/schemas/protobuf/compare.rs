@@ -3,36 +3,36 @@
 //!
 //! Invariant: each pair of messages is compared once, also if they refer to each other.
 
-use super::super::{Difference, Roles};
-use super::Protobuf;
+use super::super::{CompatibilityContext, Incompatibility};
+use super::ProtobufSchema;
 use crate::sorted::{SortedMap, Sorting};
 use prost_reflect::prost_types::field_descriptor_proto::Label;
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor};
 use std::collections::HashSet;
 
-struct Comparison<'a> {
-    roles: Roles<'a>,
-    seen: HashSet<(String, String)>,
-    found: Vec<Difference>,
+struct CompatibilityCheck<'a> {
+    roles: CompatibilityContext<'a>,
+    visited: HashSet<(String, String)>,
+    incompatibilities: Vec<Incompatibility>,
 }
 
-impl Protobuf {
+impl ProtobufSchema {
     /// Why records of another schema cannot be read with this one. Empty: they can.
-    pub fn cannot_read(&self, writer: &Protobuf, roles: Roles<'_>) -> Vec<Difference> {
-        let mut comparison = Comparison { roles, seen: HashSet::new(), found: Vec::new() };
+    pub fn incompatibilities(&self, writer: &ProtobufSchema, roles: CompatibilityContext<'_>) -> Vec<Incompatibility> {
+        let mut comparison = CompatibilityCheck { roles, visited: HashSet::new(), incompatibilities: Vec::new() };
         let (old, new) = (writer.file.package_name(), self.file.package_name());
         if old != new {
-            let why = format!("{} has the package {old:?}, and {} {new:?}", roles.writer, roles.reader);
-            comparison.tell("PACKAGE_CHANGED", "/", why);
+            let reason = format!("{} has the package {old:?}, and {} {new:?}", roles.writer, roles.reader);
+            comparison.report("PACKAGE_CHANGED", "/", reason);
         }
-        comparison.messages(writer.file.messages().collect(), self.file.messages().collect(), "");
-        comparison.found
+        comparison.compare_messages(writer.file.messages().collect(), self.file.messages().collect(), "");
+        comparison.incompatibilities
     }
 }
 
 /// Types with the same encoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Group {
+enum EncodingClass {
     Number,
     Signed,
     Text,
@@ -43,86 +43,86 @@ enum Group {
     Message,
 }
 
-fn group(kind: &Kind) -> Group {
+fn encoding_class(kind: &Kind) -> EncodingClass {
     match kind {
-        Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64 | Kind::Bool | Kind::Enum(_) => Group::Number,
-        Kind::Sint32 | Kind::Sint64 => Group::Signed,
-        Kind::String | Kind::Bytes => Group::Text,
-        Kind::Fixed32 | Kind::Sfixed32 => Group::Fixed32,
-        Kind::Fixed64 | Kind::Sfixed64 => Group::Fixed64,
-        Kind::Float => Group::Float,
-        Kind::Double => Group::Double,
-        Kind::Message(_) => Group::Message,
+        Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64 | Kind::Bool | Kind::Enum(_) => EncodingClass::Number,
+        Kind::Sint32 | Kind::Sint64 => EncodingClass::Signed,
+        Kind::String | Kind::Bytes => EncodingClass::Text,
+        Kind::Fixed32 | Kind::Sfixed32 => EncodingClass::Fixed32,
+        Kind::Fixed64 | Kind::Sfixed64 => EncodingClass::Fixed64,
+        Kind::Float => EncodingClass::Float,
+        Kind::Double => EncodingClass::Double,
+        Kind::Message(_) => EncodingClass::Message,
     }
 }
 
 /// The label before a field; in proto3 most have none.
-fn label(field: &FieldDescriptor) -> Option<Label> {
+fn explicit_label(field: &FieldDescriptor) -> Option<Label> {
     let proto = field.field_descriptor_proto();
-    let is_silent = field.cardinality() == Cardinality::Optional
+    let is_implicit = field.cardinality() == Cardinality::Optional
         && !proto.proto3_optional()
         && field.parent_message().parent_file().file_descriptor_proto().syntax() == "proto3";
-    (!is_silent && oneof(field).is_none()).then(|| proto.label())
+    (!is_implicit && oneof_name(field).is_none()).then(|| proto.label())
 }
 
 /// The `oneof` of a field.
-fn oneof(field: &FieldDescriptor) -> Option<String> {
+fn oneof_name(field: &FieldDescriptor) -> Option<String> {
     let oneof = field.containing_oneof().filter(|oneof| !oneof.is_synthetic())?;
     Some(oneof.name().to_owned())
 }
 
 /// A message's name without its package.
-fn local(message: &MessageDescriptor) -> &str {
+fn local_name(message: &MessageDescriptor) -> &str {
     let name = message.full_name();
     name.strip_prefix(message.package_name()).map_or(name, |name| name.trim_start_matches('.'))
 }
 
-impl Comparison<'_> {
-    fn tell(&mut self, kind: &'static str, at: &str, why: String) {
-        self.found.push(Difference { kind, at: at.to_owned(), why });
+impl CompatibilityCheck<'_> {
+    fn report(&mut self, kind: &'static str, at: &str, reason: String) {
+        self.incompatibilities.push(Incompatibility { kind, path: at.to_owned(), reason });
     }
 
-    fn messages(&mut self, old: Vec<MessageDescriptor>, new: Vec<MessageDescriptor>, at: &str) {
+    fn compare_messages(&mut self, old: Vec<MessageDescriptor>, new: Vec<MessageDescriptor>, at: &str) {
         for message in old.iter().filter(|message| !message.is_map_entry()) {
             let at = format!("{at}/{}", message.name());
             match new.iter().find(|other| other.name() == message.name()) {
-                Some(other) => self.message(message, other, &at),
+                Some(other) => self.compare_message(message, other, &at),
                 None => {
-                    let why =
+                    let reason =
                         format!("{} lacks the message {} of {}", self.roles.reader, message.name(), self.roles.writer);
-                    self.tell("MESSAGE_REMOVED", &at, why);
+                    self.report("MESSAGE_REMOVED", &at, reason);
                 }
             }
         }
     }
 
-    fn message(&mut self, old: &MessageDescriptor, new: &MessageDescriptor, at: &str) {
-        if !self.seen.insert((old.full_name().to_owned(), new.full_name().to_owned())) {
+    fn compare_message(&mut self, old: &MessageDescriptor, new: &MessageDescriptor, at: &str) {
+        if !self.visited.insert((old.full_name().to_owned(), new.full_name().to_owned())) {
             return;
         }
         let by_number = |message: &MessageDescriptor| -> SortedMap<u32, FieldDescriptor> {
             message.fields().map(|field| (field.number(), field)).collect()
         };
         let (before, after) = (by_number(old), by_number(new));
-        self.choices(&before, new, at);
-        let Roles { reader, writer, .. } = self.roles;
+        self.compare_oneofs(&before, new, at);
+        let CompatibilityContext { reader, writer, .. } = self.roles;
         for (number, field) in &before {
             let (at, name) = (format!("{at}/{number}"), field.name());
             if let Some(other) = after.get(number) {
-                self.field(field, other, &at);
+                self.compare_field(field, other, &at);
             } else if field.is_required() {
-                self.tell(
+                self.report(
                     "REQUIRED_FIELD_REMOVED",
                     &at,
                     format!("{reader} lacks the required field {name} of {writer}"),
                 );
-            } else if let Some(choice) = oneof(field) {
+            } else if let Some(choice) = oneof_name(field) {
                 // The removal of a complete `oneof` is compatible.
-                let mut others = before.values().filter(|other| oneof(other).as_ref() == Some(&choice));
+                let mut others = before.values().filter(|other| oneof_name(other).as_ref() == Some(&choice));
                 let is_left = new.oneofs().any(|other| other.name() == choice)
                     || others.any(|other| after.contains_key(&other.number()));
                 if is_left {
-                    self.tell(
+                    self.report(
                         "ONEOF_FIELD_REMOVED",
                         &at,
                         format!("{reader} lacks {name} in {choice}, which {writer} allows"),
@@ -133,39 +133,41 @@ impl Comparison<'_> {
         for (number, field) in
             after.iter().filter(|(number, field)| field.is_required() && !before.contains_key(*number))
         {
-            let why = format!("{reader} requires the field {}, which {writer} lacks", field.name());
-            self.tell("REQUIRED_FIELD_ADDED", &format!("{at}/{number}"), why);
+            let reason = format!("{reader} requires the field {}, which {writer} lacks", field.name());
+            self.report("REQUIRED_FIELD_ADDED", &format!("{at}/{number}"), reason);
         }
-        self.messages(old.child_messages().collect(), new.child_messages().collect(), at);
+        self.compare_messages(old.child_messages().collect(), new.child_messages().collect(), at);
     }
 
     /// Fields that could all be set at once, and now share a `oneof`.
-    fn choices(&mut self, before: &SortedMap<u32, FieldDescriptor>, new: &MessageDescriptor, at: &str) {
+    fn compare_oneofs(&mut self, before: &SortedMap<u32, FieldDescriptor>, new: &MessageDescriptor, at: &str) {
         for choice in new.oneofs().filter(|choice| !choice.is_synthetic()) {
             let known: Vec<&FieldDescriptor> =
                 choice.fields().filter_map(|field| before.get(&field.number())).collect();
             let mut origins: Vec<String> =
-                known.iter().map(|field| oneof(field).unwrap_or_else(|| format!("/{}", field.number()))).collect();
-            let moved = known.iter().filter(|field| oneof(field).is_none()).count();
+                known.iter().map(|field| oneof_name(field).unwrap_or_else(|| format!("/{}", field.number()))).collect();
+            let moved = known.iter().filter(|field| oneof_name(field).is_none()).count();
             origins.order();
             origins.dedup();
             if origins.len() > 1 {
                 let kind = if moved > 1 { "MULTIPLE_FIELDS_MOVED_TO_ONEOF" } else { "FIELD_MOVED_TO_EXISTING_ONEOF" };
-                let why = format!(
+                let reason = format!(
                     "{} may have several fields of which {} has one alone",
                     self.roles.writer, self.roles.reader
                 );
-                self.tell(kind, &format!("{at}/{}", choice.name()), why);
+                self.report(kind, &format!("{at}/{}", choice.name()), reason);
             }
         }
     }
 
-    fn field(&mut self, old: &FieldDescriptor, new: &FieldDescriptor, at: &str) {
-        let Roles { reader, writer, .. } = self.roles;
+    fn compare_field(&mut self, old: &FieldDescriptor, new: &FieldDescriptor, at: &str) {
+        let CompatibilityContext { reader, writer, .. } = self.roles;
         let name = new.name();
         let (before, after) = (old.kind(), new.kind());
-        if old.is_map() != new.is_map() || (group(&before) == Group::Message) != (group(&after) == Group::Message) {
-            return self.tell(
+        if old.is_map() != new.is_map()
+            || (encoding_class(&before) == EncodingClass::Message) != (encoding_class(&after) == EncodingClass::Message)
+        {
+            return self.report(
                 "FIELD_KIND_CHANGED",
                 at,
                 format!("{name} is a message or a map in one of the schemas alone"),
@@ -173,23 +175,32 @@ impl Comparison<'_> {
         }
         if let (Kind::Message(one), Kind::Message(other)) = (&before, &after) {
             if old.is_map() {
-                self.field(&one.map_entry_key_field(), &other.map_entry_key_field(), &format!("{at}/key"));
-                self.field(&one.map_entry_value_field(), &other.map_entry_value_field(), &format!("{at}/value"));
-            } else if local(one) == local(other) {
-                self.message(one, other, at);
+                self.compare_field(&one.map_entry_key_field(), &other.map_entry_key_field(), &format!("{at}/key"));
+                self.compare_field(
+                    &one.map_entry_value_field(),
+                    &other.map_entry_value_field(),
+                    &format!("{at}/value"),
+                );
+            } else if local_name(one) == local_name(other) {
+                self.compare_message(one, other, at);
             } else {
-                let why = format!("{name} is a {} for {writer}, and a {} for {reader}", local(one), local(other));
-                self.tell("FIELD_NAMED_TYPE_CHANGED", at, why);
+                let reason =
+                    format!("{name} is a {} for {writer}, and a {} for {reader}", local_name(one), local_name(other));
+                self.report("FIELD_NAMED_TYPE_CHANGED", at, reason);
             }
             return;
         }
-        if group(&before) != group(&after) {
-            let why = format!("{name} is written as {before:?} by {writer}, and {reader} reads {after:?}");
-            return self.tell("FIELD_SCALAR_KIND_CHANGED", at, why);
+        if encoding_class(&before) != encoding_class(&after) {
+            let reason = format!("{name} is written as {before:?} by {writer}, and {reader} reads {after:?}");
+            return self.report("FIELD_SCALAR_KIND_CHANGED", at, reason);
         }
-        let labels = (label(old), label(new));
-        if group(&after) != Group::Text && labels.0.is_some() && labels.1.is_some() && labels.0 != labels.1 {
-            self.tell(
+        let labels = (explicit_label(old), explicit_label(new));
+        if encoding_class(&after) != EncodingClass::Text
+            && labels.0.is_some()
+            && labels.1.is_some()
+            && labels.0 != labels.1
+        {
+            self.report(
                 "FIELD_NUMERIC_LABEL_CHANGED",
                 at,
                 format!("{name} has another label in {reader} than in {writer}"),

@@ -11,54 +11,57 @@ use prost_reflect::{
 use std::fmt::Write;
 
 /// Writes lines with the indentation of their level.
-struct Source {
+struct SourceWriter {
     text: String,
     depth: usize,
     is_proto3: bool,
 }
 
-impl Source {
-    fn line(&mut self, line: &str) {
+impl SourceWriter {
+    fn write_line(&mut self, line: &str) {
         let _ = writeln!(self.text, "{:width$}{line}", "", width = 2 * self.depth);
     }
 
-    fn block(&mut self, head: &str, inside: impl FnOnce(&mut Source)) {
-        self.line(&format!("{head} {{"));
+    fn write_block(&mut self, head: &str, inside: impl FnOnce(&mut SourceWriter)) {
+        self.write_line(&format!("{head} {{"));
         self.depth += 1;
         inside(self);
         self.depth -= 1;
-        self.line("}");
+        self.write_line("}");
     }
 
-    fn options(&mut self, of: &DynamicMessage) {
-        options(of).iter().for_each(|option| self.line(&format!("option {option};")));
+    fn write_options(&mut self, of: &DynamicMessage) {
+        format_options(of).iter().for_each(|option| self.write_line(&format!("option {option};")));
     }
 }
 
-pub(super) fn source(descriptor: &FileDescriptor) -> String {
+pub(super) fn print_file(descriptor: &FileDescriptor) -> String {
     let file = descriptor.file_descriptor_proto();
     let is_proto3 = file.syntax() == "proto3";
-    let mut out = Source { text: String::new(), depth: 0, is_proto3 };
-    out.line(&format!("syntax = \"{}\";", if is_proto3 { "proto3" } else { "proto2" }));
+    let mut out = SourceWriter { text: String::new(), depth: 0, is_proto3 };
+    out.write_line(&format!("syntax = \"{}\";", if is_proto3 { "proto3" } else { "proto2" }));
     if !file.package().is_empty() {
-        out.line(&format!("package {};", file.package()));
+        out.write_line(&format!("package {};", file.package()));
     }
-    for (place, name) in file.dependency.iter().enumerate() {
-        let has = |places: &[i32]| places.iter().any(|other| usize::try_from(*other) == Ok(place));
-        let word = if has(&file.public_dependency) {
+    for (index, name) in file.dependency.iter().enumerate() {
+        let has = |indexes: &[i32]| indexes.iter().any(|other| usize::try_from(*other) == Ok(index));
+        let modifier = if has(&file.public_dependency) {
             "public "
         } else if has(&file.weak_dependency) {
             "weak "
         } else {
             ""
         };
-        out.line(&format!("import {word}{};", quoted(name.as_bytes())));
+        out.write_line(&format!("import {modifier}{};", quoted(name.as_bytes())));
     }
-    out.options(&descriptor.options());
-    descriptor.messages().for_each(|inner| message(&inner, &mut out));
-    descriptor.enums().for_each(|inner| enumeration(&inner, &mut out));
-    descriptor.services().for_each(|inner| service(&inner, &mut out));
-    extensions(descriptor.extensions().map(|one| (one.field_descriptor_proto().clone(), one.options())), &mut out);
+    out.write_options(&descriptor.options());
+    descriptor.messages().for_each(|inner| print_message(&inner, &mut out));
+    descriptor.enums().for_each(|inner| print_enum(&inner, &mut out));
+    descriptor.services().for_each(|inner| print_service(&inner, &mut out));
+    print_extensions(
+        descriptor.extensions().map(|one| (one.field_descriptor_proto().clone(), one.options())),
+        &mut out,
+    );
     out.text
 }
 
@@ -73,22 +76,22 @@ fn quoted(bytes: &[u8]) -> String {
 }
 
 /// The options that are set, each as `NAME = VALUE`.
-fn options(of: &DynamicMessage) -> Vec<String> {
+fn format_options(of: &DynamicMessage) -> Vec<String> {
     let mut found = Vec::new();
-    each_option(of, "", &mut found);
+    collect_options(of, "", &mut found);
     found
 }
 
-fn each_option(of: &DynamicMessage, before: &str, found: &mut Vec<String>) {
+fn collect_options(of: &DynamicMessage, before: &str, found: &mut Vec<String>) {
     for (field, value) in of.fields().filter(|(field, _)| !(before.is_empty() && field.name() == "map_entry")) {
-        option(&format!("{before}{}", field.name()), value, &field.kind(), found);
+        collect_option(&format!("{before}{}", field.name()), value, &field.kind(), found);
     }
     for (extension, value) in of.extensions() {
-        option(&format!("{before}(.{})", extension.full_name()), value, &extension.kind(), found);
+        collect_option(&format!("{before}(.{})", extension.full_name()), value, &extension.kind(), found);
     }
 }
 
-fn option(name: &str, value: &Value, kind: &Kind, found: &mut Vec<String>) {
+fn collect_option(name: &str, value: &Value, kind: &Kind, found: &mut Vec<String>) {
     let written = match value {
         Value::Bool(value) => value.to_string(),
         Value::I32(value) => value.to_string(),
@@ -103,63 +106,69 @@ fn option(name: &str, value: &Value, kind: &Kind, found: &mut Vec<String>) {
             let value = kind.as_enum().and_then(|kind| kind.get_value(*number));
             value.map_or_else(|| number.to_string(), |value| value.name().to_owned())
         }
-        Value::Message(inner) => return each_option(inner, &format!("{name}."), found),
-        Value::List(items) => return items.iter().for_each(|item| option(name, item, kind, found)),
+        Value::Message(inner) => return collect_options(inner, &format!("{name}."), found),
+        Value::List(items) => return items.iter().for_each(|item| collect_option(name, item, kind, found)),
         // An option cannot express a map.
         Value::Map(_) => return,
     };
     found.push(format!("{name} = {written}"));
 }
 
-fn is_map(message: &DescriptorProto) -> bool {
+fn is_map_entry(message: &DescriptorProto) -> bool {
     message.options.as_ref().is_some_and(|options| options.map_entry())
 }
 
-fn message(descriptor: &MessageDescriptor, out: &mut Source) {
+fn print_message(descriptor: &MessageDescriptor, out: &mut SourceWriter) {
     let message = descriptor.descriptor_proto();
-    out.block(&format!("message {}", message.name()), |out| {
-        out.options(&descriptor.options());
+    out.write_block(&format!("message {}", message.name()), |out| {
+        out.write_options(&descriptor.options());
         for range in &message.reserved_range {
-            out.line(&format!("reserved {} to {};", range.start(), range.end() - 1));
+            out.write_line(&format!("reserved {} to {};", range.start(), range.end() - 1));
         }
-        message.reserved_name.iter().for_each(|name| out.line(&format!("reserved {};", quoted(name.as_bytes()))));
+        message.reserved_name.iter().for_each(|name| out.write_line(&format!("reserved {};", quoted(name.as_bytes()))));
         for range in &message.extension_range {
-            out.line(&format!("extensions {} to {};", range.start(), range.end() - 1));
+            out.write_line(&format!("extensions {} to {};", range.start(), range.end() - 1));
         }
-        descriptor.child_messages().filter(|inner| !inner.is_map_entry()).for_each(|inner| self::message(&inner, out));
-        descriptor.child_enums().for_each(|inner| enumeration(&inner, out));
-        let written = |one: &FieldDescriptorProto, is_free: bool, out: &Source| {
+        descriptor
+            .child_messages()
+            .filter(|inner| !inner.is_map_entry())
+            .for_each(|inner| self::print_message(&inner, out));
+        descriptor.child_enums().for_each(|inner| print_enum(&inner, out));
+        let written = |one: &FieldDescriptorProto, outside_oneof: bool, out: &SourceWriter| {
             let known = u32::try_from(one.number()).ok().and_then(|number| descriptor.get_field(number));
-            let options = known.map_or_else(Vec::new, |known| options(&known.options()));
-            field(one, message, out.is_proto3 || !is_free, options)
+            let options = known.map_or_else(Vec::new, |known| format_options(&known.options()));
+            format_field(one, message, out.is_proto3 || !outside_oneof, options)
         };
         let mut last = None;
         for one in &message.field {
             let oneof = one.oneof_index.filter(|_| !one.proto3_optional());
-            match oneof.and_then(|place| usize::try_from(place).ok()) {
-                None => out.line(&written(one, true, out)),
-                Some(place) if last == Some(place) => {}
-                Some(place) => {
-                    last = Some(place);
+            match oneof.and_then(|index| usize::try_from(index).ok()) {
+                None => out.write_line(&written(one, true, out)),
+                Some(index) if last == Some(index) => {}
+                Some(index) => {
+                    last = Some(index);
                     let inside = message.field.iter().filter(|other| other.oneof_index == one.oneof_index);
-                    let head = format!("oneof {}", message.oneof_decl.get(place).map_or("", |oneof| oneof.name()));
-                    out.block(&head, |out| inside.for_each(|one| out.line(&written(one, false, out))));
+                    let head = format!("oneof {}", message.oneof_decl.get(index).map_or("", |oneof| oneof.name()));
+                    out.write_block(&head, |out| inside.for_each(|one| out.write_line(&written(one, false, out))));
                 }
             }
         }
-        extensions(descriptor.child_extensions().map(|one| (one.field_descriptor_proto().clone(), one.options())), out);
+        print_extensions(
+            descriptor.child_extensions().map(|one| (one.field_descriptor_proto().clone(), one.options())),
+            out,
+        );
     });
 }
 
-fn extensions(all: impl Iterator<Item = (FieldDescriptorProto, DynamicMessage)>, out: &mut Source) {
+fn print_extensions(all: impl Iterator<Item = (FieldDescriptorProto, DynamicMessage)>, out: &mut SourceWriter) {
     for (one, of) in all {
-        let line = field(&one, &DescriptorProto::default(), out.is_proto3, options(&of));
-        out.block(&format!("extend {}", one.extendee()), |out| out.line(&line));
+        let line = format_field(&one, &DescriptorProto::default(), out.is_proto3, format_options(&of));
+        out.write_block(&format!("extend {}", one.extendee()), |out| out.write_line(&line));
     }
 }
 
 /// The keyword or name of a field's type.
-fn kind(field: &FieldDescriptorProto) -> &str {
+fn field_type_name(field: &FieldDescriptorProto) -> &str {
     match field.r#type() {
         Type::Double => "double",
         Type::Float => "float",
@@ -180,10 +189,15 @@ fn kind(field: &FieldDescriptorProto) -> &str {
     }
 }
 
-/// A field's line. `is_silent`: without a label.
-fn field(field: &FieldDescriptorProto, message: &DescriptorProto, is_silent: bool, mut options: Vec<String>) -> String {
+/// A field's line. `omits_label`: without a label.
+fn format_field(
+    field: &FieldDescriptorProto,
+    message: &DescriptorProto,
+    omits_label: bool,
+    mut options: Vec<String>,
+) -> String {
     let entry = message.nested_type.iter().find(|inner| {
-        is_map(inner) && field.type_name().strip_suffix(inner.name()).is_some_and(|before| before.ends_with('.'))
+        is_map_entry(inner) && field.type_name().strip_suffix(inner.name()).is_some_and(|before| before.ends_with('.'))
     });
     let (name, number) = (field.name(), field.number());
     if let Some(default) = &field.default_value {
@@ -196,37 +210,37 @@ fn field(field: &FieldDescriptorProto, message: &DescriptorProto, is_silent: boo
     }
     let options = if options.is_empty() { String::new() } else { format!(" [{}]", options.join(", ")) };
     if let Some([key, value]) = entry.map(|entry| entry.field.as_slice()) {
-        return format!("map<{}, {}> {name} = {number}{options};", kind(key), kind(value));
+        return format!("map<{}, {}> {name} = {number}{options};", field_type_name(key), field_type_name(value));
     }
     let label = match field.label() {
         Label::Repeated => "repeated ",
         Label::Required => "required ",
-        Label::Optional if field.proto3_optional() || !is_silent => "optional ",
+        Label::Optional if field.proto3_optional() || !omits_label => "optional ",
         Label::Optional => "",
     };
-    format!("{label}{} {name} = {number}{options};", kind(field))
+    format!("{label}{} {name} = {number}{options};", field_type_name(field))
 }
 
-fn enumeration(descriptor: &EnumDescriptor, out: &mut Source) {
+fn print_enum(descriptor: &EnumDescriptor, out: &mut SourceWriter) {
     let found: &EnumDescriptorProto = descriptor.enum_descriptor_proto();
-    out.block(&format!("enum {}", found.name()), |out| {
-        out.options(&descriptor.options());
+    out.write_block(&format!("enum {}", found.name()), |out| {
+        out.write_options(&descriptor.options());
         for range in &found.reserved_range {
-            out.line(&format!("reserved {} to {};", range.start(), range.end()));
+            out.write_line(&format!("reserved {} to {};", range.start(), range.end()));
         }
-        found.reserved_name.iter().for_each(|name| out.line(&format!("reserved {};", quoted(name.as_bytes()))));
+        found.reserved_name.iter().for_each(|name| out.write_line(&format!("reserved {};", quoted(name.as_bytes()))));
         for value in &found.value {
             let known = descriptor.values().find(|known| known.name() == value.name());
-            let options = known.map_or_else(Vec::new, |known| options(&known.options())).join(", ");
+            let options = known.map_or_else(Vec::new, |known| format_options(&known.options())).join(", ");
             let options = if options.is_empty() { options } else { format!(" [{options}]") };
-            out.line(&format!("{} = {}{options};", value.name(), value.number()));
+            out.write_line(&format!("{} = {}{options};", value.name(), value.number()));
         }
     });
 }
 
-fn service(descriptor: &ServiceDescriptor, out: &mut Source) {
-    out.block(&format!("service {}", descriptor.name()), |out| {
-        out.options(&descriptor.options());
+fn print_service(descriptor: &ServiceDescriptor, out: &mut SourceWriter) {
+    out.write_block(&format!("service {}", descriptor.name()), |out| {
+        out.write_options(&descriptor.options());
         for method in descriptor.methods() {
             let stream = |is_one: bool| if is_one { "stream " } else { "" };
             let (input, output) = (stream(method.is_client_streaming()), stream(method.is_server_streaming()));
@@ -234,10 +248,10 @@ fn service(descriptor: &ServiceDescriptor, out: &mut Source) {
             let (from, to) = (proto.input_type(), proto.output_type());
             let head = format!("rpc {}({input}{from}) returns ({output}{to})", method.name());
             let of = method.options();
-            if options(&of).is_empty() {
-                out.line(&format!("{head};"))
+            if format_options(&of).is_empty() {
+                out.write_line(&format!("{head};"))
             } else {
-                out.block(&head, |out| out.options(&of))
+                out.write_block(&head, |out| out.write_options(&of))
             }
         }
     });

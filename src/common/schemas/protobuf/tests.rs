@@ -1,13 +1,13 @@
 //! Compatible schemas, and values as JSON and back.
 
 use super::*;
-use crate::common::schemas::Roles;
+use crate::common::schemas::CompatibilityContext;
 
-fn schema(text: &str) -> Protobuf {
-    Protobuf::parse(text, &[]).unwrap_or_else(|why| panic!("{text}: {why}")).0
+fn schema(text: &str) -> ProtobufSchema {
+    ProtobufSchema::parse(text, &[]).unwrap_or_else(|reason| panic!("{text}: {reason}")).0
 }
 
-fn encoded(schema: &Protobuf, text: &str) -> Result<Vec<u8>, Misfit> {
+fn encoded(schema: &ProtobufSchema, text: &str) -> Result<Vec<u8>, SchemaError> {
     schema.encode(&Json::parse(text).expect("JSON"))
 }
 
@@ -19,7 +19,7 @@ fn message(lines: &str) -> String {
 
 /// The lines of two messages, and whether the second can read records of the first.
 #[test]
-fn who_reads_whom() {
+fn compatibility_follows_confluents_rules() {
     for (written, read, kinds) in [
         ("int32 id = 1;", "int32 id = 1; string city = 2;", &[][..]),
         ("int32 id = 1; string city = 2;", "int32 id = 1;", &[]),
@@ -48,7 +48,10 @@ fn who_reads_whom() {
         ("Order next = 1; int32 a = 2;", "Order next = 1; string a = 2;", &["FIELD_SCALAR_KIND_CHANGED"]),
     ] {
         let (old, new) = (schema(&message(written)), schema(&message(read)));
-        let found = new.cannot_read(&old, Roles { reader: "the new schema", writer: "version 1", is_lenient: false });
+        let found = new.incompatibilities(
+            &old,
+            CompatibilityContext { reader: "the new schema", writer: "version 1", is_lenient: false },
+        );
         assert_eq!(
             found.iter().map(|difference| difference.kind).collect::<Vec<_>>(),
             kinds,
@@ -56,8 +59,10 @@ fn who_reads_whom() {
         );
     }
     let moved = message("").replace("shop", "store");
-    let found =
-        schema(&moved).cannot_read(&schema(&message("")), Roles { reader: "new", writer: "old", is_lenient: false });
+    let found = schema(&moved).incompatibilities(
+        &schema(&message("")),
+        CompatibilityContext { reader: "new", writer: "old", is_lenient: false },
+    );
     assert_eq!(found.first().map(|difference| difference.kind), Some("PACKAGE_CHANGED"));
 }
 
@@ -68,12 +73,12 @@ fn values_are_written_as_people_read_them() {
             enum Kind { NEW = 0; PAID = 1; } Kind kind = 5; message Line { int32 n = 1; } repeated Line lines = 6; }";
     let order = schema(order);
     let text = r#"{"id":7,"city":"Bern","at":"2026-01-31T12:00:00Z","counts":{"a":1},"kind":"PAID","lines":[{"n":1},{"n":0}]}"#;
-    let bytes = encoded(&order, text).unwrap_or_else(|misfit| panic!("{misfit}"));
+    let bytes = encoded(&order, text).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(order.decode(&bytes).as_deref(), Ok(text));
     // A nested message of the first one: two indexes in zigzag encoding.
     let line = order.file.messages().next().expect("Order").child_messages().position(|inner| inner.name() == "Line");
-    let place = u8::try_from(2 * line.expect("it is there")).expect("small");
-    assert_eq!(order.decode(&[4, 0, place, 8, 5]).as_deref(), Ok(r#"{"n":5}"#));
+    let index = u8::try_from(2 * line.expect("it is there")).expect("small");
+    assert_eq!(order.decode(&[4, 0, index, 8, 5]).as_deref(), Ok(r#"{"n":5}"#));
     assert!(encoded(&order, r#"{"town":1}"#).expect_err("no such field").to_string().contains("town"));
     for wrong in [&[][..], &[2, 8], &[0, 0xff], &[0xff; 12], &[0x7e, 0]] {
         assert!(order.decode(wrong).is_err(), "{wrong:?}");
@@ -85,25 +90,25 @@ fn a_descriptor_is_written_as_source() {
     let source = "syntax = \"proto3\";\npackage shop;\noption java_package = \"org.shop\";\nmessage Order {\n  message Line {\n    int32 n = 1;\n  }\n  \
                   int64 id = 1;\n  optional string city = 2;\n  map<string, int32> counts = 3;\n  repeated .shop.Order.Line lines = 4;\n  oneof paid {\n    \
                   string card = 5;\n    bool cash = 6;\n  }\n}\nenum Kind {\n  NEW = 0;\n}\n";
-    let (file, text) = Protobuf::parse(source, &[]).expect("a schema");
+    let (file, text) = ProtobufSchema::parse(source, &[]).expect("a schema");
     assert_eq!(text, source, "its own text stays");
-    let (again, text) = Protobuf::parse(&file.serialized(), &[]).expect("the same");
-    assert_eq!(text, source, "{}", file.serialized());
-    assert_eq!(again.serialized(), file.serialized());
+    let (again, text) = ProtobufSchema::parse(&file.descriptor_base64(), &[]).expect("the same");
+    assert_eq!(text, source, "{}", file.descriptor_base64());
+    assert_eq!(again.descriptor_base64(), file.descriptor_base64());
 }
 
 #[test]
 fn imports_are_those_that_are_given() {
     let customer = "syntax = \"proto3\"; message Customer { string name = 1; }";
     let order = "syntax = \"proto3\"; import \"customer.proto\"; message Order { Customer by = 1; }";
-    let (order, _) = Protobuf::parse(order, &[("customer.proto", customer)]).expect("a schema");
+    let (order, _) = ProtobufSchema::parse(order, &[("customer.proto", customer)]).expect("a schema");
     let text = r#"{"by":{"name":"Anna"}}"#;
     assert_eq!(encoded(&order, text).and_then(|bytes| order.decode(&bytes)).as_deref(), Ok(text));
-    assert!(Protobuf::parse("syntax = \"proto3\"; import \"none.proto\";", &[]).is_err());
-    assert!(Protobuf::parse("message", &[]).is_err() && Protobuf::parse("", &[]).is_err());
+    assert!(ProtobufSchema::parse("syntax = \"proto3\"; import \"none.proto\";", &[]).is_err());
+    assert!(ProtobufSchema::parse("message", &[]).is_err() && ProtobufSchema::parse("", &[]).is_err());
 }
 
-fn bytes_of(digits: &str) -> Vec<u8> {
+fn from_hex(digits: &str) -> Vec<u8> {
     (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hexadecimal")).collect()
 }
 
@@ -130,7 +135,7 @@ fn every_record_has_a_text() {
         ("003a020805", r#"{"city":"","count":5"#),
         ("0042070a034348461002", r#"{"city":"","price":{"currency_code":"CHF","units":2,"nanos":0}"#),
     ] {
-        let (bytes, text) = (bytes_of(bytes), format!("{text}{rest}"));
+        let (bytes, text) = (from_hex(bytes), format!("{text}{rest}"));
         assert_eq!(event.decode(&bytes), Ok(text.clone()));
         assert_eq!(encoded(&event, &text).and_then(|bytes| event.decode(&bytes)), Ok(text));
     }
@@ -140,20 +145,20 @@ fn every_record_has_a_text() {
         encoded(&event, r#"{"id":"7","share":"NaN"}"#).and_then(|bytes| event.decode(&bytes)).as_deref(),
         Ok(r#"{"city":"","share":"NaN","names":{},"id":7}"#)
     );
-    for (wrong, why) in [
+    for (wrong, reason) in [
         (r#"{"id":1.5}"#, "id: a number is no uint64"),
         (r#"{"id":1,"id":2}"#, "the field id is there twice"),
         (r#"{"price":{"units":"x"}}"#, "price.units: a string is no int64"),
         (r#"{"at":"soon"}"#, "at: soon is no time, as 2026-01-31T12:00:00Z"),
     ] {
-        let json = Json::parse_all(wrong).expect("JSON");
-        assert_eq!(event.encode(&json).expect_err(wrong).to_string(), why);
+        let json = Json::parse_with_duplicates(wrong).expect("JSON");
+        assert_eq!(event.encode(&json).expect_err(wrong).to_string(), reason);
     }
 }
 
 /// Each `Any` contains another one: cost and stack are limited.
 #[test]
-fn hostile_records_have_an_end() {
+fn decoding_hostile_records_terminates() {
     let event =
         schema("syntax = \"proto3\"; import \"google/protobuf/any.proto\"; message A { google.protobuf.Any a = 1; }");
     let field = |tag: u8, bytes: &[u8]| {
@@ -180,7 +185,7 @@ fn options_and_extensions_are_written_as_source_too() {
                       (.confluent.field_meta).tags = \"A\", \
                   (.confluent.field_meta).tags = \"B\", (.shop.purpose) = \"x\\\"y\"];\n}\nextend .google.protobuf.FieldOptions {\n  string \
                       purpose = 50001;\n}\n";
-    let (file, _) = Protobuf::parse(source, &[]).unwrap_or_else(|why| panic!("{why}"));
-    let (_, text) = Protobuf::parse(&file.serialized(), &[]).expect("the same");
+    let (file, _) = ProtobufSchema::parse(source, &[]).unwrap_or_else(|reason| panic!("{reason}"));
+    let (_, text) = ProtobufSchema::parse(&file.descriptor_base64(), &[]).expect("the same");
     assert_eq!(text, source);
 }

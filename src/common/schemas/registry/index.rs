@@ -2,8 +2,8 @@
 //!
 //! Invariant: a query for one subject or schema does not depend on the number of others.
 
-use super::super::{Identity, Text};
-use super::state::Version;
+use super::super::{SchemaFingerprint, SchemaSource};
+use super::state::SchemaVersion;
 use crate::sorted::{LargeMap, LargeSet, SortedMap};
 use std::collections::HashMap;
 use std::ops::Bound;
@@ -13,47 +13,47 @@ type SubjectVersion = (String, i32);
 
 /// A schema, and the versions that have it.
 #[derive(Debug)]
-struct Known {
-    text: Arc<Text>,
-    identity: Identity,
-    places: LargeSet<SubjectVersion>,
+struct IndexedSchema {
+    source: Arc<SchemaSource>,
+    fingerprint: SchemaFingerprint,
+    versions: LargeSet<SubjectVersion>,
 }
 
-/// See the module.
+/// The subjects, versions and schemas of a registry, indexed by name, id and fingerprint.
 #[derive(Debug, Default)]
-pub(super) struct Index {
-    subjects: LargeMap<String, SortedMap<i32, Version>>,
-    schemas: LargeMap<i32, Known>,
-    numbers: HashMap<Identity, LargeSet<i32>>,
+pub(super) struct SchemaIndex {
+    subjects: LargeMap<String, SortedMap<i32, SchemaVersion>>,
+    schemas: LargeMap<i32, IndexedSchema>,
+    ids_by_fingerprint: HashMap<SchemaFingerprint, LargeSet<i32>>,
     /// The versions whose references name another version.
-    needed: LargeMap<SubjectVersion, LargeSet<SubjectVersion>>,
+    referenced_by: LargeMap<SubjectVersion, LargeSet<SubjectVersion>>,
     last_id: i32,
 }
 
-impl Index {
+impl SchemaIndex {
     /// Adds or replaces a version.
-    pub fn put(&mut self, subject: &str, version: i32, mut new: Version) {
+    pub fn insert(&mut self, subject: &str, version: i32, mut new: SchemaVersion) {
         self.last_id = self.last_id.max(new.id);
-        let identity = new.text.identity();
+        let fingerprint = new.source.fingerprint();
         match self.schemas.get(&new.id) {
             // Two registries have used the same id: the first schema stays, as there may be records with it.
-            Some(known) if known.identity != identity => return,
-            Some(known) => new.text = Arc::clone(&known.text),
+            Some(known) if known.fingerprint != fingerprint => return,
+            Some(known) => new.source = Arc::clone(&known.source),
             None => {
-                let known = Known { text: Arc::clone(&new.text), identity, places: LargeSet::new() };
+                let known = IndexedSchema { source: Arc::clone(&new.source), fingerprint, versions: LargeSet::new() };
                 self.schemas.insert(new.id, known);
-                self.numbers.entry(identity).or_default().insert(new.id);
+                self.ids_by_fingerprint.entry(fingerprint).or_default().insert(new.id);
             }
         }
-        let place = (subject.to_owned(), version);
-        if self.version(&place).is_some_and(|old| old.id != new.id) {
+        let key = (subject.to_owned(), version);
+        if self.version(&key).is_some_and(|old| old.id != new.id) {
             self.remove(subject, version);
         }
-        for reference in &new.text.references {
-            let needed = self.needed.entry((reference.subject.clone(), reference.version)).or_default();
-            needed.insert(place.clone());
+        for reference in &new.source.references {
+            let referrers = self.referenced_by.entry((reference.subject.clone(), reference.version)).or_default();
+            referrers.insert(key.clone());
         }
-        self.schemas.get_mut(&new.id).expect("it is there by now").places.insert(place);
+        self.schemas.get_mut(&new.id).expect("it is there by now").versions.insert(key);
         self.subjects.entry(subject.to_owned()).or_default().insert(version, new);
     }
 
@@ -64,25 +64,25 @@ impl Index {
         if versions.is_empty() {
             self.subjects.remove(subject);
         }
-        let place = (subject.to_owned(), version);
-        for reference in &removed.text.references {
+        let key = (subject.to_owned(), version);
+        for reference in &removed.source.references {
             let at = (reference.subject.clone(), reference.version);
-            if let Some(needed) = self.needed.get_mut(&at) {
-                needed.remove(&place);
-                if needed.is_empty() {
-                    self.needed.remove(&at);
+            if let Some(referrers) = self.referenced_by.get_mut(&at) {
+                referrers.remove(&key);
+                if referrers.is_empty() {
+                    self.referenced_by.remove(&at);
                 }
             }
         }
         let known = self.schemas.get_mut(&removed.id).expect("each version has one");
-        known.places.remove(&place);
-        if known.places.is_empty() {
-            let identity = known.identity;
+        known.versions.remove(&key);
+        if known.versions.is_empty() {
+            let fingerprint = known.fingerprint;
             self.schemas.remove(&removed.id);
-            let numbers = self.numbers.get_mut(&identity).expect("each schema has one");
-            numbers.remove(&removed.id);
-            if numbers.is_empty() {
-                self.numbers.remove(&identity);
+            let ids = self.ids_by_fingerprint.get_mut(&fingerprint).expect("each schema has one");
+            ids.remove(&removed.id);
+            if ids.is_empty() {
+                self.ids_by_fingerprint.remove(&fingerprint);
             }
         }
     }
@@ -93,23 +93,23 @@ impl Index {
         versions.filter(|(version, _)| i64::from(**version) <= until).for_each(|(_, it)| it.is_deleted = true);
     }
 
-    fn version(&self, (subject, version): &SubjectVersion) -> Option<&Version> {
+    fn version(&self, (subject, version): &SubjectVersion) -> Option<&SchemaVersion> {
         self.subjects.get(subject)?.get(version)
     }
 
     /// The schema with an id.
-    pub fn text(&self, id: i32) -> Option<&Arc<Text>> {
-        self.schemas.get(&id).map(|known| &known.text)
+    pub fn source(&self, id: i32) -> Option<&Arc<SchemaSource>> {
+        self.schemas.get(&id).map(|known| &known.source)
     }
 
     /// The identity of the schema with an id.
-    pub fn identity(&self, id: i32) -> Option<&Identity> {
-        self.schemas.get(&id).map(|known| &known.identity)
+    pub fn fingerprint(&self, id: i32) -> Option<&SchemaFingerprint> {
+        self.schemas.get(&id).map(|known| &known.fingerprint)
     }
 
     /// The lowest id of a schema with this identity.
-    pub fn number(&self, identity: &Identity) -> Option<i32> {
-        self.numbers.get(identity)?.first().copied()
+    pub fn find_id(&self, fingerprint: &SchemaFingerprint) -> Option<i32> {
+        self.ids_by_fingerprint.get(fingerprint)?.first().copied()
     }
 
     /// The highest id so far.
@@ -118,33 +118,36 @@ impl Index {
     }
 
     /// The subjects and versions with the schema of an id.
-    pub fn places(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
-        let places = self.schemas.get(&id).into_iter().flat_map(|known| &known.places);
-        let is_wanted = move |place: &&SubjectVersion| deleted || self.version(place).is_some_and(|it| !it.is_deleted);
-        places.filter(is_wanted).map(|(subject, version)| (subject.as_str(), *version))
+    pub fn versions_of(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
+        let keys = self.schemas.get(&id).into_iter().flat_map(|known| &known.versions);
+        let is_included = move |key: &&SubjectVersion| deleted || self.version(key).is_some_and(|it| !it.is_deleted);
+        keys.filter(is_included).map(|(subject, version)| (subject.as_str(), *version))
     }
 
     /// The ids of the schemas whose references name a version.
     pub fn referrers(&self, subject: &str, version: i32, deleted: bool) -> impl Iterator<Item = i32> {
-        let places = self.needed.get(&(subject.to_owned(), version)).into_iter().flatten();
-        places.filter_map(|place| self.version(place)).filter(move |it| deleted || !it.is_deleted).map(|it| it.id)
+        let keys = self.referenced_by.get(&(subject.to_owned(), version)).into_iter().flatten();
+        keys.filter_map(|key| self.version(key)).filter(move |it| deleted || !it.is_deleted).map(|it| it.id)
     }
 
     /// All subjects with a prefix.
-    pub fn subjects(&self, prefix: &str) -> impl Iterator<Item = (&str, &SortedMap<i32, Version>)> {
+    pub fn subjects(&self, prefix: &str) -> impl Iterator<Item = (&str, &SortedMap<i32, SchemaVersion>)> {
         let prefix = prefix.to_owned();
         let from = (Bound::Included(prefix.clone()), Bound::Unbounded);
         let begins = move |(subject, _): &(&String, _)| subject.starts_with(&prefix);
         self.subjects.range(from).take_while(begins).map(|(subject, versions)| (subject.as_str(), versions))
     }
 
-    pub fn versions(&self, subject: &str) -> impl DoubleEndedIterator<Item = (&i32, &Version)> + ExactSizeIterator {
-        static NONE: SortedMap<i32, Version> = SortedMap::new();
+    pub fn versions(
+        &self,
+        subject: &str,
+    ) -> impl DoubleEndedIterator<Item = (&i32, &SchemaVersion)> + ExactSizeIterator {
+        static NONE: SortedMap<i32, SchemaVersion> = SortedMap::new();
         self.subjects.get(subject).unwrap_or(&NONE).iter()
     }
 
     /// The last version of a subject that is not deleted.
-    pub fn last_live(&self, subject: &str) -> Option<(i32, &Version)> {
+    pub fn latest_undeleted(&self, subject: &str) -> Option<(i32, &SchemaVersion)> {
         self.versions(subject).rev().find(|(_, it)| !it.is_deleted).map(|(version, it)| (*version, it))
     }
 }

@@ -6,119 +6,128 @@
 //!
 //! Not here: authentication (`http`).
 
-mod entries;
 mod index;
-mod keeper;
+mod records;
 mod request;
 mod state;
+mod store;
 
-pub use entries::{Entry, Key};
-pub use request::{Deleted, Registration};
-pub use state::{Change, Config, LENIENT, Mode, Refusal, State, Version, policy_name};
+pub use records::{RegistryKey, RegistryRecord};
+pub use request::{DeletedFilter, RegisterRequest};
+pub use state::{
+    LENIENT, RegistryError, RegistryMode, RegistryState, RegistryUpdate, SchemaVersion, SubjectConfig, policy_name,
+};
 
-use keeper::{Keeper, Order};
-use state::refused;
+use state::registry_error;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use store::{StoreThread, WriteRequest};
 
-pub const TOPIC: &str = "_schemas";
+pub const SCHEMAS_TOPIC: &str = "_schemas";
 /// How long a request waits until the topic is read, or a change is written.
-const PATIENCE: Duration = Duration::from_secs(15);
+const STORE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The state that was read from the topic.
 #[derive(Default)]
-struct Seen {
-    state: State,
+struct ReplayedState {
+    state: RegistryState,
     /// The next record's offset.
-    next: i64,
+    next_offset: i64,
     /// Whether all records from before the start were read.
-    is_whole: bool,
+    is_caught_up: bool,
     /// The current error.
-    trouble: Option<String>,
+    error: Option<String>,
 }
 
 /// The state that the threads share.
 #[derive(Default)]
-struct Shared {
-    seen: Mutex<Seen>,
+struct SharedState {
+    replayed: Mutex<ReplayedState>,
     changed: Condvar,
 }
 
-impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Seen> {
+impl SharedState {
+    fn lock(&self) -> MutexGuard<'_, ReplayedState> {
         // Consistent after every record, even after a panic.
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.replayed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits for a condition.
-    fn wait(&self, is_so: impl Fn(&Seen) -> bool) -> Result<MutexGuard<'_, Seen>, Refusal> {
-        let until = Instant::now() + PATIENCE;
-        let mut seen = self.lock();
-        while !is_so(&seen) {
+    fn wait_until(
+        &self,
+        condition: impl Fn(&ReplayedState) -> bool,
+    ) -> Result<MutexGuard<'_, ReplayedState>, RegistryError> {
+        let until = Instant::now() + STORE_TIMEOUT;
+        let mut replayed = self.lock();
+        while !condition(&replayed) {
             let left = until.saturating_duration_since(Instant::now());
             if left.is_zero() {
-                let why = seen.trouble.clone().map(|why| format!(": {why}")).unwrap_or_default();
-                return Err(refused(50002, format!("the topic {TOPIC} does not answer{why}")));
+                let reason = replayed.error.clone().map(|reason| format!(": {reason}")).unwrap_or_default();
+                return Err(registry_error(50002, format!("the topic {SCHEMAS_TOPIC} does not answer{reason}")));
             }
-            seen = self.changed.wait_timeout(seen, left).unwrap_or_else(PoisonError::into_inner).0;
+            replayed = self.changed.wait_timeout(replayed, left).unwrap_or_else(PoisonError::into_inner).0;
         }
-        Ok(seen)
+        Ok(replayed)
     }
 }
 
 /// A registry of a cluster, until it is dropped.
-pub struct Registry {
-    shared: Arc<Shared>,
-    keeper: Keeper,
+pub struct SchemaRegistry {
+    shared: Arc<SharedState>,
+    store: StoreThread,
     servers: String,
     /// Locked by the current change.
-    turn: Mutex<()>,
+    write_lock: Mutex<()>,
 }
 
-impl Registry {
+impl SchemaRegistry {
     /// Starts to read the schemas of a cluster with plain text. Creates their topic if it is missing, with this replication factor.
     ///
     /// # Errors
     /// If the operating system cannot start a thread.
-    pub fn open(servers: &str, replicas: i16) -> io::Result<Registry> {
-        let shared = Arc::new(Shared::default());
-        let keeper = Keeper::start(servers, replicas, Arc::clone(&shared))?;
-        Ok(Registry { shared, keeper, servers: servers.to_owned(), turn: Mutex::default() })
+    pub fn open(servers: &str, replicas: i16) -> io::Result<SchemaRegistry> {
+        let shared = Arc::new(SharedState::default());
+        let store = StoreThread::start(servers, replicas, Arc::clone(&shared))?;
+        Ok(SchemaRegistry { shared, store, servers: servers.to_owned(), write_lock: Mutex::default() })
     }
 
     /// The id of the cluster with the schemas.
     ///
     /// # Errors
     /// If no broker answers.
-    pub fn cluster_id(&self) -> Result<String, Refusal> {
-        keeper::cluster_id(&self.servers).map_err(|why| refused(50002, why))
+    pub fn cluster_id(&self) -> Result<String, RegistryError> {
+        store::cluster_id(&self.servers).map_err(|reason| registry_error(50002, reason))
     }
 
     /// Answers a query.
     ///
     /// # Errors
     /// The error of the query, or that the topic cannot be read.
-    pub fn ask<T>(&self, question: impl FnOnce(&State) -> Result<T, Refusal>) -> Result<T, Refusal> {
-        question(&self.shared.wait(|seen| seen.is_whole)?.state)
+    pub fn query<T>(&self, query: impl FnOnce(&RegistryState) -> Result<T, RegistryError>) -> Result<T, RegistryError> {
+        query(&self.shared.wait_until(|replayed| replayed.is_caught_up)?.state)
     }
 
     /// Decides on a change, writes it, and waits until every reader can see it.
     ///
     /// # Errors
     /// The error of the decision, or that it may not be written.
-    pub fn change<T>(&self, decide: impl FnOnce(&State) -> Result<Change<T>, Refusal>) -> Result<T, Refusal> {
-        let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
-        let Change { entries, answer } = self.ask(decide)?;
-        if !entries.is_empty() {
+    pub fn update<T>(
+        &self,
+        decide: impl FnOnce(&RegistryState) -> Result<RegistryUpdate<T>, RegistryError>,
+    ) -> Result<T, RegistryError> {
+        let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let RegistryUpdate { records, response } = self.query(decide)?;
+        if !records.is_empty() {
             let (done, written) = std::sync::mpsc::channel();
-            self.keeper.order(Order { entries, done });
-            let late = |_| refused(50002, format!("no write to {TOPIC} succeeded in time"));
-            let last = written.recv_timeout(PATIENCE).map_err(late)?;
-            let last = last.map_err(|why| refused(50001, format!("{TOPIC} was not written: {why}")))?;
-            drop(self.shared.wait(|seen| seen.next > last)?);
+            self.store.submit(WriteRequest { entries: records, done });
+            let late = |_| registry_error(50002, format!("no write to {SCHEMAS_TOPIC} succeeded in time"));
+            let last = written.recv_timeout(STORE_TIMEOUT).map_err(late)?;
+            let last =
+                last.map_err(|reason| registry_error(50001, format!("{SCHEMAS_TOPIC} was not written: {reason}")))?;
+            drop(self.shared.wait_until(|replayed| replayed.next_offset > last)?);
         }
-        Ok(answer)
+        Ok(response)
     }
 }
 

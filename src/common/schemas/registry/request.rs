@@ -1,67 +1,72 @@
 //! The requests of a registry.
 
-use super::super::{Json, Text};
-use super::state::{Refusal, refused};
+use super::super::{Json, SchemaSource};
+use super::state::{RegistryError, registry_error};
 
 /// Which versions a request includes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Deleted {
+pub enum DeletedFilter {
     /// Versions that are not deleted.
     #[default]
-    Left,
+    Exclude,
     /// All versions, with those that are marked as deleted.
-    Too,
+    Include,
     /// Versions that are marked as deleted.
     Only,
 }
 
-impl Deleted {
+impl DeletedFilter {
     /// Whether a version is included.
-    pub fn wants(self, is_deleted: bool) -> bool {
+    pub fn includes(self, is_deleted: bool) -> bool {
         match self {
-            Deleted::Left => !is_deleted,
-            Deleted::Too => true,
-            Deleted::Only => is_deleted,
+            DeletedFilter::Exclude => !is_deleted,
+            DeletedFilter::Include => true,
+            DeletedFilter::Only => is_deleted,
         }
     }
 }
 
 /// A schema to register or to find.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Registration {
-    pub text: Text,
+pub struct RegisterRequest {
+    pub source: SchemaSource,
     /// Its id, if it comes from another registry.
     pub id: Option<i32>,
     pub version: Option<i32>,
     /// Whether the order of its unknown fields does not count.
-    pub sorts: bool,
+    pub normalize: bool,
 }
 
-impl Registration {
+impl RegisterRequest {
     /// Reads a request's body.
     ///
     /// # Errors
     /// If there is no schema in it.
-    pub fn read(body: &Json, sorts: bool) -> Result<Registration, Refusal> {
-        let number = |name: &str| match body.get(name).and_then(Json::whole) {
+    pub fn from_json(body: &Json, normalize: bool) -> Result<RegisterRequest, RegistryError> {
+        let number = |name: &str| match body.get(name).and_then(Json::as_i64) {
             None | Some(-1 | 0) => Ok(None),
             Some(given) => i32::try_from(given)
                 .ok()
                 .filter(|given| *given > 0)
                 .map(Some)
-                .ok_or_else(|| refused(42201, format!("`{name}` is no positive number"))),
+                .ok_or_else(|| registry_error(42201, format!("`{name}` is no positive number"))),
         };
-        Ok(Registration { text: Text::read_part(body)?, id: number("id")?, version: number("version")?, sorts })
+        Ok(RegisterRequest {
+            source: SchemaSource::from_partial_json(body)?,
+            id: number("id")?,
+            version: number("version")?,
+            normalize,
+        })
     }
 
     /// The same with missing parts from the last version: metadata, rules, and the schema itself.
     ///
     /// # Errors
     /// If neither has a schema.
-    pub fn after(mut self, last: Option<&Text>) -> Result<Registration, Refusal> {
-        let text = &mut self.text;
+    pub fn inherit_from(mut self, last: Option<&SchemaSource>) -> Result<RegisterRequest, RegistryError> {
+        let text = &mut self.source;
         if text.schema.is_empty() {
-            let last = last.ok_or_else(|| refused(42201, "there is no schema in it"))?;
+            let last = last.ok_or_else(|| registry_error(42201, "there is no schema in it"))?;
             (text.kind, text.schema, text.references) = (last.kind, last.schema.clone(), last.references.clone());
         }
         text.metadata = text.metadata.take().or_else(|| last?.metadata.clone());

@@ -1,40 +1,40 @@
 //! The state of a registry, its responses and its changes. Error codes and rules are those of Confluent's registry.
 //!
-//! Invariants: a change writes records, and only reading them from the topic changes the state ([`State::apply`]), so
+//! Invariants: a change writes records, and only reading them from the topic changes the state ([`RegistryState::apply`]), so
 //! every reader of the topic has the same state. A schema keeps its id as long as a subject uses it.
 
-use super::super::{Compatibility, Json, Needed, Reference, Schema, SchemaKind, Text};
-use super::entries::{Entry, Key, field};
-use super::index::Index;
-use super::request::{Deleted, Registration};
+use super::super::{CompatibilityLevel, Json, ResolvedReferences, Schema, SchemaKind, SchemaReference, SchemaSource};
+use super::index::SchemaIndex;
+use super::records::{RegistryKey, RegistryRecord, json_field};
+use super::request::{DeletedFilter, RegisterRequest};
 use crate::sorted::{LargeMap, SortedMap, Sorting};
 use std::sync::Arc;
 
 /// Why a request was refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
+pub struct RegistryError {
     /// The error code of Confluent's registry. Its first three digits are the HTTP status.
     pub code: u32,
     pub message: String,
 }
 
-pub(super) fn refused(code: u32, message: impl Into<String>) -> Refusal {
-    Refusal { code, message: message.into() }
+pub(super) fn registry_error(code: u32, message: impl Into<String>) -> RegistryError {
+    RegistryError { code, message: message.into() }
 }
 
 /// A version of a subject.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Version {
+pub struct SchemaVersion {
     /// The schema's id.
     pub id: i32,
-    pub text: Arc<Text>,
+    pub source: Arc<SchemaSource>,
     /// Whether it is marked as deleted: it is found by its id, and otherwise only on request.
     pub is_deleted: bool,
 }
 
 /// The allowed operations on subjects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
+pub enum RegistryMode {
     /// All
     ReadWrite,
     /// Only reads
@@ -43,25 +43,28 @@ pub enum Mode {
     Import,
 }
 
-impl Mode {
-    const ALL: [(Mode, &str); 3] =
-        [(Mode::ReadWrite, "READWRITE"), (Mode::ReadOnly, "READONLY"), (Mode::Import, "IMPORT")];
+impl RegistryMode {
+    const ALL: [(RegistryMode, &str); 3] = [
+        (RegistryMode::ReadWrite, "READWRITE"),
+        (RegistryMode::ReadOnly, "READONLY"),
+        (RegistryMode::Import, "IMPORT"),
+    ];
 
     /// Its name in the registry.
     pub fn name(self) -> &'static str {
-        Mode::ALL.iter().find(|(mode, _)| *mode == self).expect("all have a name").1
+        RegistryMode::ALL.iter().find(|(mode, _)| *mode == self).expect("all have a name").1
     }
 
-    fn named(name: &str) -> Option<Mode> {
-        Mode::ALL.iter().find(|(_, other)| other.eq_ignore_ascii_case(name)).map(|(mode, _)| *mode)
+    fn from_name(name: &str) -> Option<RegistryMode> {
+        RegistryMode::ALL.iter().find(|(_, other)| other.eq_ignore_ascii_case(name)).map(|(mode, _)| *mode)
     }
 }
 
 /// The settings of a subject, or of all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Config {
+pub struct SubjectConfig {
     /// The compatibility of its next schema.
-    pub compatibility: Option<Compatibility>,
+    pub compatibility: Option<CompatibilityLevel>,
     /// Whether JSON schemas are compared as if records had only fields that they name (`compatibilityPolicy`).
     pub is_lenient: Option<bool>,
     /// Whether the order of a schema's unknown fields does not count.
@@ -75,12 +78,12 @@ pub fn policy_name(is_lenient: bool) -> &'static str {
 
 /// The effective settings of a subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct InForce {
-    /// See [`Config`].
-    pub compatibility: Compatibility,
-    /// See [`Config`].
+pub struct EffectiveConfig {
+    /// The compatibility level of the next schema.
+    pub compatibility: CompatibilityLevel,
+    /// Whether `compatibilityPolicy` is `LENIENT`.
     pub is_lenient: bool,
-    /// See [`Config`].
+    /// Whether the order of a schema's unknown fields is ignored.
     pub normalize: bool,
 }
 
@@ -91,52 +94,52 @@ pub const LENIENT: &str = "LENIENT";
 
 /// A change: the records to write, and the response after that.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Change<T> {
+pub struct RegistryUpdate<T> {
     /// The records, in their order.
-    pub entries: Vec<Entry>,
+    pub records: Vec<RegistryRecord>,
     /// The response.
-    pub answer: T,
+    pub response: T,
 }
 
-/// See the module.
+/// The schemas, configs and modes of a registry, as read from `_schemas`.
 #[derive(Debug, Default)]
-pub struct State {
-    index: Index,
+pub struct RegistryState {
+    index: SchemaIndex,
     /// The empty name stands for all subjects.
-    configs: LargeMap<String, Config>,
-    modes: LargeMap<String, Mode>,
+    configs: LargeMap<String, SubjectConfig>,
+    modes: LargeMap<String, RegistryMode>,
 }
 
-impl State {
+impl RegistryState {
     /// Applies a record from the topic.
-    pub fn apply(&mut self, key: Key, value: Option<&Json>) {
+    pub fn apply(&mut self, key: RegistryKey, value: Option<&Json>) {
         match (key, value) {
-            (Key::Schema(subject, version), Some(value)) => {
-                Version::read(value).into_iter().for_each(|it| self.index.put(&subject, version, it));
+            (RegistryKey::Schema(subject, version), Some(value)) => {
+                SchemaVersion::from_json(value).into_iter().for_each(|it| self.index.insert(&subject, version, it));
             }
-            (Key::Schema(subject, version), None) => self.index.remove(&subject, version),
-            (Key::DeleteSubject(subject), Some(value)) => {
-                self.index.mark_deleted(&subject, value.get("version").and_then(Json::whole).unwrap_or(0));
+            (RegistryKey::Schema(subject, version), None) => self.index.remove(&subject, version),
+            (RegistryKey::DeleteSubject(subject), Some(value)) => {
+                self.index.mark_deleted(&subject, value.get("version").and_then(Json::as_i64).unwrap_or(0));
             }
-            (Key::Config(subject), Some(value)) => {
-                let compatibility = value.text_of("compatibilityLevel").and_then(Compatibility::named);
-                let is_lenient = value.text_of("compatibilityPolicy").map(|policy| policy == LENIENT);
+            (RegistryKey::Config(subject), Some(value)) => {
+                let compatibility = value.get_str("compatibilityLevel").and_then(CompatibilityLevel::from_name);
+                let is_lenient = value.get_str("compatibilityPolicy").map(|policy| policy == LENIENT);
                 let normalize = value.get("normalize").map(|value| *value == Json::Bool(true));
-                self.configs.insert(subject, Config { compatibility, is_lenient, normalize });
+                self.configs.insert(subject, SubjectConfig { compatibility, is_lenient, normalize });
             }
-            (Key::Config(subject), None) => drop(self.configs.remove(&subject)),
-            (Key::Mode(subject), Some(value)) => {
-                let mode = value.text_of("mode").and_then(Mode::named).unwrap_or(Mode::ReadOnly);
+            (RegistryKey::Config(subject), None) => drop(self.configs.remove(&subject)),
+            (RegistryKey::Mode(subject), Some(value)) => {
+                let mode = value.get_str("mode").and_then(RegistryMode::from_name).unwrap_or(RegistryMode::ReadOnly);
                 self.modes.insert(subject, mode);
             }
-            (Key::Mode(subject), None) => drop(self.modes.remove(&subject)),
-            (Key::DeleteSubject(_), None) | (Key::Noop, _) => {}
+            (RegistryKey::Mode(subject), None) => drop(self.modes.remove(&subject)),
+            (RegistryKey::DeleteSubject(_), None) | (RegistryKey::Noop, _) => {}
         }
     }
 
     /// The schema with an id.
-    pub fn schema(&self, id: i32) -> Result<&Arc<Text>, Refusal> {
-        self.index.text(id).ok_or_else(|| refused(40403, format!("there is no schema {id}")))
+    pub fn schema(&self, id: i32) -> Result<&Arc<SchemaSource>, RegistryError> {
+        self.index.source(id).ok_or_else(|| registry_error(40403, format!("there is no schema {id}")))
     }
 
     /// The highest id so far.
@@ -146,59 +149,65 @@ impl State {
 
     /// The subjects and versions with the schema of an id.
     pub fn versions_of(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
-        self.index.places(id, deleted)
+        self.index.versions_of(id, deleted)
     }
 
     /// The subjects with a prefix that have an included version.
-    pub fn subjects(&self, prefix: &str, deleted: Deleted) -> impl Iterator<Item = &str> {
-        let is_wanted = move |versions: &SortedMap<i32, Version>| match deleted {
-            Deleted::Left => versions.values().any(|version| !version.is_deleted),
-            Deleted::Too => true,
-            Deleted::Only => versions.values().all(|version| version.is_deleted),
+    pub fn subjects(&self, prefix: &str, deleted: DeletedFilter) -> impl Iterator<Item = &str> {
+        let is_included = move |versions: &SortedMap<i32, SchemaVersion>| match deleted {
+            DeletedFilter::Exclude => versions.values().any(|version| !version.is_deleted),
+            DeletedFilter::Include => true,
+            DeletedFilter::Only => versions.values().all(|version| version.is_deleted),
         };
-        self.index.subjects(prefix).filter(move |(_, versions)| is_wanted(versions)).map(|(subject, _)| subject)
+        self.index.subjects(prefix).filter(move |(_, versions)| is_included(versions)).map(|(subject, _)| subject)
     }
 
     /// A subject's versions.
-    pub fn versions(&self, subject: &str, deleted: Deleted) -> Result<Vec<(i32, &Version)>, Refusal> {
-        let found: Vec<(i32, &Version)> = self.index.versions(subject).map(|(version, it)| (*version, it)).collect();
-        let is_there = found.iter().any(|(_, it)| deleted != Deleted::Left || !it.is_deleted);
+    pub fn versions(&self, subject: &str, deleted: DeletedFilter) -> Result<Vec<(i32, &SchemaVersion)>, RegistryError> {
+        let found: Vec<(i32, &SchemaVersion)> =
+            self.index.versions(subject).map(|(version, it)| (*version, it)).collect();
+        let is_there = found.iter().any(|(_, it)| deleted != DeletedFilter::Exclude || !it.is_deleted);
         if !is_there {
-            return Err(refused(40401, format!("there is no subject {subject}")));
+            return Err(registry_error(40401, format!("there is no subject {subject}")));
         }
-        Ok(found.into_iter().filter(|(_, it)| deleted.wants(it.is_deleted)).collect())
+        Ok(found.into_iter().filter(|(_, it)| deleted.includes(it.is_deleted)).collect())
     }
 
     /// A version of a subject; `None`: the latest one.
-    pub fn version(&self, subject: &str, version: Option<i32>, deleted: bool) -> Result<(i32, &Version), Refusal> {
-        let versions = self.versions(subject, if deleted { Deleted::Too } else { Deleted::Left })?;
+    pub fn version(
+        &self,
+        subject: &str,
+        version: Option<i32>,
+        deleted: bool,
+    ) -> Result<(i32, &SchemaVersion), RegistryError> {
+        let versions = self.versions(subject, if deleted { DeletedFilter::Include } else { DeletedFilter::Exclude })?;
         let found = match version {
             Some(version) => versions.iter().find(|(other, _)| *other == version),
             None => versions.last(),
         };
         let missing = || version.map_or_else(|| "no version".to_owned(), |version| format!("no version {version}"));
-        found.copied().ok_or_else(|| refused(40402, format!("{subject} has {}", missing())))
+        found.copied().ok_or_else(|| registry_error(40402, format!("{subject} has {}", missing())))
     }
 
     /// The latest version of a subject whose metadata has all of these properties.
-    pub fn version_with(
+    pub fn version_with_metadata(
         &self,
         subject: &str,
-        wanted: &[(&str, &str)],
+        requested: &[(&str, &str)],
         deleted: bool,
-    ) -> Result<(i32, &Version), Refusal> {
-        let versions = self.versions(subject, if deleted { Deleted::Too } else { Deleted::Left })?;
-        let has_all = |(_, it): &&(i32, &Version)| {
-            let properties = it.text.metadata.as_ref().and_then(|metadata| metadata.get("properties"));
-            wanted.iter().all(|(key, value)| properties.and_then(|all| all.text_of(key)) == Some(value))
+    ) -> Result<(i32, &SchemaVersion), RegistryError> {
+        let versions = self.versions(subject, if deleted { DeletedFilter::Include } else { DeletedFilter::Exclude })?;
+        let has_all = |(_, it): &&(i32, &SchemaVersion)| {
+            let properties = it.source.metadata.as_ref().and_then(|metadata| metadata.get("properties"));
+            requested.iter().all(|(key, value)| properties.and_then(|all| all.get_str(key)) == Some(value))
         };
         let found = versions.iter().rev().find(has_all).copied();
-        found.ok_or_else(|| refused(40403, format!("{subject} has no schema with such metadata")))
+        found.ok_or_else(|| registry_error(40403, format!("{subject} has no schema with such metadata")))
     }
 
     /// The ids of the schemas that reference a version.
     pub fn referrers(&self, subject: &str, version: i32, deleted: bool) -> Vec<i32> {
-        let is_last = self.index.last_live(subject).is_some_and(|(last, _)| last == version);
+        let is_last = self.index.latest_undeleted(subject).is_some_and(|(last, _)| last == version);
         let mut ids: Vec<i32> = self.index.referrers(subject, version, deleted).collect();
         if is_last {
             ids.extend(self.index.referrers(subject, LATEST, deleted));
@@ -209,60 +218,69 @@ impl State {
     }
 
     /// The settings of a subject itself, or of all if its name is empty.
-    pub fn config(&self, subject: &str) -> Option<Config> {
+    pub fn config(&self, subject: &str) -> Option<SubjectConfig> {
         self.configs.get(subject).copied()
     }
 
     /// The effective settings of a subject.
-    pub fn config_in_force(&self, subject: &str) -> InForce {
+    pub fn effective_config(&self, subject: &str) -> EffectiveConfig {
         let (own, all) = (self.config(subject).unwrap_or_default(), self.config("").unwrap_or_default());
-        InForce {
-            compatibility: own.compatibility.or(all.compatibility).unwrap_or(Compatibility::Backward),
+        EffectiveConfig {
+            compatibility: own.compatibility.or(all.compatibility).unwrap_or(CompatibilityLevel::Backward),
             is_lenient: own.is_lenient.or(all.is_lenient).unwrap_or(false),
             normalize: own.normalize.or(all.normalize).unwrap_or(false),
         }
     }
 
     /// The mode of a subject itself, or of all if its name is empty.
-    pub fn mode(&self, subject: &str) -> Option<Mode> {
+    pub fn mode(&self, subject: &str) -> Option<RegistryMode> {
         self.modes.get(subject).copied()
     }
 
     /// The effective mode of a subject.
-    pub fn mode_in_force(&self, subject: &str) -> Mode {
-        self.mode(subject).or_else(|| self.mode("")).unwrap_or(Mode::ReadWrite)
+    pub fn effective_mode(&self, subject: &str) -> RegistryMode {
+        self.mode(subject).or_else(|| self.mode("")).unwrap_or(RegistryMode::ReadWrite)
     }
 
     /// Parses a schema, and replaces its text by the canonical form.
-    pub fn parse(&self, schema: &mut Text, sorts: bool) -> Result<Schema, Refusal> {
-        let others = self.needs(schema)?;
-        Schema::parse(schema, &others, sorts)
-            .map_err(|why| refused(42201, format!("this is no {} schema: {why}", schema.kind.name())))
+    pub fn parse(&self, schema: &mut SchemaSource, normalize: bool) -> Result<Schema, RegistryError> {
+        let others = self.resolve_references(schema)?;
+        Schema::parse(schema, &others, normalize)
+            .map_err(|reason| registry_error(42201, format!("this is no {} schema: {reason}", schema.kind.name())))
     }
 
-    fn needs(&self, schema: &Text) -> Result<Needed, Refusal> {
-        let find = |reference: &Reference| {
+    fn resolve_references(&self, schema: &SchemaSource) -> Result<ResolvedReferences, RegistryError> {
+        let find = |reference: &SchemaReference| {
             let version = Some(reference.version).filter(|version| *version != LATEST);
             let found = self.version(&reference.subject, version, version.is_some());
-            found.map(|(_, version)| Arc::clone(&version.text)).map_err(|refusal| refusal.message)
+            found.map(|(_, version)| Arc::clone(&version.source)).map_err(|error| error.message)
         };
-        schema.needs(find).map_err(|why| refused(42201, why))
+        schema.resolve_references(find).map_err(|reason| registry_error(42201, reason))
     }
 
     /// A schema in the requested format. `serialized`: for clients without a parser; other formats change nothing.
-    pub fn formatted(&self, schema: &Arc<Text>, format: Option<&str>) -> Result<Arc<Text>, Refusal> {
+    pub fn format_schema(
+        &self,
+        schema: &Arc<SchemaSource>,
+        format: Option<&str>,
+    ) -> Result<Arc<SchemaSource>, RegistryError> {
         if schema.kind != SchemaKind::Protobuf || format != Some("serialized") {
             return Ok(Arc::clone(schema));
         }
-        let mut text = Text::clone(schema);
+        let mut text = SchemaSource::clone(schema);
         let parsed = self.parse(&mut text, false)?;
-        Ok(Arc::new(Text { schema: parsed.serialized().unwrap_or(text.schema), ..text }))
+        Ok(Arc::new(SchemaSource { schema: parsed.descriptor_base64().unwrap_or(text.schema), ..text }))
     }
 
     /// The incompatibilities of a schema with a subject's versions, or with `only` one.
-    pub fn against(&self, subject: &str, new: &Schema, only: Option<i32>) -> Result<Vec<String>, Refusal> {
-        let InForce { compatibility: level, is_lenient, .. } = self.config_in_force(subject);
-        let mut versions: Vec<(&i32, &Version)> =
+    pub fn check_compatibility(
+        &self,
+        subject: &str,
+        new: &Schema,
+        only: Option<i32>,
+    ) -> Result<Vec<String>, RegistryError> {
+        let EffectiveConfig { compatibility: level, is_lenient, .. } = self.effective_config(subject);
+        let mut versions: Vec<(&i32, &SchemaVersion)> =
             self.index.versions(subject).filter(|(_, it)| !it.is_deleted).collect();
         match only {
             Some(only) => versions.retain(|(version, _)| **version == only),
@@ -271,7 +289,7 @@ impl State {
         }
         let mut found = Vec::new();
         for (version, old) in versions.into_iter().rev() {
-            let old = self.parse(&mut Text::clone(&old.text), false)?;
+            let old = self.parse(&mut SchemaSource::clone(&old.source), false)?;
             let differences = level.check(new, &old, &format!("version {version}"), is_lenient);
             found.extend(differences.iter().map(ToString::to_string));
         }
@@ -281,220 +299,253 @@ impl State {
         Ok(found)
     }
 
-    /// The version of a subject with this schema, in the form of [`parse`](State::parse). It also finds one with references if this schema contains
+    /// The version of a subject with this schema, in the form of [`parse`](RegistryState::parse). It also finds one with references if this schema contains
     /// their targets.
-    pub fn find(&self, subject: &str, schema: &Text, deleted: bool) -> Option<(i32, &Version)> {
-        let wanted = || self.index.versions(subject).rev().filter(|(_, it)| deleted || !it.is_deleted);
-        let identity = schema.identity();
-        let same = wanted().find(|(_, it)| self.index.identity(it.id) == Some(&identity));
-        let is_same = |it: &Version| {
-            let is_about_it = it.text.kind == schema.kind
-                && it.text.metadata == schema.metadata
-                && it.text.rule_set == schema.rule_set;
-            is_about_it && !it.text.references.is_empty() && self.says_the_same(&it.text, schema)
+    pub fn find_version(&self, subject: &str, schema: &SchemaSource, deleted: bool) -> Option<(i32, &SchemaVersion)> {
+        let candidates = || self.index.versions(subject).rev().filter(|(_, it)| deleted || !it.is_deleted);
+        let fingerprint = schema.fingerprint();
+        let same = candidates().find(|(_, it)| self.index.fingerprint(it.id) == Some(&fingerprint));
+        let is_same = |it: &SchemaVersion| {
+            let has_same_metadata = it.source.kind == schema.kind
+                && it.source.metadata == schema.metadata
+                && it.source.rule_set == schema.rule_set;
+            has_same_metadata && !it.source.references.is_empty() && self.is_equivalent(&it.source, schema)
         };
-        same.or_else(|| wanted().find(|(_, it)| is_same(it))).map(|(version, it)| (*version, it))
+        same.or_else(|| candidates().find(|(_, it)| is_same(it))).map(|(version, it)| (*version, it))
     }
 
     /// Whether a schema with references equals another one without them, or with other references to the same versions.
-    fn says_the_same(&self, known: &Text, schema: &Text) -> bool {
+    fn is_equivalent(&self, known: &SchemaSource, schema: &SchemaSource) -> bool {
         if schema.references.is_empty() {
-            let resolved = self.needs(known).ok().and_then(|others| Schema::resolved(known, &others, false));
+            let resolved =
+                self.resolve_references(known).ok().and_then(|others| Schema::inline_references(known, &others, false));
             return resolved.is_some_and(|resolved| resolved == schema.schema);
         }
-        let number = |reference: &Reference| {
-            let last = self.index.last_live(&reference.subject).map_or(LATEST, |(last, _)| last);
-            Reference {
+        let number = |reference: &SchemaReference| {
+            let last = self.index.latest_undeleted(&reference.subject).map_or(LATEST, |(last, _)| last);
+            SchemaReference {
                 version: if reference.version == LATEST { last } else { reference.version },
                 ..reference.clone()
             }
         };
-        let pinned = |text: &Text| Text { references: text.references.iter().map(number).collect(), ..text.clone() };
-        pinned(known).identity() == pinned(schema).identity()
+        let pinned = |text: &SchemaSource| SchemaSource {
+            references: text.references.iter().map(number).collect(),
+            ..text.clone()
+        };
+        pinned(known).fingerprint() == pinned(schema).fingerprint()
     }
 
-    fn may_write(&self, subject: &str) -> Result<Mode, Refusal> {
-        match self.mode_in_force(subject) {
-            Mode::ReadOnly => Err(refused(42205, format!("{subject} is read-only (mode READONLY)"))),
+    fn check_writable(&self, subject: &str) -> Result<RegistryMode, RegistryError> {
+        match self.effective_mode(subject) {
+            RegistryMode::ReadOnly => Err(registry_error(42205, format!("{subject} is read-only (mode READONLY)"))),
             mode => Ok(mode),
         }
     }
 
     /// Registers a subject's next schema. An existing one changes nothing.
-    pub fn register(&self, subject: &str, wanted: Registration) -> Result<Change<(i32, Version)>, Refusal> {
-        let mode = self.may_write(subject)?;
-        if wanted.id.is_some() && mode != Mode::Import {
+    pub fn register(
+        &self,
+        subject: &str,
+        requested: RegisterRequest,
+    ) -> Result<RegistryUpdate<(i32, SchemaVersion)>, RegistryError> {
+        let mode = self.check_writable(subject)?;
+        if requested.id.is_some() && mode != RegistryMode::Import {
             let reason = format!("{subject} gives its own numbers to schemas: others are taken in mode IMPORT alone");
-            return Err(refused(42205, reason));
+            return Err(registry_error(42205, reason));
         }
-        let last = self.index.last_live(subject).map(|(_, it)| &*it.text);
-        let Registration { mut text, id, version, sorts } = wanted.after(last)?;
-        let schema = self.parse(&mut text, sorts || self.config_in_force(subject).normalize)?;
+        let last = self.index.latest_undeleted(subject).map(|(_, it)| &*it.source);
+        let RegisterRequest { mut source, id, version, normalize } = requested.inherit_from(last)?;
+        let schema = self.parse(&mut source, normalize || self.effective_config(subject).normalize)?;
         if version.is_none()
             && let Some((version, known)) =
-                self.find(subject, &text, false).filter(|(_, it)| id.is_none_or(|id| id == it.id))
+                self.find_version(subject, &source, false).filter(|(_, it)| id.is_none_or(|id| id == it.id))
         {
-            return Ok(Change { entries: Vec::new(), answer: (version, known.clone()) });
+            return Ok(RegistryUpdate { records: Vec::new(), response: (version, known.clone()) });
         }
-        if let Some(flaw) = schema.flaw().filter(|_| id.is_none()) {
-            return Err(refused(42201, format!("this is no {} schema: {flaw}", text.kind.name())));
+        if let Some(error) = schema.registration_error().filter(|_| id.is_none()) {
+            return Err(registry_error(42201, format!("this is no {} schema: {error}", source.kind.name())));
         }
-        if mode != Mode::Import {
-            let against = self.against(subject, &schema, None)?;
-            if !against.is_empty() {
-                let reason = format!("the schema is incompatible with {subject}: {}", against.join("; "));
-                return Err(refused(40901, reason));
+        if mode != RegistryMode::Import {
+            let conflicts = self.check_compatibility(subject, &schema, None)?;
+            if !conflicts.is_empty() {
+                let reason = format!("the schema is incompatible with {subject}: {}", conflicts.join("; "));
+                return Err(registry_error(40901, reason));
             }
         }
         let last = self.index.versions(subject).next_back().map_or(0, |(last, _)| *last);
         let number = match version {
-            Some(version) if mode != Mode::Import && version != last + 1 => {
-                return Err(refused(42201, format!("the next version of {subject} is {}, not {version}", last + 1)));
+            Some(version) if mode != RegistryMode::Import && version != last + 1 => {
+                return Err(registry_error(
+                    42201,
+                    format!("the next version of {subject} is {}, not {version}", last + 1),
+                ));
             }
             given => given.unwrap_or(last + 1),
         };
-        let identity = text.identity();
-        let id = id.or_else(|| self.index.number(&identity)).unwrap_or(self.last_id() + 1);
-        let text = match self.index.text(id) {
-            Some(_) if self.index.identity(id) != Some(&identity) => {
-                return Err(refused(42207, format!("another schema has the number {id}")));
+        let fingerprint = source.fingerprint();
+        let id = id.or_else(|| self.index.find_id(&fingerprint)).unwrap_or(self.last_id() + 1);
+        let source = match self.index.source(id) {
+            Some(_) if self.index.fingerprint(id) != Some(&fingerprint) => {
+                return Err(registry_error(42207, format!("another schema has the number {id}")));
             }
             // The text of the first registration stays.
             Some(known) => Arc::clone(known),
-            None => text.into(),
+            None => source.into(),
         };
-        let new = Version { id, text, is_deleted: false };
-        let mut entries = vec![new.entry(subject, number)];
+        let new = SchemaVersion { id, source, is_deleted: false };
+        let mut records = vec![new.to_record(subject, number)];
         // This one replaces an older version that was deleted.
         let older = self.index.versions(subject).filter(|(_, it)| it.is_deleted && it.id == id);
         let older = older.map(|(version, _)| *version).filter(|older| *older < number);
         let free = older.filter(|older| self.referrers(subject, *older, true).is_empty());
-        entries.extend(free.map(|older| Entry { key: Key::Schema(subject.to_owned(), older), value: None }));
-        Ok(Change { entries, answer: (number, new) })
+        records.extend(
+            free.map(|older| RegistryRecord { key: RegistryKey::Schema(subject.to_owned(), older), value: None }),
+        );
+        Ok(RegistryUpdate { records, response: (number, new) })
     }
 
-    fn unused(&self, subject: &str, version: i32, deleted: bool) -> Result<(), Refusal> {
+    fn check_unreferenced(&self, subject: &str, version: i32, deleted: bool) -> Result<(), RegistryError> {
         match self.referrers(subject, version, deleted).first() {
-            Some(id) => Err(refused(42206, format!("the schema {id} needs version {version} of {subject}"))),
+            Some(id) => Err(registry_error(42206, format!("the schema {id} needs version {version} of {subject}"))),
             None => Ok(()),
         }
     }
 
     /// Marks a version as deleted, or removes one that is marked.
-    pub fn delete_version(&self, subject: &str, version: Option<i32>, is_final: bool) -> Result<Change<i32>, Refusal> {
-        self.may_write(subject)?;
+    pub fn delete_version(
+        &self,
+        subject: &str,
+        version: Option<i32>,
+        is_permanent: bool,
+    ) -> Result<RegistryUpdate<i32>, RegistryError> {
+        self.check_writable(subject)?;
         let (version, found) = self.version(subject, version, version.is_some())?;
-        match (found.is_deleted, is_final) {
+        match (found.is_deleted, is_permanent) {
             (true, false) => {
                 let reason = format!("version {version} of {subject} is deleted already: permanent=true removes it");
-                return Err(refused(40406, reason));
+                return Err(registry_error(40406, reason));
             }
             (false, true) => {
                 let reason = format!("version {version} of {subject} has to be deleted before it is removed for good");
-                return Err(refused(40407, reason));
+                return Err(registry_error(40407, reason));
             }
-            _ => self.unused(subject, version, is_final)?,
+            _ => self.check_unreferenced(subject, version, is_permanent)?,
         }
-        let entries = if is_final {
-            let mut entries = vec![Entry { key: Key::Schema(subject.to_owned(), version), value: None }];
+        let records = if is_permanent {
+            let mut records =
+                vec![RegistryRecord { key: RegistryKey::Schema(subject.to_owned(), version), value: None }];
             let is_last = self.index.versions(subject).len() == 1;
-            entries.extend(is_last.then(|| self.settings_of(subject)).into_iter().flatten());
-            entries
+            records.extend(is_last.then(|| self.config_tombstones(subject)).into_iter().flatten());
+            records
         } else {
-            vec![Version { is_deleted: true, ..found.clone() }.entry(subject, version)]
+            vec![SchemaVersion { is_deleted: true, ..found.clone() }.to_record(subject, version)]
         };
-        Ok(Change { entries, answer: version })
+        Ok(RegistryUpdate { records, response: version })
     }
 
     /// The settings that are removed with the last version of a subject.
-    fn settings_of(&self, subject: &str) -> Vec<Entry> {
-        let mode = self.mode(subject).map(|_| Key::Mode(subject.to_owned()));
-        let config = self.config(subject).map(|_| Key::Config(subject.to_owned()));
-        mode.into_iter().chain(config).map(|key| Entry { key, value: None }).collect()
+    fn config_tombstones(&self, subject: &str) -> Vec<RegistryRecord> {
+        let mode = self.mode(subject).map(|_| RegistryKey::Mode(subject.to_owned()));
+        let config = self.config(subject).map(|_| RegistryKey::Config(subject.to_owned()));
+        mode.into_iter().chain(config).map(|key| RegistryRecord { key, value: None }).collect()
     }
 
     /// Marks all versions of a subject as deleted, or removes those that are marked.
-    pub fn delete_subject(&self, subject: &str, is_final: bool) -> Result<Change<Vec<i32>>, Refusal> {
-        self.may_write(subject)?;
-        let all = self.versions(subject, Deleted::Too)?;
+    pub fn delete_subject(&self, subject: &str, is_permanent: bool) -> Result<RegistryUpdate<Vec<i32>>, RegistryError> {
+        self.check_writable(subject)?;
+        let all = self.versions(subject, DeletedFilter::Include)?;
         let live: Vec<i32> = all.iter().filter(|(_, it)| !it.is_deleted).map(|(version, _)| *version).collect();
-        if live.is_empty() && !is_final {
-            return Err(refused(40404, format!("{subject} is deleted already: permanent=true removes it")));
+        if live.is_empty() && !is_permanent {
+            return Err(registry_error(40404, format!("{subject} is deleted already: permanent=true removes it")));
         }
-        if is_final && !live.is_empty() {
-            return Err(refused(40405, format!("{subject} has to be deleted before it is removed for good")));
+        if is_permanent && !live.is_empty() {
+            return Err(registry_error(40405, format!("{subject} has to be deleted before it is removed for good")));
         }
-        let versions = if is_final { all.iter().map(|(version, _)| *version).collect() } else { live };
+        let versions = if is_permanent { all.iter().map(|(version, _)| *version).collect() } else { live };
         let own = |id: &i32| self.versions_of(*id, true).all(|(other, _)| other == subject);
         for version in &versions {
-            if self.referrers(subject, *version, is_final).iter().any(|id| !own(id)) {
-                self.unused(subject, *version, is_final)?;
+            if self.referrers(subject, *version, is_permanent).iter().any(|id| !own(id)) {
+                self.check_unreferenced(subject, *version, is_permanent)?;
             }
         }
-        let entries = if is_final {
-            let key = |version: &i32| Key::Schema(subject.to_owned(), *version);
-            let removed = versions.iter().rev().map(|version| Entry { key: key(version), value: None });
-            removed.chain(self.settings_of(subject)).collect()
+        let records = if is_permanent {
+            let key = |version: &i32| RegistryKey::Schema(subject.to_owned(), *version);
+            let removed = versions.iter().rev().map(|version| RegistryRecord { key: key(version), value: None });
+            removed.chain(self.config_tombstones(subject)).collect()
         } else {
-            let until = field("version", *versions.last().expect("some are live"));
-            let value = Some(Json::Object(vec![field("subject", subject), until]));
-            vec![Entry { key: Key::DeleteSubject(subject.to_owned()), value }]
+            let until = json_field("version", *versions.last().expect("some are live"));
+            let value = Some(Json::Object(vec![json_field("subject", subject), until]));
+            vec![RegistryRecord { key: RegistryKey::DeleteSubject(subject.to_owned()), value }]
         };
-        Ok(Change { entries, answer: versions })
+        Ok(RegistryUpdate { records, response: versions })
     }
 
     /// Changes the given settings, and keeps the others.
-    pub fn set_config(&self, subject: &str, wanted: Config) -> Change<Config> {
+    pub fn set_config(&self, subject: &str, requested: SubjectConfig) -> RegistryUpdate<SubjectConfig> {
         let old = self.config(subject).unwrap_or_default();
-        let config = Config {
-            compatibility: wanted.compatibility.or(old.compatibility),
-            is_lenient: wanted.is_lenient.or(old.is_lenient),
-            normalize: wanted.normalize.or(old.normalize),
+        let config = SubjectConfig {
+            compatibility: requested.compatibility.or(old.compatibility),
+            is_lenient: requested.is_lenient.or(old.is_lenient),
+            normalize: requested.normalize.or(old.normalize),
         };
         let mut fields = Vec::new();
-        fields.extend((!subject.is_empty()).then(|| field("subject", subject)));
-        fields.extend(config.normalize.map(|normalize| field("normalize", normalize)));
-        fields.extend(config.compatibility.map(|level| field("compatibilityLevel", level.name())));
-        fields.extend(config.is_lenient.map(|is_lenient| field("compatibilityPolicy", policy_name(is_lenient))));
-        let entry = Entry { key: Key::Config(subject.to_owned()), value: Some(Json::Object(fields)) };
-        Change { entries: vec![entry], answer: wanted }
+        fields.extend((!subject.is_empty()).then(|| json_field("subject", subject)));
+        fields.extend(config.normalize.map(|normalize| json_field("normalize", normalize)));
+        fields.extend(config.compatibility.map(|level| json_field("compatibilityLevel", level.name())));
+        fields.extend(config.is_lenient.map(|is_lenient| json_field("compatibilityPolicy", policy_name(is_lenient))));
+        let entry = RegistryRecord { key: RegistryKey::Config(subject.to_owned()), value: Some(Json::Object(fields)) };
+        RegistryUpdate { records: vec![entry], response: requested }
     }
 
     /// Removes the settings of a subject, or of all. Returns the old ones.
-    pub fn delete_config(&self, subject: &str) -> Result<Change<Config>, Refusal> {
+    pub fn delete_config(&self, subject: &str) -> Result<RegistryUpdate<SubjectConfig>, RegistryError> {
         let old = match self.config(subject) {
-            None if !subject.is_empty() => return Err(refused(40401, format!("nothing is set for {subject}"))),
+            None if !subject.is_empty() => return Err(registry_error(40401, format!("nothing is set for {subject}"))),
             old => old.unwrap_or_default(),
         };
-        Ok(Change { entries: vec![Entry { key: Key::Config(subject.to_owned()), value: None }], answer: old })
+        Ok(RegistryUpdate {
+            records: vec![RegistryRecord { key: RegistryKey::Config(subject.to_owned()), value: None }],
+            response: old,
+        })
     }
 
     /// Sets the mode of a subject, or of all.
-    pub fn set_mode(&self, subject: &str, name: &str, is_forced: bool) -> Result<Change<Mode>, Refusal> {
-        let names = Mode::ALL.map(|(_, name)| name).join(", ");
-        let mode = Mode::named(name).ok_or_else(|| refused(42204, format!("{name} is no mode: {names}")))?;
+    pub fn set_mode(
+        &self,
+        subject: &str,
+        name: &str,
+        is_forced: bool,
+    ) -> Result<RegistryUpdate<RegistryMode>, RegistryError> {
+        let names = RegistryMode::ALL.map(|(_, name)| name).join(", ");
+        let mode = RegistryMode::from_name(name)
+            .ok_or_else(|| registry_error(42204, format!("{name} is no mode: {names}")))?;
         let has_some = match subject {
-            "" => self.subjects("", Deleted::Left).next().is_some(),
-            subject => self.versions(subject, Deleted::Left).is_ok(),
+            "" => self.subjects("", DeletedFilter::Exclude).next().is_some(),
+            subject => self.versions(subject, DeletedFilter::Exclude).is_ok(),
         };
-        if mode == Mode::Import && has_some && !is_forced {
+        if mode == RegistryMode::Import && has_some && !is_forced {
             let reason =
                 "the registry has schemas, and imported ones may have the same ids: force=true changes the mode anyway";
-            return Err(refused(42205, reason));
+            return Err(registry_error(42205, reason));
         }
         let mut fields = Vec::new();
-        fields.extend((!subject.is_empty()).then(|| field("subject", subject)));
-        fields.push(field("mode", mode.name()));
-        let entry = Entry { key: Key::Mode(subject.to_owned()), value: Some(Json::Object(fields)) };
-        Ok(Change { entries: vec![entry], answer: mode })
+        fields.extend((!subject.is_empty()).then(|| json_field("subject", subject)));
+        fields.push(json_field("mode", mode.name()));
+        let entry = RegistryRecord { key: RegistryKey::Mode(subject.to_owned()), value: Some(Json::Object(fields)) };
+        Ok(RegistryUpdate { records: vec![entry], response: mode })
     }
 
     /// Removes the mode of a subject, or of all. Returns the old one.
-    pub fn delete_mode(&self, subject: &str) -> Result<Change<Mode>, Refusal> {
+    pub fn delete_mode(&self, subject: &str) -> Result<RegistryUpdate<RegistryMode>, RegistryError> {
         let old = match self.mode(subject) {
-            None if !subject.is_empty() => return Err(refused(40409, format!("{subject} has no mode of its own"))),
-            old => old.unwrap_or(Mode::ReadWrite),
+            None if !subject.is_empty() => {
+                return Err(registry_error(40409, format!("{subject} has no mode of its own")));
+            }
+            old => old.unwrap_or(RegistryMode::ReadWrite),
         };
-        Ok(Change { entries: vec![Entry { key: Key::Mode(subject.to_owned()), value: None }], answer: old })
+        Ok(RegistryUpdate {
+            records: vec![RegistryRecord { key: RegistryKey::Mode(subject.to_owned()), value: None }],
+            response: old,
+        })
     }
 }

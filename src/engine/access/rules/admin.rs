@@ -1,6 +1,6 @@
 //! Rules of requests that change or describe topics and configurations.
 
-use super::{Admission, Guarded, Rights, take_out};
+use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
 use crate::engine::access::acl::Operation::{self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs};
 use crate::protocol::error::ErrorCode;
 use kafka_protocol::messages as m;
@@ -10,25 +10,25 @@ use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{alter_configs_response, describe_configs_response, incremental_alter_configs_response};
 use kafka_protocol::protocol::StrBytes;
 
-const TOPIC_REFUSED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
+const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 
 /// Types of `ConfigResource`; all others concern brokers.
 const TOPIC: i8 = 2;
 const GROUP: i8 = 32;
 
-impl Guarded for m::CreateTopicsRequest {
-    type Answer = m::CreateTopicsResponse;
+impl AuthorizationRule for m::CreateTopicsRequest {
+    type Response = m::CreateTopicsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        if rights.may_cluster(Create) {
-            return Admission::Whole;
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        if rights.allows_cluster(Create) {
+            return Authorization::Allowed;
         }
-        let refused = take_out(&mut self.topics, |topic| !rights.may_topic(Create, &topic.name));
-        Admission::but_for(refused, |refused| {
+        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Create, &topic.name));
+        Authorization::allow_except(refused, |refused| {
             let topics = refused.into_iter().map(|topic| {
                 CreatableTopicResult::default()
                     .with_name(topic.name)
-                    .with_error_code(TOPIC_REFUSED)
+                    .with_error_code(TOPIC_AUTH_FAILED)
                     .with_error_message(Some(StrBytes::from_static_str("Authorization failed.")))
             });
             m::CreateTopicsResponse::default().with_topics(topics.collect())
@@ -36,119 +36,120 @@ impl Guarded for m::CreateTopicsRequest {
     }
 
     /// A client that may create a topic may lack the right to see its configuration.
-    fn review(answer: &mut m::CreateTopicsResponse, rights: &Rights, _version: i16) {
-        for topic in answer.topics.iter_mut().filter(|topic| topic.error_code == 0) {
-            if !rights.may_topic(DescribeConfigs, &topic.name) {
-                let told = CreatableTopicResult::default().with_name(topic.name.clone()).with_topic_id(topic.topic_id);
-                *topic = told.with_topic_config_error_code(TOPIC_REFUSED).with_error_message(None);
+    fn filter_response(response: &mut m::CreateTopicsResponse, rights: &Authorizer, _version: i16) {
+        for topic in response.topics.iter_mut().filter(|topic| topic.error_code == 0) {
+            if !rights.allows_topic(DescribeConfigs, &topic.name) {
+                let redacted =
+                    CreatableTopicResult::default().with_name(topic.name.clone()).with_topic_id(topic.topic_id);
+                *topic = redacted.with_topic_config_error_code(TOPIC_AUTH_FAILED).with_error_message(None);
             }
         }
     }
 
-    fn join(answer: &mut m::CreateTopicsResponse, refused: m::CreateTopicsResponse) {
-        answer.topics.extend(refused.topics);
+    fn merge_denied(response: &mut m::CreateTopicsResponse, refused: m::CreateTopicsResponse) {
+        response.topics.extend(refused.topics);
     }
 }
 
-impl Guarded for m::DeleteTopicsRequest {
-    type Answer = m::DeleteTopicsResponse;
+impl AuthorizationRule for m::DeleteTopicsRequest {
+    type Response = m::DeleteTopicsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        if rights.may_cluster(Delete) {
-            return Admission::Whole;
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        if rights.allows_cluster(Delete) {
+            return Authorization::Allowed;
         }
         // The controller may know a topic that this broker does not know, so only a topic with the right is forwarded.
-        let refusal = |name: &str| match rights.may_topic(Describe, name) {
-            true if rights.may_topic(Delete, name) => None,
+        let authorization_error = |name: &str| match rights.allows_topic(Describe, name) {
+            true if rights.allows_topic(Delete, name) => None,
             true if !rights.image.topic_ids.contains_key(name) => Some(ErrorCode::UnknownTopicOrPartition),
             _ => Some(ErrorCode::TopicAuthorizationFailed),
         };
         let result = |error: ErrorCode| DeletableTopicResult::default().with_error_code(error.code());
-        let mut answers = Vec::new();
+        let mut results = Vec::new();
         self.topic_names.retain(|name| {
-            let Some(error) = refusal(name) else { return true };
-            answers.push(result(error).with_name(Some(name.clone())));
+            let Some(error) = authorization_error(name) else { return true };
+            results.push(result(error).with_name(Some(name.clone())));
             false
         });
         self.topics.retain(|topic| {
             let given = topic.name.as_ref().map_or("", |name| name.0.as_str());
-            let answer = match rights.topic_name(given, topic.topic_id) {
+            let entry = match rights.topic_name(given, topic.topic_id) {
                 None => result(ErrorCode::UnknownTopicId).with_name(None),
                 Some(name) => {
-                    let Some(error) = refusal(name) else { return true };
-                    let is_told = topic.topic_id.is_nil() || rights.may_topic(Describe, name);
+                    let Some(error) = authorization_error(name) else { return true };
+                    let is_visible = topic.topic_id.is_nil() || rights.allows_topic(Describe, name);
                     let name = m::TopicName(StrBytes::from_string(name.to_owned()));
-                    result(error).with_name(is_told.then_some(name))
+                    result(error).with_name(is_visible.then_some(name))
                 }
             };
-            answers.push(answer.with_topic_id(topic.topic_id));
+            results.push(entry.with_topic_id(topic.topic_id));
             false
         });
-        Admission::but_for(answers, |answers| m::DeleteTopicsResponse::default().with_responses(answers))
+        Authorization::allow_except(results, |results| m::DeleteTopicsResponse::default().with_responses(results))
     }
 
-    fn join(answer: &mut m::DeleteTopicsResponse, refused: m::DeleteTopicsResponse) {
-        answer.responses.extend(refused.responses);
+    fn merge_denied(response: &mut m::DeleteTopicsResponse, refused: m::DeleteTopicsResponse) {
+        response.responses.extend(refused.responses);
     }
 }
 
-impl Guarded for m::CreatePartitionsRequest {
-    type Answer = m::CreatePartitionsResponse;
+impl AuthorizationRule for m::CreatePartitionsRequest {
+    type Response = m::CreatePartitionsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let refused = take_out(&mut self.topics, |topic| !rights.may_topic(Alter, &topic.name));
-        Admission::but_for(refused, |refused| {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Alter, &topic.name));
+        Authorization::allow_except(refused, |refused| {
             let topics = refused.into_iter().map(|topic| {
-                CreatePartitionsTopicResult::default().with_name(topic.name).with_error_code(TOPIC_REFUSED)
+                CreatePartitionsTopicResult::default().with_name(topic.name).with_error_code(TOPIC_AUTH_FAILED)
             });
             m::CreatePartitionsResponse::default().with_results(topics.collect())
         })
     }
 
-    fn join(answer: &mut m::CreatePartitionsResponse, refused: m::CreatePartitionsResponse) {
-        answer.results.extend(refused.results);
+    fn merge_denied(response: &mut m::CreatePartitionsResponse, refused: m::CreatePartitionsResponse) {
+        response.results.extend(refused.results);
     }
 }
 
 /// The error if a client lacks a right on a resource with a configuration; `None` if it has it.
-fn refusal(rights: &Rights, operation: Operation, kind: i8, name: &str) -> Option<ErrorCode> {
+fn authorization_error(rights: &Authorizer, operation: Operation, kind: i8, name: &str) -> Option<ErrorCode> {
     let (may, error) = match kind {
-        TOPIC => (rights.may_topic(operation, name), ErrorCode::TopicAuthorizationFailed),
-        GROUP => (rights.may_group(operation, name), ErrorCode::GroupAuthorizationFailed),
-        _ => (rights.may_cluster(operation), ErrorCode::ClusterAuthorizationFailed),
+        TOPIC => (rights.allows_topic(operation, name), ErrorCode::TopicAuthorizationFailed),
+        GROUP => (rights.allows_group(operation, name), ErrorCode::GroupAuthorizationFailed),
+        _ => (rights.allows_cluster(operation), ErrorCode::ClusterAuthorizationFailed),
     };
     (!may).then_some(error)
 }
 
 /// Requests about the configurations of resources, with a result for each.
-macro_rules! of_configs {
+macro_rules! impl_config_rules {
     ($($request:ident => $response:ident, $operation:ident, $field:ident: $result:path;)*) => {
-        $(impl Guarded for m::$request {
-            type Answer = m::$response;
+        $(impl AuthorizationRule for m::$request {
+            type Response = m::$response;
 
-            fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-                let mut answers = Vec::new();
+            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> Authorization {
+                let mut responses = Vec::new();
                 self.resources.retain(|resource| {
                     let (kind, name) = (resource.resource_type, &resource.resource_name);
-                    let Some(error) = refusal(rights, $operation, kind, name) else { return true };
+                    let Some(error) = authorization_error(authorizer, $operation, kind, name) else { return true };
                     let answer = <$result>::default().with_resource_type(kind).with_resource_name(name.clone());
-                    answers.push(answer.with_error_code(error.code()).with_error_message(None));
+                    responses.push(answer.with_error_code(error.code()).with_error_message(None));
                     false
                 });
-                Admission::but_for(answers, |answers| {
+                Authorization::allow_except(responses, |responses| {
                     let mut response = m::$response::default();
-                    response.$field = answers;
+                    response.$field = responses;
                     response
                 })
             }
 
-            fn join(answer: &mut m::$response, refused: m::$response) {
+            fn merge_denied(answer: &mut m::$response, refused: m::$response) {
                 answer.$field.extend(refused.$field);
             }
         })*
     };
 }
-of_configs! {
+impl_config_rules! {
     AlterConfigsRequest => AlterConfigsResponse, AlterConfigs,
         responses: alter_configs_response::AlterConfigsResourceResponse;
     DescribeConfigsRequest => DescribeConfigsResponse, DescribeConfigs,

@@ -1,32 +1,32 @@
 //! Rules of requests about the complete cluster, and of those that need no right.
 
-use super::topics::review_cluster;
-use super::{Admission, Guarded, Rights, take_out};
+use super::topics::filter_cluster_operations;
+use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
 use crate::engine::access::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
 use crate::engine::api::AdminApi;
 use crate::engine::api::alter_replica_log_dirs;
 use crate::engine::api::describe_acls;
-use crate::engine::api::find_coordinator::{GROUP, MANY_KEYS_FROM, SHARE, TRANSACTION};
+use crate::engine::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use crate::protocol::error::ErrorCode;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::protocol::StrBytes;
 
-const CLUSTER_REFUSED: i16 = ErrorCode::ClusterAuthorizationFailed as i16;
+const CLUSTER_AUTH_FAILED: i16 = ErrorCode::ClusterAuthorizationFailed as i16;
 
 /// Requests that all clients may send.
-macro_rules! free {
+macro_rules! impl_unrestricted_rules {
     ($($request:ident => $response:ident;)*) => {
-        $(impl Guarded for m::$request {
-            type Answer = m::$response;
+        $(impl AuthorizationRule for m::$request {
+            type Response = m::$response;
 
-            fn admit(&mut self, _rights: &Rights, _version: i16) -> Admission {
-                Admission::Whole
+            fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> Authorization {
+                Authorization::Allowed
             }
         })*
     };
 }
-free! {
+impl_unrestricted_rules! {
     ApiVersionsRequest => ApiVersionsResponse;
     GetTelemetrySubscriptionsRequest => GetTelemetrySubscriptionsResponse;
     PushTelemetryRequest => PushTelemetryResponse;
@@ -40,19 +40,19 @@ free! {
 }
 
 /// Requests to the controller that need one right on the cluster.
-macro_rules! of_cluster {
+macro_rules! impl_cluster_rules {
     ($($request:ident => $response:ident, $operation:ident;)*) => {
-        $(impl Guarded for m::$request {
-            type Answer = m::$response;
+        $(impl AuthorizationRule for m::$request {
+            type Response = m::$response;
 
-            fn admit(&mut self, rights: &Rights, version: i16) -> Admission {
-                let may = rights.may_cluster($operation);
-                Admission::only_if(may, || self.refusal(version, ErrorCode::ClusterAuthorizationFailed))
+            fn authorize(&mut self, authorizer: &Authorizer, version: i16) -> Authorization {
+                let allows = authorizer.allows_cluster($operation);
+                Authorization::allow_if(allows, || self.error_response(version, ErrorCode::ClusterAuthorizationFailed))
             }
         })*
     };
 }
-of_cluster! {
+impl_cluster_rules! {
     AddRaftVoterRequest => AddRaftVoterResponse, Alter;
     AlterClientQuotasRequest => AlterClientQuotasResponse, AlterConfigs;
     AlterPartitionReassignmentsRequest => AlterPartitionReassignmentsResponse, Alter;
@@ -67,107 +67,110 @@ of_cluster! {
     UpdateFeaturesRequest => UpdateFeaturesResponse, Alter;
 }
 
-impl Guarded for m::DescribeAclsRequest {
-    type Answer = m::DescribeAclsResponse;
+impl AuthorizationRule for m::DescribeAclsRequest {
+    type Response = m::DescribeAclsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let refusal = || describe_acls::refused(ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed.");
-        Admission::only_if(rights.may_cluster(Describe), refusal)
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let denied =
+            || describe_acls::error_response(ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed.");
+        Authorization::allow_if(rights.allows_cluster(Describe), denied)
     }
 }
 
-impl Guarded for m::DescribeUserScramCredentialsRequest {
-    type Answer = m::DescribeUserScramCredentialsResponse;
+impl AuthorizationRule for m::DescribeUserScramCredentialsRequest {
+    type Response = m::DescribeUserScramCredentialsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        Admission::only_if(rights.may_cluster(Describe), || {
-            m::DescribeUserScramCredentialsResponse::default().with_error_code(CLUSTER_REFUSED).with_error_message(None)
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        Authorization::allow_if(rights.allows_cluster(Describe), || {
+            m::DescribeUserScramCredentialsResponse::default()
+                .with_error_code(CLUSTER_AUTH_FAILED)
+                .with_error_message(None)
         })
     }
 }
 
-impl Guarded for m::DescribeClientQuotasRequest {
-    type Answer = m::DescribeClientQuotasResponse;
+impl AuthorizationRule for m::DescribeClientQuotasRequest {
+    type Response = m::DescribeClientQuotasResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        Admission::only_if(rights.may_cluster(DescribeConfigs), || {
-            let refusal = m::DescribeClientQuotasResponse::default().with_error_code(CLUSTER_REFUSED);
-            refusal.with_error_message(None).with_entries(None)
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        Authorization::allow_if(rights.allows_cluster(DescribeConfigs), || {
+            let denied = m::DescribeClientQuotasResponse::default().with_error_code(CLUSTER_AUTH_FAILED);
+            denied.with_error_message(None).with_entries(None)
         })
     }
 }
 
-impl Guarded for m::AlterReplicaLogDirsRequest {
-    type Answer = m::AlterReplicaLogDirsResponse;
+impl AuthorizationRule for m::AlterReplicaLogDirsRequest {
+    type Response = m::AlterReplicaLogDirsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let refusal = || alter_replica_log_dirs::each(self, |_, _, _| ErrorCode::ClusterAuthorizationFailed);
-        Admission::only_if(rights.may_cluster(Alter), refusal)
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let denied = || alter_replica_log_dirs::build_response(self, |_, _, _| ErrorCode::ClusterAuthorizationFailed);
+        Authorization::allow_if(rights.allows_cluster(Alter), denied)
     }
 }
 
-impl Guarded for m::DescribeLogDirsRequest {
-    type Answer = m::DescribeLogDirsResponse;
+impl AuthorizationRule for m::DescribeLogDirsRequest {
+    type Response = m::DescribeLogDirsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let may = rights.may_cluster(Describe);
-        Admission::only_if(may, || m::DescribeLogDirsResponse::default().with_error_code(CLUSTER_REFUSED))
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let may = rights.allows_cluster(Describe);
+        Authorization::allow_if(may, || m::DescribeLogDirsResponse::default().with_error_code(CLUSTER_AUTH_FAILED))
     }
 }
 
-impl Guarded for m::ListConfigResourcesRequest {
-    type Answer = m::ListConfigResourcesResponse;
+impl AuthorizationRule for m::ListConfigResourcesRequest {
+    type Response = m::ListConfigResourcesResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let may = rights.may_cluster(DescribeConfigs);
-        Admission::only_if(may, || m::ListConfigResourcesResponse::default().with_error_code(CLUSTER_REFUSED))
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let may = rights.allows_cluster(DescribeConfigs);
+        Authorization::allow_if(may, || m::ListConfigResourcesResponse::default().with_error_code(CLUSTER_AUTH_FAILED))
     }
 }
 
-impl Guarded for m::DescribeClusterRequest {
-    type Answer = m::DescribeClusterResponse;
+impl AuthorizationRule for m::DescribeClusterRequest {
+    type Response = m::DescribeClusterResponse;
 
-    fn admit(&mut self, _rights: &Rights, _version: i16) -> Admission {
-        Admission::Whole
+    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> Authorization {
+        Authorization::Allowed
     }
 
-    fn review(answer: &mut m::DescribeClusterResponse, rights: &Rights, _version: i16) {
-        review_cluster(&mut answer.cluster_authorized_operations, rights);
+    fn filter_response(response: &mut m::DescribeClusterResponse, rights: &Authorizer, _version: i16) {
+        filter_cluster_operations(&mut response.cluster_authorized_operations, rights);
     }
 }
 
-impl Guarded for m::FindCoordinatorRequest {
-    type Answer = m::FindCoordinatorResponse;
+impl AuthorizationRule for m::FindCoordinatorRequest {
+    type Response = m::FindCoordinatorResponse;
 
-    fn admit(&mut self, rights: &Rights, version: i16) -> Admission {
-        let kind = if version >= 1 { self.key_type } else { GROUP };
-        let refusal = |key: &str| match kind {
-            GROUP => (!rights.may_group(Describe, key)).then_some(ErrorCode::GroupAuthorizationFailed),
-            TRANSACTION => {
-                (!rights.may_transaction(Describe, key)).then_some(ErrorCode::TransactionalIdAuthorizationFailed)
+    fn authorize(&mut self, rights: &Authorizer, version: i16) -> Authorization {
+        let kind = if version >= 1 { self.key_type } else { GROUP_KEY };
+        let denied = |key: &str| match kind {
+            GROUP_KEY => (!rights.allows_group(Describe, key)).then_some(ErrorCode::GroupAuthorizationFailed),
+            TRANSACTION_KEY => {
+                (!rights.allows_transaction(Describe, key)).then_some(ErrorCode::TransactionalIdAuthorizationFailed)
             }
-            SHARE => (!rights.may_cluster(ClusterAction)).then_some(ErrorCode::ClusterAuthorizationFailed),
+            SHARE_KEY => (!rights.allows_cluster(ClusterAction)).then_some(ErrorCode::ClusterAuthorizationFailed),
             _ => None,
         };
-        let nobody = m::BrokerId(-1);
-        if version < MANY_KEYS_FROM {
-            let Some(error) = refusal(&self.key) else { return Admission::Whole };
-            let response = m::FindCoordinatorResponse::default().with_error_code(error.code()).with_node_id(nobody);
-            return Admission::Refused(response.with_port(-1).with_error_message(None).into());
+        let no_node = m::BrokerId(-1);
+        if version < BATCHED_KEYS_FROM {
+            let Some(error) = denied(&self.key) else { return Authorization::Allowed };
+            let response = m::FindCoordinatorResponse::default().with_error_code(error.code()).with_node_id(no_node);
+            return Authorization::Denied(response.with_port(-1).with_error_message(None).into());
         }
-        let mut answers = Vec::new();
-        take_out(&mut self.coordinator_keys, |key| {
-            let error = refusal(key);
-            answers.extend(error.map(|error| {
+        let mut results = Vec::new();
+        remove_denied(&mut self.coordinator_keys, |key| {
+            let error = denied(key);
+            results.extend(error.map(|error| {
                 let coordinator = Coordinator::default().with_key(key.clone()).with_error_code(error.code());
-                coordinator.with_node_id(nobody).with_port(-1).with_error_message(Some(StrBytes::default()))
+                coordinator.with_node_id(no_node).with_port(-1).with_error_message(Some(StrBytes::default()))
             }));
             error.is_some()
         });
-        Admission::but_for(answers, |answers| m::FindCoordinatorResponse::default().with_coordinators(answers))
+        Authorization::allow_except(results, |results| m::FindCoordinatorResponse::default().with_coordinators(results))
     }
 
-    fn join(answer: &mut m::FindCoordinatorResponse, refused: m::FindCoordinatorResponse) {
-        answer.coordinators.extend(refused.coordinators);
+    fn merge_denied(response: &mut m::FindCoordinatorResponse, refused: m::FindCoordinatorResponse) {
+        response.coordinators.extend(refused.coordinators);
     }
 }

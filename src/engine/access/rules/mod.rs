@@ -1,7 +1,7 @@
 //! The operations that each request needs, and the errors of a client without them (`KafkaApis`, `ControllerApis`).
 //!
-//! A request has up to three checks. [`Guarded::admit`] runs before the handler: it refuses the request, or removes the parts that the client has
-//! no right to. [`Guarded::review`] removes from the response what the client must not see. [`Guarded::join`] adds the errors of the removed parts.
+//! A request has up to three checks. [`AuthorizationRule::authorize`] runs before the handler: it refuses the request, or removes the parts that the client has
+//! no right to. [`AuthorizationRule::filter_response`] removes from the response what the client must not see. [`AuthorizationRule::merge_denied`] adds the errors of the removed parts.
 //! A handler checks rights itself only for topics that the request does not name: those of a session, a regular expression or a group's topology.
 //!
 //! Invariants: an API without a rule does not compile. A topic that a rule cannot resolve does not reach a handler that runs later or on another
@@ -44,9 +44,9 @@ mod shares;
 mod topics;
 mod transactions;
 
-use crate::engine::access::acl::{AccessDecision, CLUSTER, Operation, ResourceType, WILDCARD};
-use crate::engine::access::login::Client;
-use crate::engine::access::refusals::Refusal;
+use crate::engine::access::acl::{AccessDecision, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
+use crate::engine::access::denials::AccessDenial;
+use crate::engine::access::login::ClientIdentity;
 use crate::engine::config::ClusterConfig;
 use crate::engine::controller::image::MetadataImage;
 use crate::protocol::api::for_each_api;
@@ -55,80 +55,90 @@ use crate::protocol::ids::TopicId;
 use std::cell::RefCell;
 use uuid::Uuid;
 
-/// The rights of a client.
+/// Checks the operations of one client against the ACLs.
 #[derive(Clone, Copy)]
-pub(in crate::engine) struct Rights<'a> {
+pub(in crate::engine) struct Authorizer<'a> {
     /// The metadata, with the ACLs.
     pub image: &'a MetadataImage,
     /// The configuration of the authorizer.
     pub config: &'a ClusterConfig,
-    pub client: &'a Client,
+    pub client: &'a ClientIdentity,
     /// Stores the last right that the client lacked; `None` if that is not needed.
-    pub lacking: Option<&'a RefCell<Option<Refusal>>>,
+    pub last_denial: Option<&'a RefCell<Option<AccessDenial>>>,
 }
 
-impl<'a> Rights<'a> {
+impl<'a> Authorizer<'a> {
     /// The rights of a handler's client; `None` if its access is not limited.
-    pub fn of(image: &'a MetadataImage, config: &'a ClusterConfig, client: Option<&'a Client>) -> Option<Rights<'a>> {
-        Some(Rights { image, config, client: client?, lacking: None })
+    pub fn for_client(
+        image: &'a MetadataImage,
+        config: &'a ClusterConfig,
+        client: Option<&'a ClientIdentity>,
+    ) -> Option<Authorizer<'a>> {
+        Some(Authorizer { image, config, client: client?, last_denial: None })
     }
 
     /// Whether it may perform an operation on a resource.
-    pub fn may(&self, operation: Operation, on: ResourceType, name: &str) -> bool {
-        let verdict = self.image.access.acls.decide(&self.config.access, self.client.who(), operation, (on, name));
+    pub fn allows(&self, operation: Operation, on: ResourceType, name: &str) -> bool {
+        let verdict =
+            self.image.access.acls.authorize(&self.config.access, self.client.acl_subject(), operation, (on, name));
         if !verdict.is_allowed() {
-            self.lacks(operation, on, name, matches!(verdict, AccessDecision::Denied(_)));
+            self.record_denial(operation, on, name, matches!(verdict, AccessDecision::Denied(_)));
         }
         verdict.is_allowed()
     }
 
-    fn lacks(&self, operation: Operation, resource: ResourceType, name: &str, is_denied: bool) {
-        if let Some(lacking) = self.lacking {
-            lacking.replace(Some(Refusal { operation, resource, name: name.to_owned(), is_denied }));
+    fn record_denial(&self, operation: Operation, resource: ResourceType, name: &str, is_denied: bool) {
+        if let Some(last_denial) = self.last_denial {
+            last_denial.replace(Some(AccessDenial { operation, resource, name: name.to_owned(), is_denied }));
         }
     }
 
     /// Whether it may perform an operation on the cluster.
-    pub fn may_cluster(&self, operation: Operation) -> bool {
-        self.may(operation, ResourceType::Cluster, CLUSTER)
+    pub fn allows_cluster(&self, operation: Operation) -> bool {
+        self.allows(operation, ResourceType::Cluster, CLUSTER_NAME)
     }
 
     /// Whether it may perform an operation on a topic.
-    pub fn may_topic(&self, operation: Operation, name: &str) -> bool {
-        self.may(operation, ResourceType::Topic, name)
+    pub fn allows_topic(&self, operation: Operation, name: &str) -> bool {
+        self.allows(operation, ResourceType::Topic, name)
     }
 
     /// Whether it may read a topic that is given by name or id. True for an unknown id, so the caller has to look the
     /// topic up in the same metadata.
-    pub fn may_read(&self, name: &str, id: Uuid) -> bool {
-        self.topic_name(name, id).is_none_or(|name| self.may_topic(Operation::Read, name))
+    pub fn allows_read(&self, name: &str, id: Uuid) -> bool {
+        self.topic_name(name, id).is_none_or(|name| self.allows_topic(Operation::Read, name))
     }
 
     /// Whether it may perform an operation on a group.
-    pub fn may_group(&self, operation: Operation, id: &str) -> bool {
-        self.may(operation, ResourceType::Group, id)
+    pub fn allows_group(&self, operation: Operation, id: &str) -> bool {
+        self.allows(operation, ResourceType::Group, id)
     }
 
     /// Whether it may perform an operation on a transactional id.
-    pub fn may_transaction(&self, operation: Operation, id: &str) -> bool {
-        self.may(operation, ResourceType::TransactionalId, id)
+    pub fn allows_transaction(&self, operation: Operation, id: &str) -> bool {
+        self.allows(operation, ResourceType::TransactionalId, id)
     }
 
     /// Whether it may perform an operation on at least one topic.
-    pub fn may_any_topic(&self, operation: Operation) -> bool {
+    pub fn allows_any_topic(&self, operation: Operation) -> bool {
         let on = ResourceType::Topic;
-        let may = self.image.access.acls.decide_any(&self.config.access, self.client.who(), operation, on);
+        let may = self.image.access.acls.authorize_by_resource_type(
+            &self.config.access,
+            self.client.acl_subject(),
+            operation,
+            on,
+        );
         if !may {
-            self.lacks(operation, on, WILDCARD, false);
+            self.record_denial(operation, on, WILDCARD, false);
         }
         may
     }
 
     /// The allowed ones of some operations, as a bit field (`AuthHelper.authorizedOperations`).
-    pub fn operations(&self, all: i32, on: ResourceType, name: &str) -> i32 {
+    pub fn authorized_operations(&self, all: i32, on: ResourceType, name: &str) -> i32 {
         let bit = |operation: &Operation| 1_i32 << operation.code();
         let of_these = Operation::ALL.iter().filter(|operation| all & bit(operation) != 0);
-        of_these.filter(|operation| self.may(**operation, on, name)).map(bit).sum()
+        of_these.filter(|operation| self.allows(**operation, on, name)).map(bit).sum()
     }
 
     /// The name of a topic that is given by name or id; `None` if the id is unknown.
@@ -137,57 +147,57 @@ impl<'a> Rights<'a> {
     }
 }
 
-/// The result for a request.
-pub(in crate::engine) enum Admission {
+/// The result of authorizing a request.
+pub(in crate::engine) enum Authorization {
     /// The request is allowed.
-    Whole,
+    Allowed,
     /// The rest of it is allowed; this response is joined later.
-    Partly(Response),
+    Partial(Response),
     /// The request is refused with this response.
-    Refused(Response),
+    Denied(Response),
 }
 
-impl Admission {
+impl Authorization {
     /// Allows a request, or refuses it.
-    fn only_if<A: Into<Response>>(may: bool, refusal: impl FnOnce() -> A) -> Admission {
-        if may { Admission::Whole } else { Admission::Refused(refusal().into()) }
+    fn allow_if<A: Into<Response>>(may: bool, error_response: impl FnOnce() -> A) -> Authorization {
+        if may { Authorization::Allowed } else { Authorization::Denied(error_response().into()) }
     }
 
     /// Allows a request without its refused parts.
-    fn but_for<T, A: Into<Response>>(refused: Vec<T>, answer: impl FnOnce(Vec<T>) -> A) -> Admission {
-        if refused.is_empty() { Admission::Whole } else { Admission::Partly(answer(refused).into()) }
+    fn allow_except<T, A: Into<Response>>(refused: Vec<T>, response: impl FnOnce(Vec<T>) -> A) -> Authorization {
+        if refused.is_empty() { Authorization::Allowed } else { Authorization::Partial(response(refused).into()) }
     }
 }
 
-/// A request with a rule.
-pub(in crate::engine) trait Guarded {
+/// The authorization rule of an API, implemented by the type of its request.
+pub(in crate::engine) trait AuthorizationRule {
     /// Its response.
-    type Answer;
+    type Response;
 
     /// Removes the parts that the client has no right to, before the handler runs.
-    fn admit(&mut self, rights: &Rights, version: i16) -> Admission;
+    fn authorize(&mut self, authorizer: &Authorizer, version: i16) -> Authorization;
 
     /// Removes from the response what the client must not see.
-    fn review(_answer: &mut Self::Answer, _rights: &Rights, _version: i16) {}
+    fn filter_response(_response: &mut Self::Response, _rights: &Authorizer, _version: i16) {}
 
     /// Adds the errors of the removed parts to the response.
-    fn join(_answer: &mut Self::Answer, _refused: Self::Answer) {}
+    fn merge_denied(_response: &mut Self::Response, _refused: Self::Response) {}
 }
 
 macro_rules! define_rules {
     ($($name:ident = $key:literal, $min:literal, $max:literal, $by:ident, $request:ident, $response:ident;)*) => {
         /// Applies the rule of a request.
-        pub(in crate::engine) fn admit(request: &mut Request, rights: &Rights, version: i16) -> Admission {
-            match request { $(Request::$name(request) => Guarded::admit(request, rights, version),)* }
+        pub(in crate::engine) fn authorize(request: &mut Request, authorizer: &Authorizer, version: i16) -> Authorization {
+            match request { $(Request::$name(request) => AuthorizationRule::authorize(request, authorizer, version),)* }
         }
 
         /// Applies the rule to a response, and adds the errors of removed parts.
-        pub(in crate::engine) fn review(answer: &mut Response, refused: Option<Response>, rights: &Rights, version: i16) {
-            match (answer, refused) { $(
-                (Response::$name(answer), refused) => {
-                    <crate::protocol::messages::$request as Guarded>::review(answer, rights, version);
+        pub(in crate::engine) fn filter_response(response: &mut Response, refused: Option<Response>, authorizer: &Authorizer, version: i16) {
+            match (response, refused) { $(
+                (Response::$name(response), refused) => {
+                    <crate::protocol::messages::$request as AuthorizationRule>::filter_response(response, authorizer, version);
                     if let Some(Response::$name(refused)) = refused {
-                        <crate::protocol::messages::$request as Guarded>::join(answer, refused);
+                        <crate::protocol::messages::$request as AuthorizationRule>::merge_denied(response, refused);
                     }
                 }
             )* }
@@ -197,6 +207,6 @@ macro_rules! define_rules {
 for_each_api!(define_rules);
 
 /// Removes the refused items of a list and returns them.
-fn take_out<T>(list: &mut Vec<T>, is_refused: impl FnMut(&mut T) -> bool) -> Vec<T> {
+fn remove_denied<T>(list: &mut Vec<T>, is_refused: impl FnMut(&mut T) -> bool) -> Vec<T> {
     list.extract_if(.., is_refused).collect()
 }

@@ -1,103 +1,109 @@
 //! Rules of requests about share groups and their records (KIP-932).
 
-use super::{Admission, Guarded, Rights, take_out};
+use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
 use crate::engine::access::acl::Operation::{ClusterAction, Delete, Describe, Read};
 use crate::engine::access::acl::ResourceType;
-use crate::engine::api::share_group_state::{StateRequest, refused};
+use crate::engine::api::share_group_state::{ShareStateApi, error_response};
 use crate::engine::api::visible::GROUP_OPERATIONS;
-use crate::engine::api::visible::OPERATIONS_NOT_ASKED;
+use crate::engine::api::visible::OPERATIONS_OMITTED;
 use crate::protocol::error::ErrorCode;
-use crate::protocol::share_state::NO_START;
+use crate::protocol::share_state::NO_START_OFFSET;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{GroupId, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
-const GROUP_REFUSED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
-const TOPIC_REFUSED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
+const GROUP_AUTH_FAILED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
+const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 
-impl Guarded for m::ShareGroupHeartbeatRequest {
-    type Answer = m::ShareGroupHeartbeatResponse;
+impl AuthorizationRule for m::ShareGroupHeartbeatRequest {
+    type Response = m::ShareGroupHeartbeatResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let refusal = |error| move || m::ShareGroupHeartbeatResponse::default().with_error_code(error);
-        if !rights.may_group(Read, &self.group_id) {
-            return Admission::only_if(false, refusal(GROUP_REFUSED));
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let error_response = |error| move || m::ShareGroupHeartbeatResponse::default().with_error_code(error);
+        if !rights.allows_group(Read, &self.group_id) {
+            return Authorization::allow_if(false, error_response(GROUP_AUTH_FAILED));
         }
         let mut topics = self.subscribed_topic_names.iter().flatten();
-        Admission::only_if(topics.all(|topic| rights.may_topic(Describe, topic)), refusal(TOPIC_REFUSED))
+        Authorization::allow_if(
+            topics.all(|topic| rights.allows_topic(Describe, topic)),
+            error_response(TOPIC_AUTH_FAILED),
+        )
     }
 }
 
-impl Guarded for m::ShareGroupDescribeRequest {
-    type Answer = m::ShareGroupDescribeResponse;
+impl AuthorizationRule for m::ShareGroupDescribeRequest {
+    type Response = m::ShareGroupDescribeResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let refused = take_out(&mut self.group_ids, |id| !rights.may_group(Describe, id));
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let refused = remove_denied(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
         let group = |id: GroupId| {
-            m::share_group_describe_response::DescribedGroup::default().with_group_id(id).with_error_code(GROUP_REFUSED)
+            m::share_group_describe_response::DescribedGroup::default()
+                .with_group_id(id)
+                .with_error_code(GROUP_AUTH_FAILED)
         };
-        Admission::but_for(refused, |refused| {
+        Authorization::allow_except(refused, |refused| {
             m::ShareGroupDescribeResponse::default().with_groups(refused.into_iter().map(group).collect())
         })
     }
 
     /// A group is hidden if the client may not describe one of its topics (`handleShareGroupDescribe`).
-    fn review(answer: &mut m::ShareGroupDescribeResponse, rights: &Rights, _version: i16) {
-        for group in &mut answer.groups {
-            if group.authorized_operations != OPERATIONS_NOT_ASKED {
-                group.authorized_operations = rights.operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
+    fn filter_response(response: &mut m::ShareGroupDescribeResponse, rights: &Authorizer, _version: i16) {
+        for group in &mut response.groups {
+            if group.authorized_operations != OPERATIONS_OMITTED {
+                group.authorized_operations =
+                    rights.authorized_operations(GROUP_OPERATIONS, ResourceType::Group, &group.group_id);
             }
             let mut topics = group.members.iter().flat_map(|member| {
                 let assigned = member.assignment.topic_partitions.iter().map(|topic| &topic.topic_name);
                 member.subscribed_topic_names.iter().chain(assigned)
             });
-            if topics.any(|topic| !rights.may_topic(Describe, topic)) {
+            if topics.any(|topic| !rights.allows_topic(Describe, topic)) {
                 let message = "The group has described topic(s) that the client is not authorized to describe.";
                 *group = m::share_group_describe_response::DescribedGroup::default()
                     .with_group_id(group.group_id.clone())
-                    .with_error_code(TOPIC_REFUSED)
+                    .with_error_code(TOPIC_AUTH_FAILED)
                     .with_error_message(Some(StrBytes::from_static_str(message)));
             }
         }
     }
 
-    fn join(answer: &mut m::ShareGroupDescribeResponse, refused: m::ShareGroupDescribeResponse) {
-        answer.groups.extend(refused.groups);
+    fn merge_denied(response: &mut m::ShareGroupDescribeResponse, refused: m::ShareGroupDescribeResponse) {
+        response.groups.extend(refused.groups);
     }
 }
 
 /// Requests of a share session. It names its partitions only once, so the leader checks each when it is used.
-macro_rules! of_sessions {
+macro_rules! impl_session_rules {
     ($($request:ident => $response:ident;)*) => {
-        $(impl Guarded for m::$request {
-            type Answer = m::$response;
+        $(impl AuthorizationRule for m::$request {
+            type Response = m::$response;
 
-            fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-                let may = self.group_id.as_ref().is_none_or(|group| rights.may_group(Read, group));
-                Admission::only_if(may, || m::$response::default().with_error_code(GROUP_REFUSED))
+            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> Authorization {
+                let allows = self.group_id.as_ref().is_none_or(|group| authorizer.allows_group(Read, group));
+                Authorization::allow_if(allows, || m::$response::default().with_error_code(GROUP_AUTH_FAILED))
             }
         })*
     };
 }
-of_sessions! {
+impl_session_rules! {
     ShareFetchRequest => ShareFetchResponse;
     ShareAcknowledgeRequest => ShareAcknowledgeResponse;
 }
 
 /// Requests of brokers.
-macro_rules! of_brokers {
+macro_rules! impl_inter_broker_rules {
     ($($request:ident => $response:ident;)*) => {
-        $(impl Guarded for m::$request {
-            type Answer = m::$response;
+        $(impl AuthorizationRule for m::$request {
+            type Response = m::$response;
 
-            fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-                let may = rights.may_cluster(ClusterAction);
-                Admission::only_if(may, || refused(Self::API, self.asks(), ErrorCode::ClusterAuthorizationFailed))
+            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> Authorization {
+                let allows = authorizer.allows_cluster(ClusterAction);
+                Authorization::allow_if(allows, || error_response(Self::API, self.partition_requests(), ErrorCode::ClusterAuthorizationFailed))
             }
         })*
     };
 }
-of_brokers! {
+impl_inter_broker_rules! {
     InitializeShareGroupStateRequest => InitializeShareGroupStateResponse;
     ReadShareGroupStateRequest => ReadShareGroupStateResponse;
     WriteShareGroupStateRequest => WriteShareGroupStateResponse;
@@ -105,77 +111,83 @@ of_brokers! {
     ReadShareGroupStateSummaryRequest => ReadShareGroupStateSummaryResponse;
 }
 
-impl Guarded for m::DescribeShareGroupOffsetsRequest {
-    type Answer = m::DescribeShareGroupOffsetsResponse;
+impl AuthorizationRule for m::DescribeShareGroupOffsetsRequest {
+    type Response = m::DescribeShareGroupOffsetsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
         use m::describe_share_group_offsets_response as response;
         let partition = |index: &i32| {
             response::DescribeShareGroupOffsetsResponsePartition::default()
                 .with_partition_index(*index)
-                .with_start_offset(NO_START)
-                .with_error_code(TOPIC_REFUSED)
+                .with_start_offset(NO_START_OFFSET)
+                .with_error_code(TOPIC_AUTH_FAILED)
         };
-        let mut answers = Vec::new();
+        let mut results = Vec::new();
         self.groups.retain_mut(|group| {
-            let answer =
+            let result =
                 response::DescribeShareGroupOffsetsResponseGroup::default().with_group_id(group.group_id.clone());
-            if !rights.may_group(Describe, &group.group_id) {
-                answers.push(answer.with_error_code(GROUP_REFUSED));
+            if !rights.allows_group(Describe, &group.group_id) {
+                results.push(result.with_error_code(GROUP_AUTH_FAILED));
                 return false;
             }
             let Some(topics) = &mut group.topics else { return true };
-            let refused = take_out(topics, |topic| !rights.may_topic(Describe, &topic.topic_name));
+            let refused = remove_denied(topics, |topic| !rights.allows_topic(Describe, &topic.topic_name));
             if !refused.is_empty() {
                 let topics = refused.into_iter().map(|topic| {
                     response::DescribeShareGroupOffsetsResponseTopic::default()
                         .with_partitions(topic.partitions.iter().map(partition).collect())
                         .with_topic_name(topic.topic_name)
                 });
-                answers.push(answer.with_topics(topics.collect()));
+                results.push(result.with_topics(topics.collect()));
             }
             true
         });
-        Admission::but_for(answers, |answers| m::DescribeShareGroupOffsetsResponse::default().with_groups(answers))
+        Authorization::allow_except(results, |results| {
+            m::DescribeShareGroupOffsetsResponse::default().with_groups(results)
+        })
     }
 
     /// For a request for all topics: returns only those that the client may describe.
-    fn review(answer: &mut m::DescribeShareGroupOffsetsResponse, rights: &Rights, _version: i16) {
-        for group in &mut answer.groups {
-            group.topics.retain(|topic| rights.may_topic(Describe, &topic.topic_name));
+    fn filter_response(response: &mut m::DescribeShareGroupOffsetsResponse, rights: &Authorizer, _version: i16) {
+        for group in &mut response.groups {
+            group.topics.retain(|topic| rights.allows_topic(Describe, &topic.topic_name));
         }
     }
 
-    fn join(answer: &mut m::DescribeShareGroupOffsetsResponse, refused: m::DescribeShareGroupOffsetsResponse) {
+    fn merge_denied(
+        response: &mut m::DescribeShareGroupOffsetsResponse,
+        refused: m::DescribeShareGroupOffsetsResponse,
+    ) {
         for group in refused.groups {
-            match answer.groups.iter_mut().find(|known| known.group_id == group.group_id) {
+            match response.groups.iter_mut().find(|existing| existing.group_id == group.group_id) {
                 // A group with an error has no topics.
-                Some(known) if known.error_code == 0 => known.topics.extend(group.topics),
+                Some(existing) if existing.error_code == 0 => existing.topics.extend(group.topics),
                 Some(_) => {}
-                None => answer.groups.push(group),
+                None => response.groups.push(group),
             }
         }
     }
 }
 
-impl Guarded for m::AlterShareGroupOffsetsRequest {
-    type Answer = m::AlterShareGroupOffsetsResponse;
+impl AuthorizationRule for m::AlterShareGroupOffsetsRequest {
+    type Response = m::AlterShareGroupOffsetsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
         use m::alter_share_group_offsets_response as told;
-        if !rights.may_group(Read, &self.group_id) {
-            let refused = m::AlterShareGroupOffsetsResponse::default().with_error_code(GROUP_REFUSED);
-            return Admission::Refused(refused.into());
+        if !rights.allows_group(Read, &self.group_id) {
+            let refused = m::AlterShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
+            return Authorization::Denied(refused.into());
         }
-        let refused = take_out(&mut self.topics, |topic| !rights.may_topic(Read, &topic.topic_name));
-        Admission::but_for(refused, |refused| {
+        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
+        Authorization::allow_except(refused, |refused| {
             let topic = |topic: m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic| {
                 let partition = |index| {
                     told::AlterShareGroupOffsetsResponsePartition::default()
                         .with_partition_index(index)
-                        .with_error_code(TOPIC_REFUSED)
+                        .with_error_code(TOPIC_AUTH_FAILED)
                 };
-                let partitions = topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect();
+                let partitions =
+                    topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
                 told::AlterShareGroupOffsetsResponseTopic::default()
                     .with_topic_name(topic.topic_name)
                     .with_partitions(partitions)
@@ -184,29 +196,29 @@ impl Guarded for m::AlterShareGroupOffsetsRequest {
         })
     }
 
-    fn join(answer: &mut m::AlterShareGroupOffsetsResponse, refused: m::AlterShareGroupOffsetsResponse) {
-        answer.responses.extend(refused.responses);
+    fn merge_denied(response: &mut m::AlterShareGroupOffsetsResponse, refused: m::AlterShareGroupOffsetsResponse) {
+        response.responses.extend(refused.responses);
     }
 }
 
-impl Guarded for m::DeleteShareGroupOffsetsRequest {
-    type Answer = m::DeleteShareGroupOffsetsResponse;
+impl AuthorizationRule for m::DeleteShareGroupOffsetsRequest {
+    type Response = m::DeleteShareGroupOffsetsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
         use m::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as Topic;
-        if !rights.may_group(Delete, &self.group_id) {
-            let refused = m::DeleteShareGroupOffsetsResponse::default().with_error_code(GROUP_REFUSED);
-            return Admission::Refused(refused.into());
+        if !rights.allows_group(Delete, &self.group_id) {
+            let refused = m::DeleteShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
+            return Authorization::Denied(refused.into());
         }
-        let refused = take_out(&mut self.topics, |topic| !rights.may_topic(Read, &topic.topic_name));
-        Admission::but_for(refused, |refused| {
-            let topic = |name: TopicName| Topic::default().with_topic_name(name).with_error_code(TOPIC_REFUSED);
-            let topics = refused.into_iter().map(|asked| topic(asked.topic_name)).collect();
+        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
+        Authorization::allow_except(refused, |refused| {
+            let topic = |name: TopicName| Topic::default().with_topic_name(name).with_error_code(TOPIC_AUTH_FAILED);
+            let topics = refused.into_iter().map(|requested| topic(requested.topic_name)).collect();
             m::DeleteShareGroupOffsetsResponse::default().with_responses(topics)
         })
     }
 
-    fn join(answer: &mut m::DeleteShareGroupOffsetsResponse, refused: m::DeleteShareGroupOffsetsResponse) {
-        answer.responses.extend(refused.responses);
+    fn merge_denied(response: &mut m::DeleteShareGroupOffsetsResponse, refused: m::DeleteShareGroupOffsetsResponse) {
+        response.responses.extend(refused.responses);
     }
 }

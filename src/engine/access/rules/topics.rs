@@ -1,9 +1,9 @@
 //! Rules of requests about topics and their records.
 
-use super::{Admission, Guarded, Rights, take_out};
+use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
 use crate::engine::access::acl::Operation::{ClusterAction, Create, Delete, Describe, Read, Write};
-use crate::engine::access::acl::{CLUSTER, ResourceType};
-use crate::engine::api::visible::{CLUSTER_OPERATIONS, OPERATIONS_NOT_ASKED, TOPIC_OPERATIONS};
+use crate::engine::access::acl::{CLUSTER_NAME, ResourceType};
+use crate::engine::api::visible::{CLUSTER_OPERATIONS, OPERATIONS_OMITTED, TOPIC_OPERATIONS};
 use crate::protocol::batch::Batch;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::fetch::FetchReply;
@@ -26,43 +26,48 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-const REFUSED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
+const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 
-impl Guarded for ProduceRequest {
-    type Answer = ProduceResponse;
+impl AuthorizationRule for ProduceRequest {
+    type Response = ProduceResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
         let mut records =
             self.topic_data.iter().flat_map(|topic| &topic.partition_data).filter_map(|data| data.records.as_ref());
         if records.any(is_transactional) {
             let id = self.transactional_id.as_ref();
-            if !id.is_some_and(|id| rights.may_transaction(Write, id)) {
+            if !id.is_some_and(|id| rights.allows_transaction(Write, id)) {
                 let error = ErrorCode::TransactionalIdAuthorizationFailed;
-                return Admission::Refused(produced(std::mem::take(&mut self.topic_data), |_| error).into());
+                return Authorization::Denied(
+                    produce_error_response(std::mem::take(&mut self.topic_data), |_| error).into(),
+                );
             }
         }
         // The request may wait behind a transaction's verification, and an unknown id may be known by then.
-        let refused = take_out(&mut self.topic_data, |topic| {
-            rights.topic_name(&topic.name, topic.topic_id).is_none_or(|name| !rights.may_topic(Write, name))
+        let refused = remove_denied(&mut self.topic_data, |topic| {
+            rights.topic_name(&topic.name, topic.topic_id).is_none_or(|name| !rights.allows_topic(Write, name))
         });
         let error = |topic: &TopicProduceData| match rights.topic_name(&topic.name, topic.topic_id) {
             Some(_) => ErrorCode::TopicAuthorizationFailed,
             None => ErrorCode::UnknownTopicId,
         };
-        Admission::but_for(refused, |refused| produced(refused, error))
+        Authorization::allow_except(refused, |refused| produce_error_response(refused, error))
     }
 
-    fn join(answer: &mut ProduceResponse, refused: ProduceResponse) {
-        answer.responses.extend(refused.responses);
+    fn merge_denied(response: &mut ProduceResponse, refused: ProduceResponse) {
+        response.responses.extend(refused.responses);
     }
 }
 
 /// Whether records belong to a transaction. An invalid batch is refused later for every client.
 fn is_transactional(records: &Bytes) -> bool {
-    Batch::parse_alone(records).is_ok_and(|batch| batch.header.is_transactional())
+    Batch::parse_single(records).is_ok_and(|batch| batch.header.is_transactional())
 }
 
-fn produced(topics: Vec<TopicProduceData>, error: impl Fn(&TopicProduceData) -> ErrorCode) -> ProduceResponse {
+fn produce_error_response(
+    topics: Vec<TopicProduceData>,
+    error: impl Fn(&TopicProduceData) -> ErrorCode,
+) -> ProduceResponse {
     let topic = |topic: TopicProduceData| {
         let error = error(&topic);
         let partition = |index| {
@@ -82,198 +87,208 @@ fn produced(topics: Vec<TopicProduceData>, error: impl Fn(&TopicProduceData) -> 
     ProduceResponse::default().with_responses(topics.into_iter().map(topic).collect())
 }
 
-impl Guarded for FetchRequest {
-    type Answer = FetchReply;
+impl AuthorizationRule for FetchRequest {
+    type Response = FetchReply;
 
     /// A session sends its partitions only once, so each partition is checked when it is read.
-    fn admit(&mut self, _rights: &Rights, _version: i16) -> Admission {
-        Admission::Whole
+    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> Authorization {
+        Authorization::Allowed
     }
 }
 
-impl Guarded for ListOffsetsRequest {
-    type Answer = ListOffsetsResponse;
+impl AuthorizationRule for ListOffsetsRequest {
+    type Response = ListOffsetsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let refused = take_out(&mut self.topics, |topic| !rights.may_topic(Describe, &topic.name));
-        Admission::but_for(refused, |refused| {
-            let partition =
-                |index| ListOffsetsPartitionResponse::default().with_partition_index(index).with_error_code(REFUSED);
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
+        Authorization::allow_except(refused, |refused| {
+            let partition = |index| {
+                ListOffsetsPartitionResponse::default().with_partition_index(index).with_error_code(TOPIC_AUTH_FAILED)
+            };
             let topics = refused.into_iter().map(|topic| {
-                let partitions = topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect();
+                let partitions =
+                    topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
                 ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
             });
             ListOffsetsResponse::default().with_topics(topics.collect())
         })
     }
 
-    fn join(answer: &mut ListOffsetsResponse, refused: ListOffsetsResponse) {
-        answer.topics.extend(refused.topics);
+    fn merge_denied(response: &mut ListOffsetsResponse, refused: ListOffsetsResponse) {
+        response.topics.extend(refused.topics);
     }
 }
 
-impl Guarded for MetadataRequest {
-    type Answer = MetadataResponse;
+impl AuthorizationRule for MetadataRequest {
+    type Response = MetadataResponse;
 
-    fn admit(&mut self, rights: &Rights, version: i16) -> Admission {
-        let Some(topics) = self.topics.as_mut().filter(|topics| !topics.is_empty()) else { return Admission::Whole };
+    fn authorize(&mut self, rights: &Authorizer, version: i16) -> Authorization {
+        let Some(topics) = self.topics.as_mut().filter(|topics| !topics.is_empty()) else {
+            return Authorization::Allowed;
+        };
         let creates = rights.config.auto_create_topics_enable && (version < 4 || self.allow_auto_topic_creation);
-        let may_create_any = rights.may_cluster(Create);
-        let refused = take_out(topics, |topic| {
+        let may_create_any = rights.allows_cluster(Create);
+        let refused = remove_denied(topics, |topic| {
             let given = topic.name.as_ref().map_or("", |name| name.0.as_str());
             let Some(name) = rights.topic_name(given, topic.topic_id) else { return false };
             let may_create = || {
-                let is_there = rights.image.topic_ids.contains_key(name);
-                is_there || !creates || may_create_any || rights.may_topic(Create, name)
+                let exists = rights.image.topic_ids.contains_key(name);
+                exists || !creates || may_create_any || rights.allows_topic(Create, name)
             };
-            !rights.may_topic(Describe, name) || !may_create()
+            !rights.allows_topic(Describe, name) || !may_create()
         });
         if topics.is_empty() && version == 0 {
             // In version 0 an empty list means all.
-            return Admission::Refused(hidden(refused, version).into());
+            return Authorization::Denied(metadata_error_response(refused, version).into());
         }
-        Admission::but_for(refused, |refused| hidden(refused, version))
+        Authorization::allow_except(refused, |refused| metadata_error_response(refused, version))
     }
 
     /// A topic that the client may not describe looks as if it did not exist.
-    fn review(answer: &mut MetadataResponse, rights: &Rights, _version: i16) {
-        answer.topics.retain_mut(|topic| {
+    fn filter_response(response: &mut MetadataResponse, rights: &Authorizer, _version: i16) {
+        response.topics.retain_mut(|topic| {
             let name = topic.name.as_ref().map_or("", |name| name.0.as_str());
-            if topic.topic_authorized_operations != OPERATIONS_NOT_ASKED {
-                topic.topic_authorized_operations = rights.operations(TOPIC_OPERATIONS, ResourceType::Topic, name);
+            if topic.topic_authorized_operations != OPERATIONS_OMITTED {
+                topic.topic_authorized_operations =
+                    rights.authorized_operations(TOPIC_OPERATIONS, ResourceType::Topic, name);
             }
             // Errors stay: the request no longer contains topics that the client may not describe.
-            topic.error_code != 0 || rights.may_topic(Describe, name)
+            topic.error_code != 0 || rights.allows_topic(Describe, name)
         });
-        review_cluster(&mut answer.cluster_authorized_operations, rights);
+        filter_cluster_operations(&mut response.cluster_authorized_operations, rights);
     }
 
-    fn join(answer: &mut MetadataResponse, refused: MetadataResponse) {
-        answer.topics.extend(refused.topics);
+    fn merge_denied(response: &mut MetadataResponse, refused: MetadataResponse) {
+        response.topics.extend(refused.topics);
     }
 }
 
 /// The cluster's authorized operations: none for a client that may not describe it.
-pub(super) fn review_cluster(operations: &mut i32, rights: &Rights) {
-    if *operations != OPERATIONS_NOT_ASKED {
-        let may = rights.may_cluster(Describe);
-        *operations = if may { rights.operations(CLUSTER_OPERATIONS, ResourceType::Cluster, CLUSTER) } else { 0 };
+pub(super) fn filter_cluster_operations(operations: &mut i32, rights: &Authorizer) {
+    if *operations != OPERATIONS_OMITTED {
+        let may = rights.allows_cluster(Describe);
+        *operations =
+            if may { rights.authorized_operations(CLUSTER_OPERATIONS, ResourceType::Cluster, CLUSTER_NAME) } else { 0 };
     }
 }
 
 /// In the response, topics that were requested by name have no id, and those by id no name.
-fn hidden(topics: Vec<MetadataRequestTopic>, version: i16) -> MetadataResponse {
+fn metadata_error_response(topics: Vec<MetadataRequestTopic>, version: i16) -> MetadataResponse {
     let topic = |topic: MetadataRequestTopic| {
         // A null name is valid from version 12 on.
         let name = topic.name.filter(|_| topic.topic_id.is_nil()).or_else(|| (version < 12).then(TopicName::default));
         MetadataResponseTopic::default()
-            .with_error_code(REFUSED)
+            .with_error_code(TOPIC_AUTH_FAILED)
             .with_name(name)
             .with_topic_id(topic.topic_id)
-            .with_topic_authorized_operations(OPERATIONS_NOT_ASKED)
+            .with_topic_authorized_operations(OPERATIONS_OMITTED)
     };
     MetadataResponse::default().with_topics(topics.into_iter().map(topic).collect())
 }
 
-impl Guarded for DescribeTopicPartitionsRequest {
-    type Answer = DescribeTopicPartitionsResponse;
+impl AuthorizationRule for DescribeTopicPartitionsRequest {
+    type Response = DescribeTopicPartitionsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
         if self.topics.is_empty() {
             // All topics means all visible ones, so that pages are full and their cursors reveal no others.
-            let visible = rights.image.topic_ids.keys().filter(|name| rights.may_topic(Describe, name));
-            let asked =
+            let visible = rights.image.topic_ids.keys().filter(|name| rights.allows_topic(Describe, name));
+            let requested =
                 |name: &String| TopicRequest::default().with_name(TopicName(StrBytes::from_string(name.clone())));
-            self.topics = visible.map(asked).collect();
+            self.topics = visible.map(requested).collect();
             return match self.topics.is_empty() {
-                true => Admission::Refused(DescribeTopicPartitionsResponse::default().into()),
-                false => Admission::Whole,
+                true => Authorization::Denied(DescribeTopicPartitionsResponse::default().into()),
+                false => Authorization::Allowed,
             };
         }
-        let refused = take_out(&mut self.topics, |topic| !rights.may_topic(Describe, &topic.name));
+        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
         let topic = |topic: TopicRequest| {
-            DescribeTopicPartitionsResponseTopic::default().with_error_code(REFUSED).with_name(Some(topic.name))
+            DescribeTopicPartitionsResponseTopic::default()
+                .with_error_code(TOPIC_AUTH_FAILED)
+                .with_name(Some(topic.name))
         };
-        let answer = |refused: Vec<TopicRequest>| {
+        let response = |refused: Vec<TopicRequest>| {
             DescribeTopicPartitionsResponse::default().with_topics(refused.into_iter().map(topic).collect())
         };
         match self.topics.is_empty() {
-            true => Admission::Refused(answer(refused).into()),
-            false => Admission::but_for(refused, answer),
+            true => Authorization::Denied(response(refused).into()),
+            false => Authorization::allow_except(refused, response),
         }
     }
 
-    fn review(answer: &mut DescribeTopicPartitionsResponse, rights: &Rights, _version: i16) {
-        for topic in answer.topics.iter_mut().filter(|topic| topic.topic_authorized_operations != OPERATIONS_NOT_ASKED)
+    fn filter_response(response: &mut DescribeTopicPartitionsResponse, rights: &Authorizer, _version: i16) {
+        for topic in response.topics.iter_mut().filter(|topic| topic.topic_authorized_operations != OPERATIONS_OMITTED)
         {
             let name = topic.name.as_ref().map_or("", |name| name.0.as_str());
-            topic.topic_authorized_operations = rights.operations(TOPIC_OPERATIONS, ResourceType::Topic, name);
+            topic.topic_authorized_operations =
+                rights.authorized_operations(TOPIC_OPERATIONS, ResourceType::Topic, name);
         }
     }
 
-    fn join(answer: &mut DescribeTopicPartitionsResponse, refused: DescribeTopicPartitionsResponse) {
-        answer.topics.extend(refused.topics);
+    fn merge_denied(response: &mut DescribeTopicPartitionsResponse, refused: DescribeTopicPartitionsResponse) {
+        response.topics.extend(refused.topics);
     }
 }
 
-impl Guarded for DeleteRecordsRequest {
-    type Answer = DeleteRecordsResponse;
+impl AuthorizationRule for DeleteRecordsRequest {
+    type Response = DeleteRecordsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let refused = take_out(&mut self.topics, |topic| !rights.may_topic(Delete, &topic.name));
-        Admission::but_for(refused, |refused| {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Delete, &topic.name));
+        Authorization::allow_except(refused, |refused| {
             let partition = |index| {
                 DeleteRecordsPartitionResult::default()
                     .with_partition_index(index)
                     .with_low_watermark(-1)
-                    .with_error_code(REFUSED)
+                    .with_error_code(TOPIC_AUTH_FAILED)
             };
             let topics = refused.into_iter().map(|topic| {
-                let partitions = topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect();
+                let partitions =
+                    topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
                 DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(partitions)
             });
             DeleteRecordsResponse::default().with_topics(topics.collect())
         })
     }
 
-    fn join(answer: &mut DeleteRecordsResponse, refused: DeleteRecordsResponse) {
-        answer.topics.extend(refused.topics);
+    fn merge_denied(response: &mut DeleteRecordsResponse, refused: DeleteRecordsResponse) {
+        response.topics.extend(refused.topics);
     }
 }
 
-impl Guarded for OffsetForLeaderEpochRequest {
-    type Answer = OffsetForLeaderEpochResponse;
+impl AuthorizationRule for OffsetForLeaderEpochRequest {
+    type Response = OffsetForLeaderEpochResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        if rights.may_cluster(ClusterAction) {
-            return Admission::Whole;
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        if rights.allows_cluster(ClusterAction) {
+            return Authorization::Allowed;
         }
-        let refused = take_out(&mut self.topics, |topic| !rights.may_topic(Describe, &topic.topic));
-        Admission::but_for(refused, |refused| {
-            let partition = |index| EpochEndOffset::default().with_partition(index).with_error_code(REFUSED);
+        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.topic));
+        Authorization::allow_except(refused, |refused| {
+            let partition = |index| EpochEndOffset::default().with_partition(index).with_error_code(TOPIC_AUTH_FAILED);
             let topics = refused.into_iter().map(|topic| {
-                let partitions = topic.partitions.iter().map(|asked| partition(asked.partition)).collect();
+                let partitions = topic.partitions.iter().map(|requested| partition(requested.partition)).collect();
                 OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions)
             });
             OffsetForLeaderEpochResponse::default().with_topics(topics.collect())
         })
     }
 
-    fn join(answer: &mut OffsetForLeaderEpochResponse, refused: OffsetForLeaderEpochResponse) {
-        answer.topics.extend(refused.topics);
+    fn merge_denied(response: &mut OffsetForLeaderEpochResponse, refused: OffsetForLeaderEpochResponse) {
+        response.topics.extend(refused.topics);
     }
 }
 
-impl Guarded for DescribeProducersRequest {
-    type Answer = DescribeProducersResponse;
+impl AuthorizationRule for DescribeProducersRequest {
+    type Response = DescribeProducersResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let refused = take_out(&mut self.topics, |topic| !rights.may_topic(Read, &topic.name));
-        Admission::but_for(refused, |refused| {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+        Authorization::allow_except(refused, |refused| {
             let partition = |index: &i32| {
                 PartitionResponse::default()
                     .with_partition_index(*index)
-                    .with_error_code(REFUSED)
+                    .with_error_code(TOPIC_AUTH_FAILED)
                     .with_error_message(None)
             };
             let topics = refused.into_iter().map(|topic| {
@@ -284,7 +299,7 @@ impl Guarded for DescribeProducersRequest {
         })
     }
 
-    fn join(answer: &mut DescribeProducersResponse, refused: DescribeProducersResponse) {
-        answer.topics.extend(refused.topics);
+    fn merge_denied(response: &mut DescribeProducersResponse, refused: DescribeProducersResponse) {
+        response.topics.extend(refused.topics);
     }
 }

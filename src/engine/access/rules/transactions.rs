@@ -1,6 +1,6 @@
 //! Rules of requests about producers and transactions.
 
-use super::{Admission, Guarded, Rights, take_out};
+use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
 use crate::engine::access::acl::Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Read, Write};
 use crate::engine::controller::topics::is_internal;
 use crate::protocol::error::ErrorCode;
@@ -24,48 +24,58 @@ use kafka_protocol::messages::{
     TxnOffsetCommitResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 
-const CLUSTER_REFUSED: i16 = ErrorCode::ClusterAuthorizationFailed as i16;
-const GROUP_REFUSED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
-const ID_REFUSED: i16 = ErrorCode::TransactionalIdAuthorizationFailed as i16;
-const TOPIC_REFUSED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
+const CLUSTER_AUTH_FAILED: i16 = ErrorCode::ClusterAuthorizationFailed as i16;
+const GROUP_AUTH_FAILED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
+const TXN_ID_AUTH_FAILED: i16 = ErrorCode::TransactionalIdAuthorizationFailed as i16;
+const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 /// The first version of AddPartitionsToTxn that only brokers send.
 const BROKERS_FROM: i16 = 4;
 
-impl Guarded for InitProducerIdRequest {
-    type Answer = InitProducerIdResponse;
+impl AuthorizationRule for InitProducerIdRequest {
+    type Response = InitProducerIdResponse;
 
     /// Whoever may write to some topic may do so as an idempotent producer.
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
         let (may, error) = match &self.transactional_id {
-            Some(id) => (rights.may_transaction(Write, id), ID_REFUSED),
-            None => (rights.may_cluster(IdempotentWrite) || rights.may_any_topic(Write), CLUSTER_REFUSED),
+            Some(id) => (rights.allows_transaction(Write, id), TXN_ID_AUTH_FAILED),
+            None => (rights.allows_cluster(IdempotentWrite) || rights.allows_any_topic(Write), CLUSTER_AUTH_FAILED),
         };
-        Admission::only_if(may, || InitProducerIdResponse::default().with_error_code(error).with_producer_epoch(-1))
-    }
-}
-
-impl Guarded for AddPartitionsToTxnRequest {
-    type Answer = AddPartitionsToTxnResponse;
-
-    fn admit(&mut self, rights: &Rights, version: i16) -> Admission {
-        if version >= BROKERS_FROM {
-            let may = rights.may_cluster(ClusterAction);
-            return Admission::only_if(may, || AddPartitionsToTxnResponse::default().with_error_code(CLUSTER_REFUSED));
-        }
-        let topics = &self.v3_and_below_topics;
-        if !rights.may_transaction(Write, &self.v3_and_below_transactional_id) {
-            return Admission::Refused(added(topics, |_| ID_REFUSED).into());
-        }
-        // One refused topic excludes all others.
-        let may_write = |topic: &str| !is_internal(topic) && rights.may_topic(Write, topic);
-        let not_attempted = ErrorCode::OperationNotAttempted.code();
-        Admission::only_if(topics.iter().all(|topic| may_write(&topic.name)), || {
-            added(topics, |topic| if may_write(topic) { not_attempted } else { TOPIC_REFUSED })
+        Authorization::allow_if(may, || {
+            InitProducerIdResponse::default().with_error_code(error).with_producer_epoch(-1)
         })
     }
 }
 
-fn added(topics: &[AddPartitionsToTxnTopic], error: impl Fn(&str) -> i16) -> AddPartitionsToTxnResponse {
+impl AuthorizationRule for AddPartitionsToTxnRequest {
+    type Response = AddPartitionsToTxnResponse;
+
+    fn authorize(&mut self, rights: &Authorizer, version: i16) -> Authorization {
+        if version >= BROKERS_FROM {
+            let may = rights.allows_cluster(ClusterAction);
+            return Authorization::allow_if(may, || {
+                AddPartitionsToTxnResponse::default().with_error_code(CLUSTER_AUTH_FAILED)
+            });
+        }
+        let topics = &self.v3_and_below_topics;
+        if !rights.allows_transaction(Write, &self.v3_and_below_transactional_id) {
+            return Authorization::Denied(add_partitions_error_response(topics, |_| TXN_ID_AUTH_FAILED).into());
+        }
+        // One refused topic excludes all others.
+        let may_write = |topic: &str| !is_internal(topic) && rights.allows_topic(Write, topic);
+        let not_attempted = ErrorCode::OperationNotAttempted.code();
+        Authorization::allow_if(topics.iter().all(|topic| may_write(&topic.name)), || {
+            add_partitions_error_response(
+                topics,
+                |topic| if may_write(topic) { not_attempted } else { TOPIC_AUTH_FAILED },
+            )
+        })
+    }
+}
+
+fn add_partitions_error_response(
+    topics: &[AddPartitionsToTxnTopic],
+    error: impl Fn(&str) -> i16,
+) -> AddPartitionsToTxnResponse {
     let topic = |topic: &AddPartitionsToTxnTopic| {
         let error = error(&topic.name);
         let partition = |index: &i32| {
@@ -78,36 +88,38 @@ fn added(topics: &[AddPartitionsToTxnTopic], error: impl Fn(&str) -> i16) -> Add
     AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics.iter().map(topic).collect())
 }
 
-impl Guarded for AddOffsetsToTxnRequest {
-    type Answer = AddOffsetsToTxnResponse;
+impl AuthorizationRule for AddOffsetsToTxnRequest {
+    type Response = AddOffsetsToTxnResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let refusal = |error| move || AddOffsetsToTxnResponse::default().with_error_code(error);
-        match rights.may_transaction(Write, &self.transactional_id) {
-            true => Admission::only_if(rights.may_group(Read, &self.group_id), refusal(GROUP_REFUSED)),
-            false => Admission::only_if(false, refusal(ID_REFUSED)),
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let error_response = |error| move || AddOffsetsToTxnResponse::default().with_error_code(error);
+        match rights.allows_transaction(Write, &self.transactional_id) {
+            true => {
+                Authorization::allow_if(rights.allows_group(Read, &self.group_id), error_response(GROUP_AUTH_FAILED))
+            }
+            false => Authorization::allow_if(false, error_response(TXN_ID_AUTH_FAILED)),
         }
     }
 }
 
-impl Guarded for EndTxnRequest {
-    type Answer = EndTxnResponse;
+impl AuthorizationRule for EndTxnRequest {
+    type Response = EndTxnResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let may = rights.may_transaction(Write, &self.transactional_id);
-        Admission::only_if(may, || EndTxnResponse::default().with_error_code(ID_REFUSED))
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let may = rights.allows_transaction(Write, &self.transactional_id);
+        Authorization::allow_if(may, || EndTxnResponse::default().with_error_code(TXN_ID_AUTH_FAILED))
     }
 }
 
-impl Guarded for WriteTxnMarkersRequest {
-    type Answer = WriteTxnMarkersResponse;
+impl AuthorizationRule for WriteTxnMarkersRequest {
+    type Response = WriteTxnMarkersResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
         let marker = |marker: &WritableTxnMarker| {
             let partition = |index: &i32| {
                 WritableTxnMarkerPartitionResult::default()
                     .with_partition_index(*index)
-                    .with_error_code(CLUSTER_REFUSED)
+                    .with_error_code(CLUSTER_AUTH_FAILED)
             };
             let topics = marker.topics.iter().map(|topic| {
                 let partitions = topic.partition_indexes.iter().map(partition).collect();
@@ -115,76 +127,78 @@ impl Guarded for WriteTxnMarkersRequest {
             });
             WritableTxnMarkerResult::default().with_producer_id(marker.producer_id).with_topics(topics.collect())
         };
-        let may = rights.may_cluster(Alter) || rights.may_cluster(ClusterAction);
-        Admission::only_if(may, || {
+        let may = rights.allows_cluster(Alter) || rights.allows_cluster(ClusterAction);
+        Authorization::allow_if(may, || {
             WriteTxnMarkersResponse::default().with_markers(self.markers.iter().map(marker).collect())
         })
     }
 }
 
-impl Guarded for TxnOffsetCommitRequest {
-    type Answer = TxnOffsetCommitResponse;
+impl AuthorizationRule for TxnOffsetCommitRequest {
+    type Response = TxnOffsetCommitResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let answer = |topics: Vec<TxnOffsetCommitRequestTopic>, error| {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let response = |topics: Vec<TxnOffsetCommitRequestTopic>, error| {
             let partition =
                 |index| TxnOffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(error);
             let topics = topics.into_iter().map(|topic| {
-                let partitions = topic.partitions.iter().map(|asked| partition(asked.partition_index)).collect();
+                let partitions =
+                    topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
                 TxnOffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
             });
             TxnOffsetCommitResponse::default().with_topics(topics.collect())
         };
-        let error = match rights.may_transaction(Write, &self.transactional_id) {
-            true => (!rights.may_group(Read, &self.group_id)).then_some(GROUP_REFUSED),
-            false => Some(ID_REFUSED),
+        let error = match rights.allows_transaction(Write, &self.transactional_id) {
+            true => (!rights.allows_group(Read, &self.group_id)).then_some(GROUP_AUTH_FAILED),
+            false => Some(TXN_ID_AUTH_FAILED),
         };
         if let Some(error) = error {
-            return Admission::Refused(answer(std::mem::take(&mut self.topics), error).into());
+            return Authorization::Denied(response(std::mem::take(&mut self.topics), error).into());
         }
-        let refused = take_out(&mut self.topics, |topic| !rights.may_topic(Read, &topic.name));
+        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
         match self.topics.is_empty() {
-            true => Admission::Refused(answer(refused, TOPIC_REFUSED).into()),
-            false => Admission::but_for(refused, |refused| answer(refused, TOPIC_REFUSED)),
+            true => Authorization::Denied(response(refused, TOPIC_AUTH_FAILED).into()),
+            false => Authorization::allow_except(refused, |refused| response(refused, TOPIC_AUTH_FAILED)),
         }
     }
 
-    fn join(answer: &mut TxnOffsetCommitResponse, refused: TxnOffsetCommitResponse) {
-        answer.topics.extend(refused.topics);
+    fn merge_denied(response: &mut TxnOffsetCommitResponse, refused: TxnOffsetCommitResponse) {
+        response.topics.extend(refused.topics);
     }
 }
 
-impl Guarded for DescribeTransactionsRequest {
-    type Answer = DescribeTransactionsResponse;
+impl AuthorizationRule for DescribeTransactionsRequest {
+    type Response = DescribeTransactionsResponse;
 
-    fn admit(&mut self, rights: &Rights, _version: i16) -> Admission {
-        let refused = take_out(&mut self.transactional_ids, |id| !rights.may_transaction(Describe, id));
-        let state =
-            |id: TransactionalId| TransactionState::default().with_transactional_id(id).with_error_code(ID_REFUSED);
-        Admission::but_for(refused, |refused| {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+        let refused = remove_denied(&mut self.transactional_ids, |id| !rights.allows_transaction(Describe, id));
+        let state = |id: TransactionalId| {
+            TransactionState::default().with_transactional_id(id).with_error_code(TXN_ID_AUTH_FAILED)
+        };
+        Authorization::allow_except(refused, |refused| {
             DescribeTransactionsResponse::default().with_transaction_states(refused.into_iter().map(state).collect())
         })
     }
 
-    fn review(answer: &mut DescribeTransactionsResponse, rights: &Rights, _version: i16) {
-        for state in &mut answer.transaction_states {
-            state.topics.retain(|topic| rights.may_topic(Describe, &topic.topic));
+    fn filter_response(response: &mut DescribeTransactionsResponse, rights: &Authorizer, _version: i16) {
+        for state in &mut response.transaction_states {
+            state.topics.retain(|topic| rights.allows_topic(Describe, &topic.topic));
         }
     }
 
-    fn join(answer: &mut DescribeTransactionsResponse, refused: DescribeTransactionsResponse) {
-        answer.transaction_states.extend(refused.transaction_states);
+    fn merge_denied(response: &mut DescribeTransactionsResponse, refused: DescribeTransactionsResponse) {
+        response.transaction_states.extend(refused.transaction_states);
     }
 }
 
-impl Guarded for ListTransactionsRequest {
-    type Answer = ListTransactionsResponse;
+impl AuthorizationRule for ListTransactionsRequest {
+    type Response = ListTransactionsResponse;
 
-    fn admit(&mut self, _rights: &Rights, _version: i16) -> Admission {
-        Admission::Whole
+    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> Authorization {
+        Authorization::Allowed
     }
 
-    fn review(answer: &mut ListTransactionsResponse, rights: &Rights, _version: i16) {
-        answer.transaction_states.retain(|state| rights.may_transaction(Describe, &state.transactional_id));
+    fn filter_response(response: &mut ListTransactionsResponse, rights: &Authorizer, _version: i16) {
+        response.transaction_states.retain(|state| rights.allows_transaction(Describe, &state.transactional_id));
     }
 }

@@ -2,12 +2,12 @@
 //! expression, a topology, an id, or metadata that the broker does not have yet.
 
 use super::requests::{self, share_fetch, streams_join};
-use super::{fetch, produce, secured};
+use super::{fetch, produce, secured_cluster};
 use crate::engine::access::acl::Operation::{Create, Describe, Read};
 use crate::engine::access::acl::ResourceType::{Group, Topic};
 use crate::engine::access::acl::WILDCARD;
-use crate::engine::access::login::Client;
-use crate::engine::access::rules::{self, Admission, Rights};
+use crate::engine::access::login::ClientIdentity;
+use crate::engine::access::rules::{self, Authorization, Authorizer};
 use crate::engine::group::tests::{Cluster, text};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
@@ -15,15 +15,15 @@ use crate::protocol::fetch::FetchReply;
 use kafka_protocol::messages as m;
 use uuid::Uuid;
 
-const REFUSED: ErrorCode = ErrorCode::TopicAuthorizationFailed;
+const TOPIC_AUTH_FAILED: ErrorCode = ErrorCode::TopicAuthorizationFailed;
 
 impl Cluster {
     fn append(&mut self, topic: &str) {
-        self.as_admin(|cluster| cluster.ask(9, produce(&[topic], 1)));
+        self.as_admin(|cluster| cluster.request(9, produce(&[topic], 1)));
     }
 
     fn fetch_reply(&mut self, request: Request) -> FetchReply {
-        let Response::Fetch(reply) = self.ask(12, request) else { panic!("another API") };
+        let Response::Fetch(reply) = self.request(12, request) else { panic!("another API") };
         reply
     }
 
@@ -34,18 +34,18 @@ impl Cluster {
 
 /// A cluster in which `app` has a share session for `orders`, whose next epoch is 1.
 fn with_share_session() -> (Cluster, Uuid) {
-    let mut cluster = secured(|config| config.share.topic_num_partitions = 1);
+    let mut cluster = secured_cluster(|config| config.share.topic_num_partitions = 1);
     let id = cluster.topic_id("orders");
     cluster.allow_only(&[(Read, Group, "billing"), (Read, Topic, "orders")]);
-    cluster.arrive_as(7, "app");
-    ask!(cluster, ShareGroupHeartbeat, 1, requests::share_join("billing", "orders"));
-    cluster.pass(2_000);
-    ask!(cluster, ShareFetch, 1, share_fetch("billing", 0, &[id]));
+    cluster.connect_as(7, "app");
+    call!(cluster, ShareGroupHeartbeat, 1, requests::share_join("billing", "orders"));
+    cluster.advance(2_000);
+    call!(cluster, ShareFetch, 1, share_fetch("billing", 0, &[id]));
     (cluster, id)
 }
 
 /// The error of each partition, and whether it has records.
-fn shared(response: &m::ShareFetchResponse) -> Vec<(ErrorCode, bool)> {
+fn share_fetch_results(response: &m::ShareFetchResponse) -> Vec<(ErrorCode, bool)> {
     let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
     let has_records = |records: &Option<bytes::Bytes>| records.as_ref().is_some_and(|records| !records.is_empty());
     partitions.map(|one| (ErrorCode::from_code(one.error_code), has_records(&one.records))).collect()
@@ -55,17 +55,26 @@ fn shared(response: &m::ShareFetchResponse) -> Vec<(ErrorCode, bool)> {
 fn a_share_session_reads_and_acknowledges_only_while_it_has_the_right() {
     let (mut cluster, id) = with_share_session();
     cluster.append("orders");
-    assert_eq!(shared(&ask!(cluster, ShareFetch, 1, share_fetch("billing", 1, &[]))), [(ErrorCode::None, true)]);
+    assert_eq!(
+        share_fetch_results(&call!(cluster, ShareFetch, 1, share_fetch("billing", 1, &[]))),
+        [(ErrorCode::None, true)]
+    );
     cluster.allow_only(&[(Read, Group, "billing")]);
     cluster.append("orders");
-    assert_eq!(shared(&ask!(cluster, ShareFetch, 1, share_fetch("billing", 2, &[]))), [(REFUSED, false)]);
+    assert_eq!(
+        share_fetch_results(&call!(cluster, ShareFetch, 1, share_fetch("billing", 2, &[]))),
+        [(TOPIC_AUTH_FAILED, false)]
+    );
     let mut accept = share_fetch("billing", 3, &[id]);
     let batch = with!(m::share_fetch_request::AcknowledgementBatch, acknowledge_types = vec![1]);
     accept.topics[0].partitions[0].acknowledgement_batches = vec![batch];
-    let response = ask!(cluster, ShareFetch, 1, accept);
-    assert_eq!(response.responses[0].partitions[0].acknowledge_error_code, REFUSED.code());
+    let response = call!(cluster, ShareFetch, 1, accept);
+    assert_eq!(response.responses[0].partitions[0].acknowledge_error_code, TOPIC_AUTH_FAILED.code());
     cluster.allow_only(&[(Read, Group, "billing"), (Read, Topic, "orders")]);
-    assert_eq!(shared(&ask!(cluster, ShareFetch, 1, share_fetch("billing", 4, &[]))), [(ErrorCode::None, true)]);
+    assert_eq!(
+        share_fetch_results(&call!(cluster, ShareFetch, 1, share_fetch("billing", 4, &[]))),
+        [(ErrorCode::None, true)]
+    );
 }
 
 #[test]
@@ -73,19 +82,19 @@ fn a_waiting_share_fetch_gets_no_record_after_its_right_is_removed() {
     let (mut cluster, _) = with_share_session();
     let secrets = cluster.add_topic("secrets");
     let token = cluster.send(1, Request::ShareFetch(share_fetch("billing", 1, &[secrets]).with_max_wait_ms(5_000)));
-    assert!(!cluster.answers.contains_key(&token), "it waits for the topic that it may read");
+    assert!(!cluster.responses.contains_key(&token), "it waits for the topic that it may read");
     cluster.allow_only(&[(Read, Group, "billing")]);
     cluster.append("orders");
-    let Some(Response::ShareFetch(response)) = cluster.answers.remove(&token) else { panic!("no response") };
-    assert_eq!(shared(&response), [(REFUSED, false); 2]);
+    let Some(Response::ShareFetch(response)) = cluster.responses.remove(&token) else { panic!("no response") };
+    assert_eq!(share_fetch_results(&response), [(TOPIC_AUTH_FAILED, false); 2]);
 }
 
 /// A cluster in which `app` has a fetch session for the empty topics `orders` and `news`.
 fn with_fetch_session() -> (Cluster, i32) {
-    let mut cluster = secured(|_| {});
+    let mut cluster = secured_cluster(|_| {});
     cluster.add_topic("news");
     cluster.allow_only(&[(Read, Topic, WILDCARD)]);
-    cluster.arrive_as(7, "app");
+    cluster.connect_as(7, "app");
     let session = cluster.fetch_reply(fetch(0, 0, &["orders", "news"])).session_id;
     (cluster, session)
 }
@@ -99,14 +108,14 @@ fn a_fetch_session_reports_a_removed_right_without_new_records() {
     let (mut cluster, session) = with_fetch_session();
     assert_eq!(errors(&cluster.fetch_reply(fetch(session, 1, &[]))), []);
     cluster.allow_only(&[(Read, Topic, "news")]);
-    assert_eq!(errors(&cluster.fetch_reply(fetch(session, 2, &[]))), [("orders", REFUSED)]);
+    assert_eq!(errors(&cluster.fetch_reply(fetch(session, 2, &[]))), [("orders", TOPIC_AUTH_FAILED)]);
 }
 
 #[test]
 fn a_fetch_session_forgets_a_refused_partition_completely() {
     let (mut cluster, session) = with_fetch_session();
     cluster.allow_only(&[(Read, Topic, "news")]);
-    assert_eq!(errors(&cluster.fetch_reply(fetch(session, 1, &["orders"]))), [("orders", REFUSED)]);
+    assert_eq!(errors(&cluster.fetch_reply(fetch(session, 1, &["orders"]))), [("orders", TOPIC_AUTH_FAILED)]);
     let Request::Fetch(request) = fetch(session, 2, &[]) else { panic!("another API") };
     let forgotten = with!(m::fetch_request::ForgottenTopic, topic = m::TopicName(text("orders")), partitions = vec![0]);
     cluster.fetch_reply(Request::Fetch(request.with_forgotten_topics_data(vec![forgotten])));
@@ -118,46 +127,49 @@ fn a_fetch_session_forgets_a_refused_partition_completely() {
 fn another_user_can_neither_use_nor_close_a_fetch_session() {
     let (mut cluster, session) = with_fetch_session();
     cluster.append("orders");
-    cluster.arrive_as(8, "other");
+    cluster.connect_as(8, "other");
     let reply = cluster.fetch_reply(fetch(session, 1, &[]));
     assert_eq!((reply.error, errors(&reply)), (ErrorCode::FetchSessionIdNotFound, vec![]));
     cluster.fetch_reply(fetch(session, -1, &[]));
-    cluster.arrive_as(9, "app");
+    cluster.connect_as(9, "app");
     assert_eq!(errors(&cluster.fetch_reply(fetch(session, 1, &[]))), [("orders", ErrorCode::None)]);
 }
 
 #[test]
 fn a_regular_expression_loses_a_topic_even_if_a_member_leaves_first() {
-    let mut cluster = secured(|_| {});
+    let mut cluster = secured_cluster(|_| {});
     cluster.allow_only(&[(Read, Group, "billing"), (Read, Topic, "orders")]);
-    cluster.arrive_as(7, "app");
+    cluster.connect_as(7, "app");
     let join = |member| requests::consumer_join("billing", member).with_subscribed_topic_regex(Some(text(".*")));
     let assigned =
         |response: m::ConsumerGroupHeartbeatResponse| response.assignment.map(|all| all.topic_partitions.len());
-    let joined = ask!(cluster, ConsumerGroupHeartbeat, 1, join("a"));
+    let joined = call!(cluster, ConsumerGroupHeartbeat, 1, join("a"));
     let epoch = joined.member_epoch;
     assert_eq!(assigned(joined), Some(1));
-    ask!(cluster, ConsumerGroupHeartbeat, 1, join("b"));
+    call!(cluster, ConsumerGroupHeartbeat, 1, join("b"));
     cluster.allow_only(&[(Read, Group, "billing")]);
-    ask!(cluster, ConsumerGroupHeartbeat, 1, join("b").with_member_epoch(-1));
+    call!(cluster, ConsumerGroupHeartbeat, 1, join("b").with_member_epoch(-1));
     let heartbeat = join("a").with_member_epoch(epoch).with_topic_partitions(None);
-    assert_eq!(assigned(ask!(cluster, ConsumerGroupHeartbeat, 1, heartbeat)), Some(0));
+    assert_eq!(assigned(call!(cluster, ConsumerGroupHeartbeat, 1, heartbeat)), Some(0));
 }
 
 #[test]
 fn a_topology_names_no_internal_or_invalid_topic() {
-    let mut cluster = secured(|config| config.streams.is_on = true);
+    let mut cluster = secured_cluster(|config| config.streams.is_on = true);
     cluster.allow_only(&[(Read, Group, "billing")]);
     for user in ["ANONYMOUS", "app"] {
-        cluster.arrive_as(7, user);
+        cluster.connect_as(7, user);
         for (source, changelog, message) in [
             ("orders", "__transaction_state", "Use of Kafka internal topics __transaction_state in"),
             ("__consumer_offsets", "log", "Use of Kafka internal topics __consumer_offsets in"),
             ("a b", "c/", "Topic names a b,c/ are not"),
         ] {
-            let writes = cluster.writes();
-            let response = ask!(cluster, StreamsGroupHeartbeat, 0, streams_join("billing", &[source], &[changelog]));
-            assert_eq!((response.error_code, cluster.writes()), (ErrorCode::StreamsInvalidTopology.code(), writes));
+            let writes = cluster.write_count();
+            let response = call!(cluster, StreamsGroupHeartbeat, 0, streams_join("billing", &[source], &[changelog]));
+            assert_eq!(
+                (response.error_code, cluster.write_count()),
+                (ErrorCode::StreamsInvalidTopology.code(), writes)
+            );
             assert!(response.error_message.is_some_and(|text| text.starts_with(message)), "{message}");
         }
     }
@@ -165,37 +177,37 @@ fn a_topology_names_no_internal_or_invalid_topic() {
 
 #[test]
 fn a_streams_member_creates_its_topics_only_if_it_may_create_all() {
-    let mut cluster = secured(|config| config.streams.is_on = true);
+    let mut cluster = secured_cluster(|config| config.streams.is_on = true);
     cluster.allow_only(&[(Read, Group, "billing"), (Describe, Topic, WILDCARD), (Create, Topic, "first")]);
-    cluster.arrive_as(7, "app");
+    cluster.connect_as(7, "app");
     let join = || streams_join("billing", &["orders"], &["first", "second"]);
-    let status = ask!(cluster, StreamsGroupHeartbeat, 0, join()).status.expect("topics are missing");
+    let status = call!(cluster, StreamsGroupHeartbeat, 0, join()).status.expect("topics are missing");
     assert!(status[0].status_detail.ends_with("; Unauthorized to CREATE on topics second."), "{status:?}");
     assert!(!cluster.has_topic("first") && !cluster.has_topic("second"));
     cluster.grant(&super::allow(Create, Topic, "second"));
-    ask!(cluster, StreamsGroupHeartbeat, 0, join());
+    call!(cluster, StreamsGroupHeartbeat, 0, join());
     assert!(cluster.has_topic("first") && cluster.has_topic("second"));
 }
 
 #[test]
 fn the_right_on_an_id_does_not_create_the_name_beside_it() {
-    let mut cluster = secured(|_| {});
+    let mut cluster = secured_cluster(|_| {});
     cluster.allow_only(&[(Describe, Topic, "orders")]);
-    cluster.arrive_as(7, "app");
+    cluster.connect_as(7, "app");
     let request = requests::metadata("new", cluster.topic_id("orders"));
-    assert_eq!(ask!(cluster, Metadata, 12, request).topics[0].error_code, 0);
+    assert_eq!(call!(cluster, Metadata, 12, request).topics[0].error_code, 0);
     assert!(!cluster.has_topic("new"));
 }
 
 #[test]
-fn describe_does_not_delete_a_topic_that_only_the_controller_knows() {
+fn describe_does_not_delete_a_topic_that_only_the_controller_has() {
     for version in [5, 6] {
-        let mut cluster = secured(|_| {});
+        let mut cluster = secured_cluster(|_| {});
         cluster.allow_only(&[(Describe, Topic, "new")]);
         cluster.is_disk_slow = true;
         cluster.send(7, Request::CreateTopics(requests::create_topic("new")));
         assert!(!cluster.has_topic("new"));
-        cluster.arrive_as(7, "app");
+        cluster.connect_as(7, "app");
         let name = m::TopicName(text("new"));
         let delete = match version {
             5 => with!(m::DeleteTopicsRequest, topic_names = vec![name]),
@@ -206,8 +218,8 @@ fn describe_does_not_delete_a_topic_that_only_the_controller_knows() {
         };
         let token = cluster.send(version, Request::DeleteTopics(delete));
         cluster.is_disk_slow = false;
-        cluster.pass(100);
-        let Some(Response::DeleteTopics(response)) = cluster.answers.remove(&token) else { panic!("no response") };
+        cluster.advance(100);
+        let Some(Response::DeleteTopics(response)) = cluster.responses.remove(&token) else { panic!("no response") };
         assert_eq!(response.responses[0].error_code, ErrorCode::UnknownTopicOrPartition.code());
         assert!(cluster.has_topic("new"));
     }
@@ -216,11 +228,11 @@ fn describe_does_not_delete_a_topic_that_only_the_controller_knows() {
 /// The handler may run after a transaction's verification, when the broker knows the id.
 #[test]
 fn records_for_an_unknown_id_do_not_reach_the_handler() {
-    let cluster = secured(|_| {});
+    let cluster = secured_cluster(|_| {});
     let (image, config) = (cluster.broker.image(), &cluster.broker.config().cluster);
-    let rights = Rights { image, config, client: &Client::anonymous(None), lacking: None };
+    let authorizer = Authorizer { image, config, client: &ClientIdentity::anonymous(None), last_denial: None };
     let mut request = requests::all(Uuid::max(), 13).swap_remove(0);
-    let Admission::Partly(Response::Produce(refused)) = rules::admit(&mut request, &rights, 13) else {
+    let Authorization::Partial(Response::Produce(refused)) = rules::authorize(&mut request, &authorizer, 13) else {
         panic!("admitted")
     };
     assert_eq!(refused.responses[0].partition_responses[0].error_code, ErrorCode::UnknownTopicId.code());

@@ -1,4 +1,4 @@
-//! Tests logins, and requests with ACLs. `refused.rs` tests every API with the requests of `requests.rs`,
+//! Tests logins, and requests with ACLs. `denied.rs` tests every API with the requests of `requests.rs`,
 //! `indirect.rs` topics that a request reaches without naming them, and `tokens.rs` delegation tokens.
 
 /// A message with some of its fields.
@@ -11,22 +11,22 @@ macro_rules! with {
 }
 
 /// Sends a request, and returns its response as the type of its API.
-macro_rules! ask {
+macro_rules! call {
     ($cluster:expr, $api:ident, $version:expr, $request:expr) => {
-        match $cluster.ask($version, Request::$api($request)) {
+        match $cluster.request($version, Request::$api($request)) {
             Response::$api(response) => response,
             other => panic!("{other:?}"),
         }
     };
 }
 
+mod denied;
 mod indirect;
-mod refused;
 mod requests;
 mod tokens;
 
 use crate::engine::access::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::engine::access::{Arrival, Login, Mechanism};
+use crate::engine::access::{ConnectionInfo, ListenerAuth, SaslMechanism};
 use crate::engine::config::ClusterConfig;
 use crate::engine::group::tests::{Cluster, text};
 use crate::engine::io::Input;
@@ -45,34 +45,34 @@ const PLAIN: ConnectionId = ConnectionId(1);
 const ITERATIONS: u32 = 4_096;
 
 /// A cluster with ACLs, in which clients of the plain listener have all rights.
-pub(super) fn secured(change: impl FnOnce(&mut ClusterConfig)) -> Cluster {
-    Cluster::with(|config| {
+pub(super) fn secured_cluster(change: impl FnOnce(&mut ClusterConfig)) -> Cluster {
+    Cluster::with_config(|config| {
         config.has_authorizer = true;
         config.access.super_users.insert("User:ANONYMOUS".to_owned());
         change(config);
     })
 }
 
-fn arrival(login: Login, certificate: Option<&str>) -> Arc<Arrival> {
+fn connection_info(auth: ListenerAuth, certificate: Option<&str>) -> Arc<ConnectionInfo> {
     let host = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 7));
-    Arc::new(Arrival { listener: "SECURE".to_owned(), host, login, certificate: certificate.map(str::to_owned) })
+    Arc::new(ConnectionInfo { listener: "SECURE".to_owned(), host, auth, certificate: certificate.map(str::to_owned) })
 }
 
 impl Cluster {
     /// Opens a connection, which the next requests use.
-    pub(super) fn arrive(&mut self, number: u64, arrival: Arc<Arrival>) {
+    pub(super) fn connect(&mut self, number: u64, info: Arc<ConnectionInfo>) {
         self.connection = ConnectionId(number);
-        self.step(Input::ConnectionOpened { connection: self.connection, arrival });
+        self.step(Input::ConnectionOpened { connection: self.connection, arrival: info });
     }
 
     /// Opens the connection of a client with a certificate for a user.
-    pub(super) fn arrive_as(&mut self, number: u64, user: &str) {
-        self.arrive(number, arrival(Login::None, Some(user)));
+    pub(super) fn connect_as(&mut self, number: u64, user: &str) {
+        self.connect(number, connection_info(ListenerAuth::None, Some(user)));
     }
 
     fn set_password(&mut self, user: &str, password: &str) {
-        let hash = Mechanism::ScramSha256.scram().expect("one of SCRAM");
-        let salted = hash.salted(password, b"salt", NonZeroU32::new(ITERATIONS).expect("not zero"));
+        let hash = SaslMechanism::ScramSha256.scram_hash().expect("one of SCRAM");
+        let salted = hash.salted_password(password, b"salt", NonZeroU32::new(ITERATIONS).expect("not zero"));
         let credential = m::alter_user_scram_credentials_request::ScramCredentialUpsertion::default()
             .with_name(text(user))
             .with_mechanism(1)
@@ -80,31 +80,33 @@ impl Cluster {
             .with_salt(Bytes::from_static(b"salt"))
             .with_salted_password(Bytes::from(salted));
         let alter = m::AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]);
-        let Response::AlterUserScramCredentials(altered) = self.ask(0, Request::AlterUserScramCredentials(alter))
+        let Response::AlterUserScramCredentials(altered) = self.request(0, Request::AlterUserScramCredentials(alter))
         else {
             panic!("an answer")
         };
         assert_eq!(altered.results[0].error_code, 0, "{altered:?}");
     }
 
-    fn shake(&mut self, mechanism: &str) -> ErrorCode {
-        let shake = m::SaslHandshakeRequest::default().with_mechanism(text(mechanism));
-        let Response::SaslHandshake(shaken) = self.ask(1, Request::SaslHandshake(shake)) else { panic!("an answer") };
-        ErrorCode::from_code(shaken.error_code)
+    fn handshake(&mut self, mechanism: &str) -> ErrorCode {
+        let request = m::SaslHandshakeRequest::default().with_mechanism(text(mechanism));
+        let Response::SaslHandshake(response) = self.request(1, Request::SaslHandshake(request)) else {
+            panic!("an answer")
+        };
+        ErrorCode::from_code(response.error_code)
     }
 
     fn log_in(&mut self, user: &str, password: &str) -> m::SaslAuthenticateResponse {
-        assert_eq!(self.shake("PLAIN"), ErrorCode::None);
-        let said = Bytes::from(format!("\0{user}\0{password}"));
-        let said = Request::SaslAuthenticate(m::SaslAuthenticateRequest::default().with_auth_bytes(said));
-        let Response::SaslAuthenticate(answer) = self.ask(2, said) else { panic!("an answer") };
-        answer
+        assert_eq!(self.handshake("PLAIN"), ErrorCode::None);
+        let auth = Bytes::from(format!("\0{user}\0{password}"));
+        let auth = Request::SaslAuthenticate(m::SaslAuthenticateRequest::default().with_auth_bytes(auth));
+        let Response::SaslAuthenticate(response) = self.request(2, auth) else { panic!("an answer") };
+        response
     }
 
     /// The topics in the response when the client requests all.
-    fn seen(&mut self) -> Vec<String> {
+    fn visible_topics(&mut self) -> Vec<String> {
         let all = m::MetadataRequest::default().with_topics(None);
-        let Response::Metadata(metadata) = self.ask(12, Request::Metadata(all)) else { panic!("an answer") };
+        let Response::Metadata(metadata) = self.request(12, Request::Metadata(all)) else { panic!("an answer") };
         metadata.topics.iter().filter_map(|topic| topic.name.as_ref()).map(|name| name.0.to_string()).collect()
     }
 
@@ -112,9 +114,9 @@ impl Cluster {
     fn is_served(&mut self) -> bool {
         let before = self.closed.len();
         let token = self.send(12, Request::Metadata(m::MetadataRequest::default()));
-        let (has_answer, is_closed) = (self.answers.remove(&token).is_some(), self.closed.len() > before);
-        assert_ne!(has_answer, is_closed);
-        has_answer
+        let (has_response, is_closed) = (self.responses.remove(&token).is_some(), self.closed.len() > before);
+        assert_ne!(has_response, is_closed);
+        has_response
     }
 
     /// Runs requests as a super user.
@@ -127,7 +129,7 @@ impl Cluster {
 
     /// Creates a topic with one partition, and returns its id.
     fn add_topic(&mut self, name: &str) -> Uuid {
-        let created = self.as_admin(|cluster| ask!(cluster, CreateTopics, 7, requests::create_topic(name)));
+        let created = self.as_admin(|cluster| call!(cluster, CreateTopics, 7, requests::create_topic(name)));
         assert_eq!(created.topics[0].error_code, 0, "{created:?}");
         created.topics[0].topic_id
     }
@@ -156,7 +158,7 @@ impl Cluster {
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code());
         let create = m::CreateAclsRequest::default().with_creations(vec![creation]);
-        let Response::CreateAcls(created) = self.ask(3, Request::CreateAcls(create)) else { panic!("an answer") };
+        let Response::CreateAcls(created) = self.request(3, Request::CreateAcls(create)) else { panic!("an answer") };
         assert_eq!(created.results[0].error_code, 0, "{created:?}");
         self.connection = connection;
     }
@@ -171,7 +173,7 @@ impl Cluster {
             .with_host_filter(None)
             .with_operation(1)
             .with_permission_type(1);
-        self.ask(3, Request::DeleteAcls(m::DeleteAclsRequest::default().with_filters(vec![any])));
+        self.request(3, Request::DeleteAcls(m::DeleteAclsRequest::default().with_filters(vec![any])));
         self.connection = connection;
     }
 }
@@ -188,90 +190,90 @@ fn allow(operation: Operation, resource: ResourceType, name: &str) -> Acl {
     }
 }
 
-fn sasl() -> Arc<Arrival> {
-    arrival(Login::Sasl { mechanisms: vec![Mechanism::ScramSha256, Mechanism::Plain] }, None)
+fn sasl_connection() -> Arc<ConnectionInfo> {
+    connection_info(ListenerAuth::Sasl { mechanisms: vec![SaslMechanism::ScramSha256, SaslMechanism::Plain] }, None)
 }
 
 #[test]
 fn a_client_is_served_once_it_has_logged_in() {
     let mut cluster = Cluster::new();
     cluster.set_password("app", "pencil");
-    cluster.arrive(7, sasl());
+    cluster.connect(7, sasl_connection());
     assert!(!cluster.is_served());
-    cluster.arrive(8, sasl());
-    assert_eq!(cluster.shake("GSSAPI"), ErrorCode::UnsupportedSaslMechanism);
+    cluster.connect(8, sasl_connection());
+    assert_eq!(cluster.handshake("GSSAPI"), ErrorCode::UnsupportedSaslMechanism);
     assert_eq!(cluster.closed.last(), Some(&ConnectionId(8)));
-    cluster.arrive(9, sasl());
+    cluster.connect(9, sasl_connection());
     let refused = cluster.log_in("app", "pen");
     assert_eq!(refused.error_code, ErrorCode::SaslAuthenticationFailed.code());
     assert_eq!(refused.error_message.as_deref(), Some("Authentication failed: Invalid username or password"));
     assert_eq!(cluster.closed.last(), Some(&ConnectionId(9)));
-    cluster.arrive(10, sasl());
+    cluster.connect(10, sasl_connection());
     let software = m::ApiVersionsRequest::default().with_client_software_name(text("a"));
-    cluster.ask(3, Request::ApiVersions(software.with_client_software_version(text("1"))));
+    cluster.request(3, Request::ApiVersions(software.with_client_software_version(text("1"))));
     assert_eq!(cluster.log_in("app", "pencil").error_code, 0);
     assert!(cluster.is_served());
-    assert_eq!(cluster.shake("PLAIN"), ErrorCode::IllegalSaslState, "this login does not end");
+    assert_eq!(cluster.handshake("PLAIN"), ErrorCode::IllegalSaslState, "this login does not end");
     assert!(cluster.is_served());
 }
 
 #[test]
 fn a_login_ends_and_is_repeated_by_the_same_user() {
-    let mut cluster = Cluster::with(|config| config.access.connections_max_reauth_ms = 10_000);
+    let mut cluster = Cluster::with_config(|config| config.access.connections_max_reauth_ms = 10_000);
     cluster.set_password("app", "pencil");
     cluster.set_password("other", "pen");
-    cluster.arrive(7, sasl());
+    cluster.connect(7, sasl_connection());
     assert_eq!(cluster.log_in("app", "pencil").session_lifetime_ms, 10_000);
-    cluster.pass(8_000);
+    cluster.advance(8_000);
     assert_eq!(cluster.log_in("app", "pencil").session_lifetime_ms, 10_000);
-    cluster.pass(8_000);
+    cluster.advance(8_000);
     assert!(cluster.is_served());
-    cluster.pass(3_000);
+    cluster.advance(3_000);
     assert!(!cluster.is_served(), "the login is over");
-    cluster.arrive(8, sasl());
+    cluster.connect(8, sasl_connection());
     assert_eq!(cluster.log_in("app", "pencil").error_code, 0);
-    cluster.pass(2_000);
+    cluster.advance(2_000);
     let refused = cluster.log_in("other", "pen");
-    let why = "Cannot change principals during re-authentication from User.app: User.other";
-    assert_eq!(refused.error_message.as_deref(), Some(why));
+    let message = "Cannot change principals during re-authentication from User.app: User.other";
+    assert_eq!(refused.error_message.as_deref(), Some(message));
     assert_eq!(cluster.closed.last(), Some(&ConnectionId(8)));
 }
 
 #[test]
-fn a_certificate_names_a_user_and_one_that_no_rule_knows_comes_to_nothing() {
+fn a_certificate_maps_to_a_user_and_one_without_a_rule_is_rejected() {
     let rules = "RULE:^CN=(.*?),.*$/$1/";
-    let mut cluster = secured(|config| rules.clone_into(&mut config.ssl_principal_mapping_rules));
+    let mut cluster = secured_cluster(|config| rules.clone_into(&mut config.ssl_principal_mapping_rules));
     cluster.grant(&allow(Operation::Describe, ResourceType::Topic, "orders"));
-    cluster.arrive_as(7, "CN=app,OU=test");
-    assert_eq!(cluster.seen(), ["orders"]);
-    cluster.arrive_as(8, "CN=other,OU=test");
-    assert!(cluster.seen().is_empty());
-    cluster.arrive_as(9, "OU=test");
+    cluster.connect_as(7, "CN=app,OU=test");
+    assert_eq!(cluster.visible_topics(), ["orders"]);
+    cluster.connect_as(8, "CN=other,OU=test");
+    assert!(cluster.visible_topics().is_empty());
+    cluster.connect_as(9, "OU=test");
     assert!(!cluster.is_served());
 }
 
 #[test]
-fn a_client_sees_what_it_may_describe_and_is_told_what_else_it_may() {
-    let mut cluster = secured(|_| {});
-    assert!(cluster.seen().contains(&"orders".to_owned()), "a super user");
-    cluster.arrive_as(7, "app");
-    assert!(cluster.seen().is_empty());
+fn metadata_lists_describable_topics_and_the_authorized_operations() {
+    let mut cluster = secured_cluster(|_| {});
+    assert!(cluster.visible_topics().contains(&"orders".to_owned()), "a super user");
+    cluster.connect_as(7, "app");
+    assert!(cluster.visible_topics().is_empty());
     cluster.grant(&allow(Operation::Read, ResourceType::Topic, "orders"));
     cluster.grant(&allow(Operation::Describe, ResourceType::Cluster, "kafka-cluster"));
-    assert_eq!(cluster.seen(), ["orders"]);
-    let asked =
+    assert_eq!(cluster.visible_topics(), ["orders"]);
+    let topic =
         |name: &str| m::metadata_request::MetadataRequestTopic::default().with_name(Some(m::TopicName(text(name))));
     let both = m::MetadataRequest::default()
-        .with_topics(Some(vec![asked("orders"), asked("secrets")]))
+        .with_topics(Some(vec![topic("orders"), topic("secrets")]))
         .with_include_topic_authorized_operations(true)
         .with_include_cluster_authorized_operations(true);
-    let Response::Metadata(metadata) = cluster.ask(10, Request::Metadata(both)) else { panic!("an answer") };
+    let Response::Metadata(metadata) = cluster.request(10, Request::Metadata(both)) else { panic!("an answer") };
     let (read, describe) = (1 << Operation::Read.code(), 1 << Operation::Describe.code());
     assert_eq!(metadata.cluster_authorized_operations, describe);
     assert_eq!(metadata.topics[0].topic_authorized_operations, read | describe);
     assert_eq!(metadata.topics[1].error_code, ErrorCode::TopicAuthorizationFailed.code());
     cluster.connection = PLAIN;
-    assert!(!cluster.seen().contains(&"secrets".to_owned()), "it was not created either");
+    assert!(!cluster.visible_topics().contains(&"secrets".to_owned()), "it was not created either");
 }
 
 fn produce(topics: &[&str], acks: i16) -> Request {
@@ -287,15 +289,17 @@ fn produce(topics: &[&str], acks: i16) -> Request {
 }
 
 #[test]
-fn a_producer_writes_where_it_may_and_is_told_of_the_rest() {
-    let mut cluster = secured(|_| {});
+fn a_producer_writes_to_allowed_topics_and_gets_errors_for_the_rest() {
+    let mut cluster = secured_cluster(|_| {});
     cluster.grant(&allow(Operation::Write, ResourceType::Topic, "orders"));
-    cluster.arrive_as(7, "app");
-    let Response::Produce(produced) = cluster.ask(9, produce(&["secrets", "orders"], 1)) else { panic!("an answer") };
-    let told = produced.responses.iter().map(|topic| (topic.name.as_str(), topic.partition_responses[0].error_code));
+    cluster.connect_as(7, "app");
+    let Response::Produce(produced) = cluster.request(9, produce(&["secrets", "orders"], 1)) else {
+        panic!("an answer")
+    };
+    let results = produced.responses.iter().map(|topic| (topic.name.as_str(), topic.partition_responses[0].error_code));
     let refused = ErrorCode::TopicAuthorizationFailed.code();
-    assert_eq!(told.collect::<Vec<_>>(), [("orders", 0), ("secrets", refused)]);
-    let Response::Produce(produced) = cluster.ask(9, produce(&["secrets"], -1)) else { panic!("an answer") };
+    assert_eq!(results.collect::<Vec<_>>(), [("orders", 0), ("secrets", refused)]);
+    let Response::Produce(produced) = cluster.request(9, produce(&["secrets"], -1)) else { panic!("an answer") };
     assert_eq!(produced.responses[0].partition_responses[0].error_code, refused);
     cluster.send(9, produce(&["orders"], 0));
     assert!(cluster.closed.is_empty());
@@ -315,49 +319,49 @@ fn fetch(session_id: i32, session_epoch: i32, topics: &[&str]) -> Request {
 }
 
 #[test]
-fn a_session_reads_for_as_long_as_its_client_may() {
-    let mut cluster = secured(|_| {});
-    cluster.ask(9, produce(&["orders"], 1));
+fn a_fetch_session_reads_only_while_its_client_is_authorized() {
+    let mut cluster = secured_cluster(|_| {});
+    cluster.request(9, produce(&["orders"], 1));
     cluster.grant(&allow(Operation::Read, ResourceType::Topic, "orders"));
-    cluster.arrive_as(7, "app");
-    let told = |reply: &FetchReply| -> Vec<(String, ErrorCode, usize)> {
+    cluster.connect_as(7, "app");
+    let results = |reply: &FetchReply| -> Vec<(String, ErrorCode, usize)> {
         let one = |topic: &crate::protocol::fetch::FetchReplyTopic| {
             (topic.name.clone(), topic.partitions[0].error, topic.partitions[0].records.len())
         };
         reply.topics.iter().map(one).collect()
     };
-    let Response::Fetch(reply) = cluster.ask(12, fetch(0, 0, &["orders", "secrets"])) else { panic!("an answer") };
+    let Response::Fetch(reply) = cluster.request(12, fetch(0, 0, &["orders", "secrets"])) else { panic!("an answer") };
     let refused = ErrorCode::TopicAuthorizationFailed;
-    assert_eq!(told(&reply), [("orders".to_owned(), ErrorCode::None, 1), ("secrets".to_owned(), refused, 0)]);
+    assert_eq!(results(&reply), [("orders".to_owned(), ErrorCode::None, 1), ("secrets".to_owned(), refused, 0)]);
     cluster.revoke_all();
     cluster.connection = PLAIN;
-    cluster.ask(9, produce(&["orders"], 1));
+    cluster.request(9, produce(&["orders"], 1));
     cluster.connection = ConnectionId(7);
-    let Response::Fetch(reply) = cluster.ask(12, fetch(reply.session_id, 1, &[])) else { panic!("an answer") };
-    assert_eq!(told(&reply), [("orders".to_owned(), refused, 0), ("secrets".to_owned(), refused, 0)]);
+    let Response::Fetch(reply) = cluster.request(12, fetch(reply.session_id, 1, &[])) else { panic!("an answer") };
+    assert_eq!(results(&reply), [("orders".to_owned(), refused, 0), ("secrets".to_owned(), refused, 0)]);
 }
 
 #[test]
-fn an_expression_finds_what_its_member_may_describe() {
-    let mut cluster = secured(|_| {});
+fn a_regex_matches_only_topics_that_the_member_may_describe() {
+    let mut cluster = secured_cluster(|_| {});
     let secrets = m::create_topics_request::CreatableTopic::default().with_name(m::TopicName(text("secrets")));
     let secrets = secrets.with_num_partitions(1).with_replication_factor(1);
-    cluster.ask(7, Request::CreateTopics(m::CreateTopicsRequest::default().with_topics(vec![secrets])));
+    cluster.request(7, Request::CreateTopics(m::CreateTopicsRequest::default().with_topics(vec![secrets])));
     cluster.grant(&allow(Operation::Read, ResourceType::Group, "billing"));
     cluster.grant(&allow(Operation::Read, ResourceType::Topic, "orders"));
-    cluster.arrive_as(7, "app");
-    let beat = m::ConsumerGroupHeartbeatRequest::default()
+    cluster.connect_as(7, "app");
+    let heartbeat = m::ConsumerGroupHeartbeatRequest::default()
         .with_group_id(m::GroupId(text("billing")))
         .with_member_id(text("a"))
         .with_rebalance_timeout_ms(10_000)
         .with_topic_partitions(Some(Vec::new()));
-    let of_name = beat.clone().with_subscribed_topic_names(Some(vec![m::TopicName(text("secrets"))]));
-    let Response::ConsumerGroupHeartbeat(refused) = cluster.ask(1, Request::ConsumerGroupHeartbeat(of_name)) else {
+    let of_name = heartbeat.clone().with_subscribed_topic_names(Some(vec![m::TopicName(text("secrets"))]));
+    let Response::ConsumerGroupHeartbeat(refused) = cluster.request(1, Request::ConsumerGroupHeartbeat(of_name)) else {
         panic!("an answer")
     };
     assert_eq!(refused.error_code, ErrorCode::TopicAuthorizationFailed.code());
-    let all = beat.with_subscribed_topic_regex(Some(text(".*")));
-    let Response::ConsumerGroupHeartbeat(joined) = cluster.ask(1, Request::ConsumerGroupHeartbeat(all)) else {
+    let all = heartbeat.with_subscribed_topic_regex(Some(text(".*")));
+    let Response::ConsumerGroupHeartbeat(joined) = cluster.request(1, Request::ConsumerGroupHeartbeat(all)) else {
         panic!("an answer")
     };
     let orders = cluster.broker.image().topic_ids["orders"].0;
@@ -366,12 +370,12 @@ fn an_expression_finds_what_its_member_may_describe() {
 }
 
 #[test]
-fn what_was_written_of_access_outlives_the_process() {
-    let mut cluster = secured(|_| {});
+fn acls_and_credentials_survive_a_restart() {
+    let mut cluster = secured_cluster(|_| {});
     cluster.set_password("app", "pencil");
     cluster.grant(&allow(Operation::Describe, ResourceType::Topic, "orders"));
     let mut cluster = cluster.restart();
-    cluster.arrive(7, sasl());
+    cluster.connect(7, sasl_connection());
     assert_eq!(cluster.log_in("app", "pencil").error_code, 0);
-    assert_eq!(cluster.seen(), ["orders"]);
+    assert_eq!(cluster.visible_topics(), ["orders"]);
 }

@@ -1,24 +1,24 @@
 //! Requests of every API for the tests of rights, and the rights that each needs. They name the topic `orders`, the
-//! transactional id `tx`, and the group `billing` or one of [`EXISTING`].
+//! transactional id `tx`, and the group `billing` or one of [`EXISTING_IDS`].
 
 use crate::engine::access::acl::{Operation, ResourceType};
-use crate::engine::api::find_coordinator::{GROUP, SHARE, TRANSACTION};
+use crate::engine::api::find_coordinator::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use crate::engine::group::tests::text;
 use crate::protocol::codec::Request;
 use crate::protocol::messages::streams::{Endpoint, Subtopology, TopicInfo, Topology};
 use crate::protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
 use crate::protocol::records::BatchBuilder;
-use crate::protocol::topic_ids::{IDS_FROM, name_of};
+use crate::protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
 use kafka_protocol::messages as m;
 use uuid::Uuid;
 
 /// A consumer, a share and a Streams group, and a transactional id. In a populated cluster all of them use `orders`.
-pub const EXISTING: [&str; 4] = ["consumers", "sharers", "streamers", "payments"];
+pub const EXISTING_IDS: [&str; 4] = ["consumers", "sharers", "streamers", "payments"];
 
 /// The rights that a request of [`all`] needs, each of them (`KafkaApis`, `ControllerApis`). Without any, every client
 /// may send it. A new API does not compile without its line.
 #[rustfmt::skip]
-pub fn required(request: &Request, version: i16) -> &'static [(Operation, ResourceType)] {
+pub fn required_rights(request: &Request, version: i16) -> &'static [(Operation, ResourceType)] {
     use Operation::{Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs, Read, Write};
     use Request as R;
     use ResourceType::{Cluster, Group, Topic, TransactionalId};
@@ -34,8 +34,8 @@ pub fn required(request: &Request, version: i16) -> &'static [(Operation, Resour
         R::CreatePartitions(_) => &[(Alter, Topic)],
         R::DescribeConfigs(_) => &[(DescribeConfigs, Topic)],
         R::AlterConfigs(_) | R::IncrementalAlterConfigs(_) => &[(AlterConfigs, Topic)],
-        R::FindCoordinator(find) if version >= 1 && find.key_type == TRANSACTION => &[(Describe, TransactionalId)],
-        R::FindCoordinator(find) if version >= 1 && find.key_type == SHARE => &[(ClusterAction, Cluster)],
+        R::FindCoordinator(find) if version >= 1 && find.key_type == TRANSACTION_KEY => &[(Describe, TransactionalId)],
+        R::FindCoordinator(find) if version >= 1 && find.key_type == SHARE_KEY => &[(ClusterAction, Cluster)],
         R::FindCoordinator(_) | R::DescribeGroups(_) => &[(Describe, Group)],
         R::JoinGroup(_) | R::SyncGroup(_) | R::Heartbeat(_) | R::LeaveGroup(_) => &[(Read, Group)],
         R::ConsumerGroupHeartbeat(_) | R::ShareGroupHeartbeat(_) | R::StreamsGroupHeartbeat(_)
@@ -145,7 +145,7 @@ fn transaction() -> m::TransactionalId {
 }
 
 /// Requests about topics and their records.
-fn about_topics(id: Uuid, version: i16) -> Vec<Request> {
+fn topic_requests(id: Uuid, version: i16) -> Vec<Request> {
     let fetched = with!(m::fetch_request::FetchTopic, partitions = vec![Default::default()]);
     let fetched = if version >= 13 { fetched.with_topic_id(id) } else { fetched.with_topic(topic()) };
     let produce = |batch: BatchBuilder| {
@@ -182,10 +182,10 @@ fn about_topics(id: Uuid, version: i16) -> Vec<Request> {
 }
 
 /// Requests about groups and their offsets.
-fn about_groups(id: Uuid, version: i16) -> Vec<Request> {
-    let [consumers, _, streamers, _] = EXISTING;
+fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
+    let [consumers, _, streamers, _] = EXISTING_IDS;
     let consumer_group = || m::GroupId(text(consumers));
-    let name = if version >= IDS_FROM { name_of(crate::protocol::ids::TopicId(id)) } else { topic() };
+    let name = if version >= TOPIC_IDS_FROM { id_to_name(crate::protocol::ids::TopicId(id)) } else { topic() };
     let committed = with!(
         m::offset_commit_request::OffsetCommitRequestTopic,
         name = name.clone(),
@@ -193,11 +193,12 @@ fn about_groups(id: Uuid, version: i16) -> Vec<Request> {
     );
     let old = with!(m::offset_fetch_request::OffsetFetchRequestTopic, name = topic(), partition_indexes = vec![0]);
     let new = with!(m::offset_fetch_request::OffsetFetchRequestTopics, name = name, partition_indexes = vec![0]);
-    let asked = with!(m::offset_fetch_request::OffsetFetchRequestGroup, group_id = group(), topics = Some(vec![new]));
+    let requested =
+        with!(m::offset_fetch_request::OffsetFetchRequestGroup, group_id = group(), topics = Some(vec![new]));
     let fetch = if version < 8 {
         with!(m::OffsetFetchRequest, group_id = group(), topics = Some(vec![old]))
     } else {
-        with!(m::OffsetFetchRequest, groups = vec![asked])
+        with!(m::OffsetFetchRequest, groups = vec![requested])
     };
     let find = with!(m::FindCoordinatorRequest, key = text("billing"), coordinator_keys = vec![text("billing")]);
     let deleted = with!(
@@ -208,9 +209,9 @@ fn about_groups(id: Uuid, version: i16) -> Vec<Request> {
     vec![
         Request::OffsetCommit(with!(m::OffsetCommitRequest, group_id = group(), topics = vec![committed])),
         Request::OffsetFetch(fetch),
-        Request::FindCoordinator(find.clone().with_key_type(GROUP)),
-        Request::FindCoordinator(find.clone().with_key_type(TRANSACTION)),
-        Request::FindCoordinator(find.with_key_type(SHARE)),
+        Request::FindCoordinator(find.clone().with_key_type(GROUP_KEY)),
+        Request::FindCoordinator(find.clone().with_key_type(TRANSACTION_KEY)),
+        Request::FindCoordinator(find.with_key_type(SHARE_KEY)),
         Request::JoinGroup(with!(m::JoinGroupRequest, group_id = group())),
         Request::SyncGroup(with!(m::SyncGroupRequest, group_id = group())),
         Request::Heartbeat(with!(m::HeartbeatRequest, group_id = group())),
@@ -229,12 +230,12 @@ fn about_groups(id: Uuid, version: i16) -> Vec<Request> {
 }
 
 /// Requests about share groups and their records.
-fn about_share_groups(id: Uuid) -> Vec<Request> {
+fn share_group_requests(id: Uuid) -> Vec<Request> {
     use m::describe_share_group_offsets_request::{
         DescribeShareGroupOffsetsRequestGroup, DescribeShareGroupOffsetsRequestTopic,
     };
-    let asked = with!(DescribeShareGroupOffsetsRequestTopic, topic_name = topic(), partitions = vec![0]);
-    let asked = with!(DescribeShareGroupOffsetsRequestGroup, group_id = group(), topics = Some(vec![asked]));
+    let requested = with!(DescribeShareGroupOffsetsRequestTopic, topic_name = topic(), partitions = vec![0]);
+    let requested = with!(DescribeShareGroupOffsetsRequestGroup, group_id = group(), topics = Some(vec![requested]));
     let altered = with!(
         m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic,
         topic_name = topic(),
@@ -251,11 +252,11 @@ fn about_share_groups(id: Uuid) -> Vec<Request> {
         share_session_epoch = 1,
         topics = vec![acknowledged]
     );
-    let [_, sharers, ..] = EXISTING;
+    let [_, sharers, ..] = EXISTING_IDS;
     let state = |topic: m::read_share_group_state_request::ReadStateData| topic.with_topic_id(id);
     let read = state(with!(m::read_share_group_state_request::ReadStateData, partitions = vec![Default::default()]));
     let written = with!(m::write_share_group_state_request::WriteStateData, partitions = vec![Default::default()]);
-    let begun =
+    let initialized =
         with!(m::initialize_share_group_state_request::InitializeStateData, partitions = vec![Default::default()]);
     let ended = with!(m::delete_share_group_state_request::DeleteStateData, partitions = vec![Default::default()]);
     let summed =
@@ -265,12 +266,12 @@ fn about_share_groups(id: Uuid) -> Vec<Request> {
         Request::ShareGroupDescribe(with!(m::ShareGroupDescribeRequest, group_ids = vec![m::GroupId(text(sharers))])),
         Request::ShareFetch(share_fetch("billing", 0, &[id])),
         Request::ShareAcknowledge(acknowledge),
-        Request::InitializeShareGroupState(with!(m::InitializeShareGroupStateRequest, topics = vec![begun])),
+        Request::InitializeShareGroupState(with!(m::InitializeShareGroupStateRequest, topics = vec![initialized])),
         Request::ReadShareGroupState(with!(m::ReadShareGroupStateRequest, topics = vec![read])),
         Request::WriteShareGroupState(with!(m::WriteShareGroupStateRequest, topics = vec![written])),
         Request::DeleteShareGroupState(with!(m::DeleteShareGroupStateRequest, topics = vec![ended])),
         Request::ReadShareGroupStateSummary(with!(m::ReadShareGroupStateSummaryRequest, topics = vec![summed])),
-        Request::DescribeShareGroupOffsets(with!(m::DescribeShareGroupOffsetsRequest, groups = vec![asked])),
+        Request::DescribeShareGroupOffsets(with!(m::DescribeShareGroupOffsetsRequest, groups = vec![requested])),
         Request::AlterShareGroupOffsets(with!(
             m::AlterShareGroupOffsetsRequest,
             group_id = group(),
@@ -285,7 +286,7 @@ fn about_share_groups(id: Uuid) -> Vec<Request> {
 }
 
 /// Requests about producers and transactions.
-fn about_transactions() -> Vec<Request> {
+fn transaction_requests() -> Vec<Request> {
     let added = with!(m::add_partitions_to_txn_request::AddPartitionsToTxnTopic, name = topic(), partitions = vec![0]);
     let committed = with!(
         m::txn_offset_commit_request::TxnOffsetCommitRequestTopic,
@@ -308,7 +309,7 @@ fn about_transactions() -> Vec<Request> {
 }
 
 /// Requests that change or describe the cluster.
-fn about_the_cluster(id: Uuid, version: i16) -> Vec<Request> {
+fn cluster_requests(id: Uuid, version: i16) -> Vec<Request> {
     let (kind, name) = (2, text("orders"));
     let grown = with!(m::create_partitions_request::CreatePartitionsTopic, name = topic(), count = 9);
     let delete = if version >= 6 {
@@ -355,7 +356,7 @@ fn about_the_cluster(id: Uuid, version: i16) -> Vec<Request> {
 }
 
 /// Requests that every client may send.
-fn without_rights() -> Vec<Request> {
+fn unrestricted_requests() -> Vec<Request> {
     vec![
         Request::ApiVersions(Default::default()),
         Request::SaslHandshake(Default::default()),
@@ -374,8 +375,8 @@ fn without_rights() -> Vec<Request> {
 
 /// The requests of all APIs that have this version. `id` is the id of `orders`.
 pub fn all(id: Uuid, version: i16) -> Vec<Request> {
-    let about_groups = [about_groups(id, version), about_share_groups(id)].concat();
-    let about_the_cluster = [about_the_cluster(id, version), without_rights()].concat();
-    let all = [about_topics(id, version), about_groups, about_transactions(), about_the_cluster].concat();
-    all.into_iter().filter(|request| request.api().serves(version)).collect()
+    let groups = [group_requests(id, version), share_group_requests(id)].concat();
+    let cluster = [cluster_requests(id, version), unrestricted_requests()].concat();
+    let all = [topic_requests(id, version), groups, transaction_requests(), cluster].concat();
+    all.into_iter().filter(|request| request.api().supports_version(version)).collect()
 }

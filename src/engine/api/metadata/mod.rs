@@ -3,7 +3,7 @@
 //! `auto_create.rs` decides whether a requested topic that does not exist is created. Every broker forwards requests to
 //! the controller, so the controller id is the one that the broker knows, or −1.
 
-use crate::engine::api::{BrokerApi, Caller, Known, visible};
+use crate::engine::api::{BrokerApi, MetadataView, RequestContext, visible};
 use crate::engine::broker::Broker;
 use crate::engine::controller::image::{MetadataImage, TopicImage};
 use crate::engine::controller::record::PartitionState;
@@ -22,15 +22,15 @@ use kafka_protocol::protocol::StrBytes;
 
 impl BrokerApi for MetadataRequest {
     /// Responds, and requests the creation of missing topics where that is allowed.
-    fn answer(broker: &mut Broker, cx: &mut Ctx, caller: Caller, request: Self) {
-        let response = answer(&broker.known(), &caller.header, &request);
-        broker.create_what_is_missing(cx, &caller.header, &request);
+    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
+        let response = build_response(&broker.metadata_view(), &caller.header, &request);
+        broker.auto_create_topics(cx, &caller.header, &request);
         cx.respond(caller.token, response);
     }
 }
 
-fn answer(known: &Known, header: &RequestHeader, request: &MetadataRequest) -> Response {
-    let &Known { image, config, controller, .. } = known;
+fn build_response(view: &MetadataView, header: &RequestHeader, request: &MetadataRequest) -> Response {
+    let &MetadataView { image, config, controller, .. } = view;
     let brokers = visible::brokers(image).map(|(id, broker)| {
         MetadataResponseBroker::default()
             .with_node_id(id.into())
@@ -38,29 +38,29 @@ fn answer(known: &Known, header: &RequestHeader, request: &MetadataRequest) -> R
             .with_port(i32::from(broker.port))
             .with_rack(broker.rack.clone().map(StrBytes::from_string))
     });
-    let answer = TopicAnswer {
+    let describer = TopicDescriber {
         image,
         version: header.version,
         operations: if request.include_topic_authorized_operations {
             visible::TOPIC_OPERATIONS
         } else {
-            visible::OPERATIONS_NOT_ASKED
+            visible::OPERATIONS_OMITTED
         },
     };
     let topics = match &request.topics {
         // Version 0 has no null: an empty list means all.
-        Some(asked) if !(header.version == 0 && asked.is_empty()) => {
+        Some(requested) if !(header.version == 0 && requested.is_empty()) => {
             // Each topic once, as in Kafka: a response may be thousands of times as large as the request.
-            let mut told = LargeSet::new();
-            let new = asked.iter().filter(|asked| told.insert(answer.name_of(asked)));
-            new.map(|asked| answer.asked(asked)).collect()
+            let mut unique = LargeSet::new();
+            let new = requested.iter().filter(|requested| unique.insert(describer.topic_key(requested)));
+            new.map(|requested| describer.describe_requested(requested)).collect()
         }
-        _ => image.topic_ids.values().map(|id| answer.known(&image.topics[id])).collect(),
+        _ => image.topic_ids.values().map(|id| describer.describe_topic(&image.topics[id])).collect(),
     };
     let cluster_operations = if request.include_cluster_authorized_operations && header.version >= 8 {
         visible::CLUSTER_OPERATIONS
     } else {
-        visible::OPERATIONS_NOT_ASKED
+        visible::OPERATIONS_OMITTED
     };
     let response = MetadataResponse::default()
         .with_brokers(brokers.collect())
@@ -71,56 +71,56 @@ fn answer(known: &Known, header: &RequestHeader, request: &MetadataRequest) -> R
     Response::Metadata(response)
 }
 
-struct TopicAnswer<'a> {
+struct TopicDescriber<'a> {
     image: &'a MetadataImage,
     version: i16,
     operations: i32,
 }
 
-impl TopicAnswer<'_> {
+impl TopicDescriber<'_> {
     /// The name of a topic that is requested by name or id; the id if it does not exist.
-    fn name_of<'a>(&'a self, asked: &'a MetadataRequestTopic) -> (&'a str, TopicId) {
-        let id = TopicId(asked.topic_id);
+    fn topic_key<'a>(&'a self, requested: &'a MetadataRequestTopic) -> (&'a str, TopicId) {
+        let id = TopicId(requested.topic_id);
         match self.image.topics.get(&id) {
             Some(topic) => (&topic.name, TopicId::NONE),
-            None => (asked.name.as_ref().map_or("", |name| name.0.as_str()), id),
+            None => (requested.name.as_ref().map_or("", |name| name.0.as_str()), id),
         }
     }
 
-    fn asked(&self, asked: &MetadataRequestTopic) -> MetadataResponseTopic {
-        let id = TopicId(asked.topic_id);
-        let refused = |error: ErrorCode| {
+    fn describe_requested(&self, requested: &MetadataRequestTopic) -> MetadataResponseTopic {
+        let id = TopicId(requested.topic_id);
+        let error_topic = |error: ErrorCode| {
             // A null name is valid from version 12 on.
-            let name = asked.name.clone().filter(|_| id.is_none());
+            let name = requested.name.clone().filter(|_| id.is_none());
             let name = name.or_else(|| (self.version < 12).then(TopicName::default));
             MetadataResponseTopic::default()
                 .with_error_code(error.code())
                 .with_name(name)
-                .with_topic_id(asked.topic_id)
+                .with_topic_id(requested.topic_id)
                 // Topics that are requested by name have them, even after an error.
                 .with_topic_authorized_operations(if id.is_none() {
                     self.operations
                 } else {
-                    visible::OPERATIONS_NOT_ASKED
+                    visible::OPERATIONS_OMITTED
                 })
         };
         // A request by id leaves the name empty, or null.
-        match asked.name.as_ref().filter(|_| id.is_none()) {
-            Some(name) if !topics::is_valid_name(name.0.as_str()) => refused(ErrorCode::InvalidTopicException),
+        match requested.name.as_ref().filter(|_| id.is_none()) {
+            Some(name) if !topics::is_valid_name(name.0.as_str()) => error_topic(ErrorCode::InvalidTopicException),
             Some(name) => match self.image.topic_by_name(name.0.as_str()) {
-                Some(topic) => self.known(topic),
-                None => refused(ErrorCode::UnknownTopicOrPartition),
+                Some(topic) => self.describe_topic(topic),
+                None => error_topic(ErrorCode::UnknownTopicOrPartition),
             },
-            None if id.is_none() => refused(ErrorCode::InvalidTopicException),
+            None if id.is_none() => error_topic(ErrorCode::InvalidTopicException),
             None => match self.image.topics.get(&id) {
-                Some(topic) => self.known(topic),
-                None => refused(ErrorCode::UnknownTopicId),
+                Some(topic) => self.describe_topic(topic),
+                None => error_topic(ErrorCode::UnknownTopicId),
             },
         }
     }
 
-    fn known(&self, topic: &TopicImage) -> MetadataResponseTopic {
-        let partitions = topic.partitions.iter().map(|(number, state)| self.partition(*number, state));
+    fn describe_topic(&self, topic: &TopicImage) -> MetadataResponseTopic {
+        let partitions = topic.partitions.iter().map(|(number, state)| self.describe_partition(*number, state));
         MetadataResponseTopic::default()
             .with_name(Some(TopicName(StrBytes::from_string(topic.name.clone()))))
             .with_topic_id(topic.id.0)
@@ -129,16 +129,16 @@ impl TopicAnswer<'_> {
             .with_topic_authorized_operations(self.operations)
     }
 
-    fn partition(&self, number: i32, state: &PartitionState) -> MetadataResponsePartition {
+    fn describe_partition(&self, number: i32, state: &PartitionState) -> MetadataResponsePartition {
         let leader = visible::leader(self.image, state);
-        let mut replicas = visible::wire(&state.replicas);
-        let mut isr = visible::wire(&state.isr);
+        let mut replicas = visible::to_wire_ids(&state.replicas);
+        let mut isr = visible::to_wire_ids(&state.isr);
         let mut error = leader.err();
         if self.version == 0 {
             // The oldest clients assume that they can reach all listed replicas.
             let before = replicas.len();
-            replicas.retain(|replica| visible::is_told(self.image, BrokerId::from(*replica)));
-            isr.retain(|member| visible::is_told(self.image, BrokerId::from(*member)));
+            replicas.retain(|replica| visible::is_visible(self.image, BrokerId::from(*replica)));
+            isr.retain(|member| visible::is_visible(self.image, BrokerId::from(*member)));
             if replicas.len() < before {
                 error = error.or(Some(ErrorCode::ReplicaNotAvailable));
             }
@@ -150,7 +150,7 @@ impl TopicAnswer<'_> {
             .with_leader_epoch(state.leader_epoch)
             .with_replica_nodes(replicas)
             .with_isr_nodes(isr)
-            .with_offline_replicas(visible::offline(self.image, state))
+            .with_offline_replicas(visible::offline_replicas(self.image, state))
     }
 }
 

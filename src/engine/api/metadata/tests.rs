@@ -1,6 +1,6 @@
 //! Answers from the image: Metadata and its relatives, in every version that is served.
 
-use crate::engine::api::{ImageApi, Known, metadata, visible};
+use crate::engine::api::{ImageApi, MetadataView, metadata, visible};
 use crate::engine::config::{ClusterConfig, Timing};
 use crate::engine::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
 use crate::engine::controller::record::{ConfigResource, MetadataRecord, PartitionState};
@@ -75,28 +75,32 @@ fn header(api: ApiKey, version: i16) -> RequestHeader {
 }
 
 /// The first broker's response to a request.
-fn answer<R: ImageApi>(version: i16, request: &R) -> Response {
+fn handle<R: ImageApi>(version: i16, request: &R) -> Response {
     let (image, config) = &sample();
-    R::answer(&Known { image, config, broker: SELF, controller: None }, &header(ApiKey::Metadata, version), request)
+    R::handle(
+        &MetadataView { image, config, broker: SELF, controller: None },
+        &header(ApiKey::Metadata, version),
+        request,
+    )
 }
 
-fn ask(version: i16, request: &MetadataRequest) -> MetadataResponse {
+fn request_metadata(version: i16, request: &MetadataRequest) -> MetadataResponse {
     let (image, config) = sample();
     let header = header(ApiKey::Metadata, version);
-    let known = Known { image: &image, config: &config, broker: SELF, controller: Some(BrokerId(2)) };
-    match metadata::answer(&known, &header, request) {
+    let view = MetadataView { image: &image, config: &config, broker: SELF, controller: Some(BrokerId(2)) };
+    match metadata::build_response(&view, &header, request) {
         Response::Metadata(response) => response,
         other => panic!("Metadata is answered, not {other:?}"),
     }
 }
 
-fn named(name: &str) -> MetadataRequestTopic {
+fn topic_by_name(name: &str) -> MetadataRequestTopic {
     MetadataRequestTopic::default().with_name(Some(TopicName(StrBytes::from_string(name.to_owned()))))
 }
 
 #[test]
-fn clients_are_told_of_unfenced_brokers_and_leaders_among_them() {
-    let response = ask(12, &MetadataRequest::default().with_topics(Some(vec![named("orders")])));
+fn only_unfenced_brokers_and_leaders_are_listed() {
+    let response = request_metadata(12, &MetadataRequest::default().with_topics(Some(vec![topic_by_name("orders")])));
     assert_eq!(response.brokers.iter().map(|broker| broker.node_id.0).collect::<Vec<_>>(), [1, 2]);
     assert_eq!((response.controller_id.0, response.cluster_id.as_deref()), (2, Some("a-cluster")));
     let partitions = &response.topics[0].partitions;
@@ -110,32 +114,37 @@ fn clients_are_told_of_unfenced_brokers_and_leaders_among_them() {
 fn no_list_is_all_topics_and_an_empty_one_none_but_for_version_zero() {
     let all = MetadataRequest::default().with_topics(None);
     let none = MetadataRequest::default().with_topics(Some(vec![]));
-    assert_eq!(ask(1, &all).topics.len(), 2);
-    assert_eq!(ask(1, &none).topics.len(), 0);
-    assert_eq!(ask(0, &none).topics.len(), 2);
+    assert_eq!(request_metadata(1, &all).topics.len(), 2);
+    assert_eq!(request_metadata(1, &none).topics.len(), 0);
+    assert_eq!(request_metadata(0, &none).topics.len(), 2);
 }
 
 #[test]
-fn what_is_asked_for_again_and_again_is_told_once() {
-    let topics = vec![named("orders"), named("payments"), named("orders"), named("orders")];
-    assert_eq!(ask(12, &MetadataRequest::default().with_topics(Some(topics))).topics.len(), 2);
+fn a_repeated_resource_is_described_once() {
+    let topics =
+        vec![topic_by_name("orders"), topic_by_name("payments"), topic_by_name("orders"), topic_by_name("orders")];
+    assert_eq!(request_metadata(12, &MetadataRequest::default().with_topics(Some(topics))).topics.len(), 2);
     let by_id = MetadataRequestTopic::default().with_name(None).with_topic_id(Uuid::from_u128(5));
-    let twice = vec![by_id, named("orders")];
-    assert_eq!(ask(12, &MetadataRequest::default().with_topics(Some(twice))).topics.len(), 1, "by id and by name");
+    let twice = vec![by_id, topic_by_name("orders")];
+    assert_eq!(
+        request_metadata(12, &MetadataRequest::default().with_topics(Some(twice))).topics.len(),
+        1,
+        "by id and by name"
+    );
     let itself = || DescribeConfigsResource::default().with_resource_type(4).with_resource_name("1".into());
     let request = DescribeConfigsRequest::default().with_resources(vec![itself(), itself()]);
-    let told = answer(4, &request);
-    assert!(matches!(told, Response::DescribeConfigs(response) if response.results.len() == 1));
+    let described = handle(4, &request);
+    assert!(matches!(described, Response::DescribeConfigs(response) if response.results.len() == 1));
     assert_eq!(describe(4, "01", None).error_code, ErrorCode::InvalidRequest.code(), "one name for each");
 }
 
 #[test]
-fn topics_are_found_by_id_and_what_is_unknown_is_told() {
+fn topics_are_found_by_id_and_unknown_ones_get_errors() {
     let by_id = |id| MetadataRequestTopic::default().with_name(None).with_topic_id(Uuid::from_u128(id));
     // The Java client leaves the name empty in requests by id.
     let unnamed = by_id(6).with_name(Some(TopicName::default()));
-    let topics = vec![by_id(6), by_id(404), named("nothing"), named("a/b")];
-    let response = ask(12, &MetadataRequest::default().with_topics(Some(topics)));
+    let topics = vec![by_id(6), by_id(404), topic_by_name("nothing"), topic_by_name("a/b")];
+    let response = request_metadata(12, &MetadataRequest::default().with_topics(Some(topics)));
     let errors: Vec<ErrorCode> = response.topics.iter().map(|topic| ErrorCode::from_code(topic.error_code)).collect();
     assert_eq!(
         errors,
@@ -146,38 +155,41 @@ fn topics_are_found_by_id_and_what_is_unknown_is_told() {
             ErrorCode::InvalidTopicException,
         ]
     );
-    for topic in [response, ask(12, &MetadataRequest::default().with_topics(Some(vec![unnamed])))] {
+    for topic in [response, request_metadata(12, &MetadataRequest::default().with_topics(Some(vec![unnamed])))] {
         assert_eq!(topic.topics[0].name.as_ref().map(|name| name.0.as_str()), Some("payments"));
     }
 }
 
 #[test]
-fn the_oldest_clients_are_not_told_of_replicas_they_cannot_reach() {
-    let response = ask(0, &MetadataRequest::default().with_topics(Some(vec![named("orders")])));
+fn version_zero_omits_unreachable_replicas() {
+    let response = request_metadata(0, &MetadataRequest::default().with_topics(Some(vec![topic_by_name("orders")])));
     let partition = &response.topics[0].partitions[0];
     assert_eq!(partition.replica_nodes.iter().map(|id| id.0).collect::<Vec<_>>(), [1, 2]);
     assert_eq!(partition.error_code, ErrorCode::ReplicaNotAvailable.code());
 }
 
 #[test]
-fn operations_are_told_when_asked_for() {
+fn authorized_operations_are_returned_on_request() {
     let request = MetadataRequest::default()
         .with_topics(None)
         .with_include_topic_authorized_operations(true)
         .with_include_cluster_authorized_operations(true);
-    let response = ask(8, &request);
+    let response = request_metadata(8, &request);
     assert_eq!(response.topics[0].topic_authorized_operations, visible::TOPIC_OPERATIONS);
     assert_eq!(response.cluster_authorized_operations, visible::CLUSTER_OPERATIONS);
-    assert_eq!(ask(8, &MetadataRequest::default().with_topics(None)).cluster_authorized_operations, i32::MIN);
+    assert_eq!(
+        request_metadata(8, &MetadataRequest::default().with_topics(None)).cluster_authorized_operations,
+        i32::MIN
+    );
 }
 
 #[test]
-fn every_answer_can_be_encoded_in_every_version() {
+fn every_response_can_be_encoded_in_every_version() {
     let by_id = MetadataRequestTopic::default().with_name(None).with_topic_id(Uuid::from_u128(404));
     for version in ApiKey::Metadata.min_version()..=ApiKey::Metadata.max_version() {
-        let topics = vec![named("orders"), named("nothing"), by_id.clone()];
+        let topics = vec![topic_by_name("orders"), topic_by_name("nothing"), by_id.clone()];
         let request = MetadataRequest::default().with_topics(Some(topics));
-        ask(version, &request).encode(&mut BytesMut::new(), version).expect("encodable");
+        request_metadata(version, &request).encode(&mut BytesMut::new(), version).expect("encodable");
     }
     for version in ApiKey::DescribeConfigs.min_version()..=ApiKey::DescribeConfigs.max_version() {
         let resource = DescribeConfigsResource::default()
@@ -188,14 +200,14 @@ fn every_answer_can_be_encoded_in_every_version() {
             .with_resources(vec![resource])
             .with_include_synonyms(true)
             .with_include_documentation(true);
-        let Response::DescribeConfigs(response) = answer(version, &request) else {
+        let Response::DescribeConfigs(response) = handle(version, &request) else {
             panic!("DescribeConfigs is answered");
         };
         response.encode(&mut BytesMut::new(), version).expect("encodable");
     }
     for version in ApiKey::DescribeCluster.min_version()..=ApiKey::DescribeCluster.max_version() {
         let request = DescribeClusterRequest::default().with_include_fenced_brokers(true);
-        let Response::DescribeCluster(response) = answer(version, &request) else {
+        let Response::DescribeCluster(response) = handle(version, &request) else {
             panic!("DescribeCluster is answered");
         };
         assert_eq!(response.brokers.len(), if version >= 2 { 3 } else { 2 });
@@ -206,7 +218,7 @@ fn every_answer_can_be_encoded_in_every_version() {
     }
     for version in ApiKey::ListConfigResources.min_version()..=ApiKey::ListConfigResources.max_version() {
         let request = ListConfigResourcesRequest::default();
-        let Response::ListConfigResources(response) = answer(version, &request) else {
+        let Response::ListConfigResources(response) = handle(version, &request) else {
             panic!("ListConfigResources is answered");
         };
         // Two topics, three brokers, their loggers, and the subscription that is always there.
@@ -216,9 +228,9 @@ fn every_answer_can_be_encoded_in_every_version() {
 }
 
 #[test]
-fn whoever_wants_the_controllers_endpoints_is_told_that_this_is_a_broker() {
+fn a_request_for_controller_endpoints_gets_mismatched_endpoint_type() {
     let request = DescribeClusterRequest::default().with_endpoint_type(2);
-    let Response::DescribeCluster(response) = answer(1, &request) else {
+    let Response::DescribeCluster(response) = handle(1, &request) else {
         panic!("DescribeCluster is answered");
     };
     assert_eq!(response.error_code, ErrorCode::MismatchedEndpointType.code());
@@ -231,14 +243,14 @@ fn describe(kind: i8, name: &str, keys: Option<&[&'static str]>) -> DescribeConf
         .with_resource_name(StrBytes::from_string(name.to_owned()))
         .with_configuration_keys(keys);
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]).with_include_synonyms(true);
-    match answer(4, &request) {
+    match handle(4, &request) {
         Response::DescribeConfigs(mut response) => response.results.remove(0),
         other => panic!("DescribeConfigs is answered, not {other:?}"),
     }
 }
 
 #[test]
-fn a_topics_configuration_is_told_with_what_would_hold_without_it() {
+fn a_topic_config_is_described_with_its_synonyms() {
     let result = describe(2, "orders", Some(&["retention.ms"]));
     let config = &result.configs[0];
     assert_eq!((config.value.as_deref(), config.config_source), (Some("1000"), 1));
@@ -286,7 +298,7 @@ fn page(names: &[&str], limit: i32, cursor: Option<Cursor>) -> DescribeTopicPart
         .with_topics(topics.collect())
         .with_response_partition_limit(limit)
         .with_cursor(cursor);
-    match answer(0, &request) {
+    match handle(0, &request) {
         Response::DescribeTopicPartitions(response) => response,
         other => panic!("DescribeTopicPartitions is answered, not {other:?}"),
     }
@@ -295,21 +307,21 @@ fn page(names: &[&str], limit: i32, cursor: Option<Cursor>) -> DescribeTopicPart
 #[test]
 fn pages_follow_each_other_without_gap_or_repetition() {
     for limit in 1..=5 {
-        let mut told = Vec::new();
+        let mut listed = Vec::new();
         let mut cursor = None;
         loop {
             let response = page(&[], limit, cursor.take());
             for topic in &response.topics {
                 let name = topic.name.as_ref().expect("a name").0.to_string();
                 assert!(!topic.partitions.is_empty(), "a page begins with a partition");
-                told.extend(topic.partitions.iter().map(|partition| (name.clone(), partition.partition_index)));
+                listed.extend(topic.partitions.iter().map(|partition| (name.clone(), partition.partition_index)));
             }
             let Some(next) = response.next_cursor else { break };
             let next = Cursor::default().with_topic_name(next.topic_name).with_partition_index(next.partition_index);
             cursor = Some(next);
         }
         let expected = [("orders", 0), ("orders", 1), ("orders", 2), ("payments", 0)];
-        assert_eq!(told, expected.map(|(name, number)| (name.to_owned(), number)), "limit {limit}");
+        assert_eq!(listed, expected.map(|(name, number)| (name.to_owned(), number)), "limit {limit}");
     }
 }
 
@@ -322,7 +334,7 @@ fn no_page_begins_with_a_negative_partition() {
 }
 
 #[test]
-fn eligible_replicas_and_unknown_topics_are_told() {
+fn eligible_replicas_and_unknown_topics_are_reported() {
     let response = page(&["orders", "nothing"], 100, None);
     assert_eq!(response.topics[0].error_code, ErrorCode::UnknownTopicOrPartition.code());
     let led_by_fenced = &response.topics[1].partitions[1];

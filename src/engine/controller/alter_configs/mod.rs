@@ -8,9 +8,9 @@
 //! Deviation: Kafka also clears the ELR of a partition without ISR, which then cannot have a leader. No record is acknowledged there, so the eligible
 //! replicas stay complete, and they are kept.
 
-use crate::engine::controller::config_table::{self, ConfigType, Scope, Update};
-use crate::engine::controller::configs::{self, Dynamic};
-use crate::engine::controller::draft::Draft;
+use crate::engine::controller::config_table::{self, ConfigScope, ConfigType, UpdateMode};
+use crate::engine::controller::configs::{self, DynamicConfigs};
+use crate::engine::controller::decision_builder::DecisionBuilder;
 use crate::engine::controller::record::{ConfigResource, MetadataRecord};
 use crate::engine::controller::{features, topics};
 use crate::engine::telemetry::subscriptions;
@@ -24,30 +24,33 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 /// A refusal: the error code and the message.
-pub(super) type Refusal = (ErrorCode, String);
+pub(super) type ApiError = (ErrorCode, String);
 
 const MIN_ISR: &str = "min.insync.replicas";
 
 /// IncrementalAlterConfigs (key 44).
-pub(super) fn incremental(
-    draft: &mut Draft,
+pub(super) fn alter_incremental(
+    draft: &mut DecisionBuilder,
     request: &IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
-    let asked = request.resources.iter().map(|asked| ((asked.resource_type, asked.resource_name.clone()), asked));
-    let results = change(draft, asked.collect(), request.validate_only, |asked, resource, before| {
+    let requested = request
+        .resources
+        .iter()
+        .map(|requested| ((requested.resource_type, requested.resource_name.clone()), requested));
+    let results = alter_resources(draft, requested.collect(), request.validate_only, |requested, resource, before| {
         let mut after = before.clone();
         let mut names = LargeSet::new();
-        for config in &asked.configs {
+        for config in &requested.configs {
             let name = config.name.as_str();
             if !names.insert(name) {
                 return Err((ErrorCode::InvalidRequest, format!("Error due to duplicate config keys : {name}")));
             }
             let value = config.value.as_ref().map(StrBytes::as_str);
-            operate(&mut after, resource, name, config.config_operation, value)?;
+            apply_operation(&mut after, resource, name, config.config_operation, value)?;
         }
         Ok(after)
     });
-    let response = |((kind, name), error, message): Changed| {
+    let response = |((kind, name), error, message): ResourceResult| {
         incremental_alter_configs_response::AlterConfigsResourceResponse::default()
             .with_resource_type(kind)
             .with_resource_name(name)
@@ -58,11 +61,14 @@ pub(super) fn incremental(
 }
 
 /// AlterConfigs (key 33): unsets what a request omits.
-pub(super) fn replace(draft: &mut Draft, request: &AlterConfigsRequest) -> AlterConfigsResponse {
-    let asked = request.resources.iter().map(|asked| ((asked.resource_type, asked.resource_name.clone()), asked));
-    let results = change(draft, asked.collect(), request.validate_only, |asked, _, _| {
+pub(super) fn alter_legacy(draft: &mut DecisionBuilder, request: &AlterConfigsRequest) -> AlterConfigsResponse {
+    let requested = request
+        .resources
+        .iter()
+        .map(|requested| ((requested.resource_type, requested.resource_name.clone()), requested));
+    let results = alter_resources(draft, requested.collect(), request.validate_only, |requested, _, _| {
         let mut after = SortedMap::new();
-        for config in &asked.configs {
+        for config in &requested.configs {
             let name = config.name.as_str();
             let Some(value) = &config.value else {
                 return Err((ErrorCode::InvalidRequest, format!("Null value not supported for : {name}")));
@@ -73,7 +79,7 @@ pub(super) fn replace(draft: &mut Draft, request: &AlterConfigsRequest) -> Alter
         }
         Ok(after)
     });
-    let response = |((kind, name), error, message): Changed| {
+    let response = |((kind, name), error, message): ResourceResult| {
         alter_configs_response::AlterConfigsResourceResponse::default()
             .with_resource_type(kind)
             .with_resource_name(name)
@@ -83,25 +89,25 @@ pub(super) fn replace(draft: &mut Draft, request: &AlterConfigsRequest) -> Alter
     AlterConfigsResponse::default().with_responses(results.into_iter().map(response).collect())
 }
 
-type Key = (i8, StrBytes);
-type Values = SortedMap<String, String>;
+type ResourceKey = (i8, StrBytes);
+type ConfigValues = SortedMap<String, String>;
 /// The result for one resource. A successful change has no message.
-type Changed = (Key, ErrorCode, Option<StrBytes>);
+type ResourceResult = (ResourceKey, ErrorCode, Option<StrBytes>);
 
 /// Changes the named resources, each completely or not at all. `values` returns a resource's new values.
-fn change<T>(
-    draft: &mut Draft,
-    asked: Vec<(Key, T)>,
+fn alter_resources<T>(
+    draft: &mut DecisionBuilder,
+    requested: Vec<(ResourceKey, T)>,
     validate_only: bool,
-    values: impl Fn(&T, &ConfigResource, &Values) -> Result<Values, Refusal>,
-) -> Vec<Changed> {
-    let repeated = repeated(asked.iter().map(|(key, _)| key.clone()));
-    let mut changes = Changes::default();
-    let mut results = Vec::with_capacity(asked.len());
-    for (key, asked) in asked {
-        let outcome = resource(draft, &key, &repeated).and_then(|resource| {
+    values: impl Fn(&T, &ConfigResource, &ConfigValues) -> Result<ConfigValues, ApiError>,
+) -> Vec<ResourceResult> {
+    let duplicates = duplicate_resources(requested.iter().map(|(key, _)| key.clone()));
+    let mut changes = PendingConfigChanges::default();
+    let mut results = Vec::with_capacity(requested.len());
+    for (key, requested) in requested {
+        let outcome = resolve_resource(draft, &key, &duplicates).and_then(|resource| {
             let before = draft.image.configs.get(&resource).cloned().unwrap_or_default();
-            let after = values(&asked, &resource, &before)?;
+            let after = values(&requested, &resource, &before)?;
             changes.add(draft, resource, &before, after)
         });
         results.push(match outcome {
@@ -110,27 +116,31 @@ fn change<T>(
         });
     }
     if !validate_only {
-        changes.write(draft);
+        changes.write_records(draft);
     }
     results
 }
 
 /// The resources that a request names more than once: it changes none of them.
-fn repeated(named: impl Iterator<Item = Key>) -> LargeSet<Key> {
+fn duplicate_resources(named: impl Iterator<Item = ResourceKey>) -> LargeSet<ResourceKey> {
     let mut seen = LargeSet::new();
     named.filter(|key| !seen.insert(key.clone())).collect()
 }
 
 /// The resource with this type and name, if it exists and can be changed.
-fn resource(draft: &Draft, key: &Key, repeated: &LargeSet<Key>) -> Result<ConfigResource, Refusal> {
+fn resolve_resource(
+    draft: &DecisionBuilder,
+    key: &ResourceKey,
+    duplicates: &LargeSet<ResourceKey>,
+) -> Result<ConfigResource, ApiError> {
     let (kind, name) = (key.0, key.1.as_str());
-    if repeated.contains(key) {
+    if duplicates.contains(key) {
         return Err((ErrorCode::InvalidRequest, "Each resource must appear at most once.".to_owned()));
     }
     match kind {
         2 if name.is_empty() => Err((ErrorCode::InvalidRequest, "Default topic resources are not allowed.".to_owned())),
         2 => {
-            topics::check_name(name).map_err(|why| (ErrorCode::InvalidTopicException, why))?;
+            topics::validate_name(name).map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
             if !draft.image.topic_ids.contains_key(name) {
                 let message = format!("The topic '{name}' does not exist.");
                 return Err((ErrorCode::UnknownTopicOrPartition, message));
@@ -160,13 +170,13 @@ fn resource(draft: &Draft, key: &Key, repeated: &LargeSet<Key>) -> Result<Config
 }
 
 /// One operation of IncrementalAlterConfigs: SET 0, DELETE 1, APPEND 2, SUBTRACT 3.
-fn operate(
+fn apply_operation(
     values: &mut SortedMap<String, String>,
     resource: &ConfigResource,
     name: &str,
     operation: i8,
     value: Option<&str>,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     let given = || value.ok_or_else(|| (ErrorCode::InvalidRequest, format!("Null value not supported for : {name}")));
     match operation {
         0 => {
@@ -177,25 +187,25 @@ fn operate(
         }
         2 | 3 => {
             let given = given()?;
-            let def = config_table::find(scope(resource), name).filter(|def| def.kind == ConfigType::List);
+            let def = config_table::find(scope_of(resource), name).filter(|def| def.kind == ConfigType::List);
             let Some(def) = def else {
                 let verb = if operation == 2 { "APPEND" } else { "SUBTRACT" };
                 let message = format!("Can't {verb} to key {name} because its type is not LIST.");
                 return Err((ErrorCode::InvalidConfig, message));
             };
             let before = values.get(name).map(String::as_str).or(def.default).unwrap_or_default();
-            let mut words: Vec<&str> = config_table::list(before).collect();
-            for word in config_table::list(given) {
-                let place = words.iter().position(|known| *known == word);
-                match (operation, place) {
-                    (2, None) => words.push(word),
+            let mut elements: Vec<&str> = config_table::split_list(before).collect();
+            for element in config_table::split_list(given) {
+                let position = elements.iter().position(|existing| *existing == element);
+                match (operation, position) {
+                    (2, None) => elements.push(element),
                     (3, Some(index)) => {
-                        words.remove(index);
+                        elements.remove(index);
                     }
                     _ => {}
                 }
             }
-            let joined = words.join(",");
+            let joined = elements.join(",");
             values.insert(name.to_owned(), joined);
         }
         other => {
@@ -205,12 +215,12 @@ fn operate(
     Ok(())
 }
 
-fn scope(resource: &ConfigResource) -> Scope {
+fn scope_of(resource: &ConfigResource) -> ConfigScope {
     match resource {
-        ConfigResource::Topic(_) => Scope::Topic,
-        ConfigResource::Broker(_) | ConfigResource::Cluster => Scope::Broker,
-        ConfigResource::Group(_) => Scope::Group,
-        ConfigResource::ClientMetrics(_) => Scope::ClientMetrics,
+        ConfigResource::Topic(_) => ConfigScope::Topic,
+        ConfigResource::Broker(_) | ConfigResource::Cluster => ConfigScope::Broker,
+        ConfigResource::Group(_) => ConfigScope::Group,
+        ConfigResource::ClientMetrics(_) => ConfigScope::ClientMetrics,
     }
 }
 
@@ -218,40 +228,45 @@ fn scope(resource: &ConfigResource) -> Scope {
 ///
 /// # Errors
 /// INVALID_CONFIG with Kafka's message.
-pub(super) fn check_topic(draft: &Draft, values: &SortedMap<String, String>) -> Result<(), Refusal> {
+pub(super) fn validate_topic_configs(
+    draft: &DecisionBuilder,
+    values: &SortedMap<String, String>,
+) -> Result<(), ApiError> {
     for (name, value) in values {
-        let Some(def) = config_table::find(Scope::Topic, name) else {
+        let Some(def) = config_table::find(ConfigScope::Topic, name) else {
             return Err((ErrorCode::InvalidConfig, format!("Unknown topic config name: {name}")));
         };
-        def.validate(value).map_err(|why| (ErrorCode::InvalidConfig, why))?;
+        def.validate(value).map_err(|reason| (ErrorCode::InvalidConfig, reason))?;
     }
-    configs::check_lags(&draft.image.configs, draft.config, values).map_err(|why| (ErrorCode::InvalidConfig, why))
+    configs::validate_compaction_lags(&draft.image.configs, draft.config, values)
+        .map_err(|reason| (ErrorCode::InvalidConfig, reason))
 }
 
-fn check(
-    draft: &Draft,
+fn validate_configs(
+    draft: &DecisionBuilder,
     resource: &ConfigResource,
     before: &SortedMap<String, String>,
     after: &SortedMap<String, String>,
-) -> Result<(), Refusal> {
+) -> Result<(), ApiError> {
     match resource {
-        ConfigResource::Topic(_) => return check_topic(draft, after),
+        ConfigResource::Topic(_) => return validate_topic_configs(draft, after),
         ConfigResource::Group(_) => {
-            return configs::check_group(draft.config, after).map_err(|why| (ErrorCode::InvalidConfig, why));
+            return configs::validate_group_configs(draft.config, after)
+                .map_err(|reason| (ErrorCode::InvalidConfig, reason));
         }
         ConfigResource::ClientMetrics(_) => {
-            return subscriptions::check(after).map_err(|why| (ErrorCode::InvalidConfig, why));
+            return subscriptions::validate(after).map_err(|reason| (ErrorCode::InvalidConfig, reason));
         }
         ConfigResource::Broker(_) | ConfigResource::Cluster => {}
     }
     for (name, value) in after {
         // As in Kafka, unknown names are kept: plugins have their own.
-        let Some(def) = config_table::find(Scope::Broker, name) else { continue };
-        if def.update == Update::ReadOnly {
+        let Some(def) = config_table::find(ConfigScope::Broker, name) else { continue };
+        if def.update == UpdateMode::ReadOnly {
             let message = format!("Cannot update these configs dynamically: Set({name})");
             return Err((ErrorCode::InvalidRequest, message));
         }
-        def.validate(value).map_err(|why| (ErrorCode::InvalidConfig, why))?;
+        def.validate(value).map_err(|reason| (ErrorCode::InvalidConfig, reason))?;
     }
     let has_elr = draft.image.feature(features::ELIGIBLE_LEADER_REPLICAS) >= 1;
     let refused = |what: &str| Err((ErrorCode::InvalidConfig, format!("{what} while ELR is enabled.")));
@@ -266,20 +281,20 @@ fn check(
 
 /// Changes that were accepted and are not written yet.
 #[derive(Default)]
-struct Changes {
+struct PendingConfigChanges {
     records: Vec<MetadataRecord>,
     after: SortedMap<ConfigResource, SortedMap<String, String>>,
 }
 
-impl Changes {
+impl PendingConfigChanges {
     fn add(
         &mut self,
-        draft: &Draft,
+        draft: &DecisionBuilder,
         resource: ConfigResource,
         before: &SortedMap<String, String>,
         after: SortedMap<String, String>,
-    ) -> Result<(), Refusal> {
-        check(draft, &resource, before, &after)?;
+    ) -> Result<(), ApiError> {
+        validate_configs(draft, &resource, before, &after)?;
         let set = after.iter().filter(|(name, value)| before.get(*name) != Some(*value));
         let set = set.map(|(name, value)| (name, Some(value.clone())));
         let unset = before.keys().filter(|name| !after.contains_key(*name)).map(|name| (name, None));
@@ -291,13 +306,13 @@ impl Changes {
         Ok(())
     }
 
-    fn write(self, draft: &mut Draft) {
+    fn write_records(self, draft: &mut DecisionBuilder) {
         let touches_min_isr =
             |record: &MetadataRecord| matches!(record, MetadataRecord::Config { key, .. } if key == MIN_ISR);
         if self.records.iter().any(touches_min_isr) {
             let mut dynamic = draft.image.configs.clone();
             dynamic.extend(self.after);
-            clear_elr_where_the_minimum_changes(draft, &dynamic);
+            clear_elr_on_min_isr_change(draft, &dynamic);
         }
         for record in self.records {
             draft.push(record);
@@ -305,7 +320,7 @@ impl Changes {
     }
 }
 
-fn clear_elr_where_the_minimum_changes(draft: &mut Draft, dynamic: &Dynamic) {
+fn clear_elr_on_min_isr_change(draft: &mut DecisionBuilder, dynamic: &DynamicConfigs) {
     let image = draft.image;
     for topic in image.topics.values() {
         let before = configs::min_insync_replicas(image, draft.config, &topic.name);
@@ -313,11 +328,11 @@ fn clear_elr_where_the_minimum_changes(draft: &mut Draft, dynamic: &Dynamic) {
         if before == after {
             continue;
         }
-        let rules = draft.rules(&topic.name);
+        let rules = draft.topic_rules(&topic.name);
         for (number, partition) in &topic.partitions {
             if !partition.elr.is_empty() && !partition.isr.is_empty() {
                 let id = PartitionId::new(topic.id, *number);
-                draft.change(id, rules, |change| change.forgets_elr = true);
+                draft.change_partition(id, rules, |change| change.clears_elr = true);
             }
         }
     }

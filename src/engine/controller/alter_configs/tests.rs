@@ -1,6 +1,6 @@
 //! Changes of configurations: what is allowed, what is written, what else changes with it.
 
-use crate::engine::controller::harness::{Harness, ids};
+use crate::engine::controller::harness::{ControllerHarness, ids};
 use crate::engine::controller::record::{ConfigResource, MetadataRecord};
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::Response;
@@ -34,9 +34,13 @@ fn request(kind: i8, name: &str, operations: &[Operation]) -> AlterConfigsResour
         .with_configs(configs.collect())
 }
 
-fn alter_all(cluster: &mut Harness, resources: Vec<AlterConfigsResource>, validate_only: bool) -> Vec<ErrorCode> {
+fn alter_all(
+    cluster: &mut ControllerHarness,
+    resources: Vec<AlterConfigsResource>,
+    validate_only: bool,
+) -> Vec<ErrorCode> {
     let request = IncrementalAlterConfigsRequest::default().with_resources(resources).with_validate_only(validate_only);
-    match cluster.ask(ApiKey::IncrementalAlterConfigs, &request) {
+    match cluster.admin_request(ApiKey::IncrementalAlterConfigs, &request) {
         Response::IncrementalAlterConfigs(response) => {
             let error = |one: &AlterConfigsResourceResponse| {
                 assert_eq!(one.error_message.is_some(), one.error_code != 0, "errors have a message");
@@ -48,17 +52,17 @@ fn alter_all(cluster: &mut Harness, resources: Vec<AlterConfigsResource>, valida
     }
 }
 
-fn alter(cluster: &mut Harness, kind: i8, name: &str, operations: &[Operation]) -> ErrorCode {
+fn alter(cluster: &mut ControllerHarness, kind: i8, name: &str, operations: &[Operation]) -> ErrorCode {
     alter_all(cluster, vec![request(kind, name, operations)], false)[0]
 }
 
-fn value(cluster: &Harness, key: &str) -> Option<String> {
+fn value(cluster: &ControllerHarness, key: &str) -> Option<String> {
     cluster.image().config(&ConfigResource::Topic("orders".to_owned()), key).map(str::to_owned)
 }
 
-fn cluster() -> Harness {
-    let mut cluster = Harness::with_brokers(3);
-    cluster.topic("orders", &[&[1, 2, 3]]);
+fn cluster() -> ControllerHarness {
+    let mut cluster = ControllerHarness::with_brokers(3);
+    cluster.create_topic("orders", &[&[1, 2, 3]]);
     cluster
 }
 
@@ -78,23 +82,23 @@ fn values_are_set_deleted_appended_and_subtracted() {
 }
 
 #[test]
-fn what_does_not_change_is_not_written() {
+fn unchanged_values_write_no_records() {
     let mut cluster = cluster();
     alter(&mut cluster, TOPIC, "orders", &[("retention.ms", SET, Some("1000"))]);
     alter(&mut cluster, TOPIC, "orders", &[("retention.ms", SET, Some("1000")), ("segment.ms", DELETE, None)]);
-    assert!(cluster.last.records.is_empty());
+    assert!(cluster.last_decision.records.is_empty());
 }
 
 #[test]
-fn what_is_only_validated_is_not_written() {
+fn validate_only_writes_no_records() {
     let mut cluster = cluster();
     let good = request(TOPIC, "orders", &[("retention.ms", SET, Some("1000"))]);
     assert_eq!(alter_all(&mut cluster, vec![good], true), [ErrorCode::None]);
-    assert!(cluster.last.records.is_empty());
+    assert!(cluster.last_decision.records.is_empty());
 }
 
 #[test]
-fn refusals_have_kafkas_codes_and_write_nothing() {
+fn invalid_changes_get_kafkas_error_codes_and_write_nothing() {
     let mut cluster = cluster();
     let set = |key, value| [(key, SET, Some(value))];
     let cases: Vec<(i8, &str, Vec<Operation>, ErrorCode)> = vec![
@@ -131,7 +135,7 @@ fn refusals_have_kafkas_codes_and_write_nothing() {
     ];
     for (kind, name, operations, error) in cases {
         assert_eq!(alter(&mut cluster, kind, name, &operations), error, "{kind} {name} {operations:?}");
-        assert!(cluster.last.records.is_empty());
+        assert!(cluster.last_decision.records.is_empty());
     }
 }
 
@@ -148,14 +152,14 @@ fn a_resource_named_twice_is_not_changed_but_others_are() {
 }
 
 #[test]
-fn names_that_are_not_kafkas_are_kept_for_brokers_only() {
+fn unknown_names_are_stored_for_brokers_only() {
     let mut cluster = cluster();
     assert_eq!(alter(&mut cluster, BROKER, "", &[("my.plugin.key", SET, Some("x"))]), ErrorCode::None);
     assert_eq!(cluster.image().config(&ConfigResource::Cluster, "my.plugin.key"), Some("x"));
 }
 
 #[test]
-fn the_older_request_replaces_everything() {
+fn legacy_alter_configs_replaces_all_values() {
     let mut cluster = cluster();
     alter(&mut cluster, TOPIC, "orders", &[("retention.ms", SET, Some("1000")), ("segment.ms", SET, Some("7"))]);
     let config = alter_configs_request::AlterableConfig::default()
@@ -166,30 +170,30 @@ fn the_older_request_replaces_everything() {
         .with_resource_name(StrBytes::from_static_str("orders"))
         .with_configs(vec![config]);
     let request = AlterConfigsRequest::default().with_resources(vec![resource]);
-    cluster.ask(ApiKey::AlterConfigs, &request);
+    cluster.admin_request(ApiKey::AlterConfigs, &request);
     assert_eq!((value(&cluster, "retention.ms"), value(&cluster, "segment.ms")), (None, Some("8".to_owned())));
 }
 
 #[test]
-fn another_minimum_of_in_sync_replicas_empties_the_elr_before_it_counts() {
+fn a_new_min_isr_clears_the_elr_before_it_applies() {
     let mut cluster = cluster();
-    let partition = cluster.topic("payments", &[&[1, 2, 3]]);
-    cluster.want_isr(partition, &[1, 2]);
-    cluster.want_isr(partition, &[1]);
+    let partition = cluster.create_topic("payments", &[&[1, 2, 3]]);
+    cluster.request_isr(partition, &[1, 2]);
+    cluster.request_isr(partition, &[1]);
     assert_eq!(cluster.state(partition).elr, ids(&[2]));
     assert_eq!(alter(&mut cluster, TOPIC, "payments", &[("min.insync.replicas", SET, Some("1"))]), ErrorCode::None);
     assert!(cluster.state(partition).elr.is_empty());
     assert!(matches!(
-        &cluster.last.records[..],
+        &cluster.last_decision.records[..],
         [MetadataRecord::PartitionChange { .. }, MetadataRecord::Config { .. }]
     ));
 }
 
 #[test]
-fn another_minimum_leaves_the_eligible_replicas_of_a_partition_that_nobody_writes_to() {
+fn a_new_min_isr_keeps_the_elr_of_a_partition_without_isr() {
     let mut cluster = cluster();
-    let partition = cluster.topic("payments", &[&[1, 2]]);
-    cluster.pass(cluster.config.broker_session_timeout_ms);
+    let partition = cluster.create_topic("payments", &[&[1, 2]]);
+    cluster.advance(cluster.config.broker_session_timeout_ms);
     let eligible = cluster.state(partition).elr.clone();
     assert_eq!(eligible, ids(&[1, 2]));
     alter(&mut cluster, BROKER, "", &[("min.insync.replicas", SET, Some("1"))]);

@@ -7,18 +7,18 @@
 //! Kafka has offline log directories (KIP-112), but no replicas that report missing records, and no leader of last resort except the last leader
 //! (KIP-966).
 
-use crate::engine::controller::draft::Draft;
+use crate::engine::controller::decision_builder::DecisionBuilder;
 use crate::engine::controller::record::{DamagedReplica, MetadataRecord, PartitionState};
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
-use crate::protocol::peer::Damage;
+use crate::protocol::peer::DamagedReplicas;
 use crate::sorted::{LargeMap, SortedMap, SortedSet};
 use std::cmp::Reverse;
 
 /// A broker registers and reports all that its store has lost. It already counts as absent.
-pub(super) fn on_registered(draft: &mut Draft, broker: BrokerId, damage: &Damage) {
-    if draft.config.has(Mutant::DamagedReplicaKeepsPlace) {
+pub(super) fn on_broker_registered(draft: &mut DecisionBuilder, broker: BrokerId, damage: &DamagedReplicas) {
+    if draft.config.has_mutant(Mutant::DamagedReplicaKeepsPlace) {
         return;
     }
     draft.set_active(broker, false);
@@ -32,36 +32,42 @@ pub(super) fn on_registered(draft: &mut Draft, broker: BrokerId, damage: &Damage
         .map(|(id, end_offset, _)| (id, end_offset))
         .collect();
     for (id, end_offset) in found {
-        mark(draft, broker, id, end_offset, false);
+        set_damage(draft, broker, id, end_offset, false);
     }
 }
 
 /// A running broker has found damaged replicas. They restart in a new leader epoch, so that their fetches in this one no longer count.
-pub(super) fn on_found(draft: &mut Draft, broker: BrokerId, found: &SortedMap<PartitionId, i64>) {
-    if draft.config.has(Mutant::DamagedReplicaKeepsPlace) {
+pub(super) fn on_damage_reported(draft: &mut DecisionBuilder, broker: BrokerId, found: &SortedMap<PartitionId, i64>) {
+    if draft.config.has_mutant(Mutant::DamagedReplicaKeepsPlace) {
         return;
     }
     for (id, end_offset) in found {
         // The broker repeats this until it has read the new state: the replica restarts only once.
-        let known = DamagedReplica { broker, end_offset: *end_offset };
-        let is_news = |state: &PartitionState| state.replicas.contains(&broker) && !state.damaged.contains(&known);
-        if draft.partition(*id).is_some_and(is_news) {
-            mark(draft, broker, *id, Some(*end_offset), true);
+        let reported = DamagedReplica { broker, end_offset: *end_offset };
+        let is_new = |state: &PartitionState| state.replicas.contains(&broker) && !state.damaged.contains(&reported);
+        if draft.partition(*id).is_some_and(is_new) {
+            set_damage(draft, broker, *id, Some(*end_offset), true);
         }
     }
 }
 
 /// Marks a replica as damaged from an offset on, or as undamaged.
-fn mark(draft: &mut Draft, broker: BrokerId, id: PartitionId, end_offset: Option<i64>, begins_anew: bool) {
+fn set_damage(
+    draft: &mut DecisionBuilder,
+    broker: BrokerId,
+    id: PartitionId,
+    end_offset: Option<i64>,
+    bumps_leader_epoch: bool,
+) {
     let Some(topic) = draft.image.topics.get(&id.topic) else { return };
-    let rules = draft.rules(&topic.name);
-    draft.change(id, rules, |change| {
+    let rules = draft.topic_rules(&topic.name);
+    draft.change_partition(id, rules, |change| {
         change.damaged.retain(|damaged| damaged.broker != broker);
         if let Some(end_offset) = end_offset {
             change.damaged.push(DamagedReplica { broker, end_offset });
             change.isr.retain(|member| *member != broker);
             change.unclean.push(broker);
-            change.begins_anew = begins_anew;
+            change.bumps_leader_epoch = bumps_leader_epoch;
         }
     });
 }
@@ -78,14 +84,14 @@ pub(super) fn leader_of_last_resort(
     if let Some(complete) = complete.find(|replica| replicas.contains(replica) && !is_damaged(replica)) {
         return Some(complete);
     }
-    let kept = damaged.iter().filter(|damaged| replicas.contains(&damaged.broker));
-    let best = kept.max_by_key(|damaged| (damaged.end_offset, Reverse(damaged.broker)))?;
+    let candidates = damaged.iter().filter(|damaged| replicas.contains(&damaged.broker));
+    let best = candidates.max_by_key(|damaged| (damaged.end_offset, Reverse(damaged.broker)))?;
     (best.end_offset >= 0 || replicas.iter().all(is_damaged)).then_some(best.broker)
 }
 
 /// The leader if every complete replica has lost all its records: a replica that had left the ISR before. The records that only those had are lost with any
 /// leader, so waiting does not help.
-pub(super) fn leader_without_what_is_lost(
+pub(super) fn leader_after_total_loss(
     mut complete: impl Iterator<Item = BrokerId>,
     replicas: &[BrokerId],
     damaged: &[DamagedReplica],
@@ -101,7 +107,7 @@ pub(super) fn leader_without_what_is_lost(
 
 /// A log on a broker whose partition the metadata does not know.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::engine) struct FoundLog {
+pub(in crate::engine) struct OrphanLog {
     pub partition: PartitionId,
     /// The name of the topic.
     pub topic: String,
@@ -111,8 +117,8 @@ pub(in crate::engine) struct FoundLog {
 
 /// Recreates the topics that the metadata log has lost, if their names are free: otherwise their logs would be deleted. The broker that has the logs leads them
 /// as soon as it is unfenced.
-pub(super) fn restore(draft: &mut Draft, broker: BrokerId, found: &[FoundLog]) {
-    let mut topics: LargeMap<TopicId, Vec<&FoundLog>> = LargeMap::new();
+pub(super) fn restore_topics(draft: &mut DecisionBuilder, broker: BrokerId, found: &[OrphanLog]) {
+    let mut topics: LargeMap<TopicId, Vec<&OrphanLog>> = LargeMap::new();
     for log in found.iter().filter(|log| !draft.image.topic_ids.contains_key(&log.topic)) {
         topics.entry(log.partition.topic).or_default().push(log);
     }

@@ -1,7 +1,7 @@
 //! The leader after damage, for every order in which brokers return.
 
 use super::*;
-use crate::engine::controller::harness::{Harness, directory, ids};
+use crate::engine::controller::harness::{ControllerHarness, directory, ids};
 use crate::engine::prng::Prng;
 use crate::protocol::api::ApiKey;
 use crate::sorted::SortedMap;
@@ -11,26 +11,26 @@ use kafka_protocol::protocol::StrBytes;
 
 const ORDERS: [[i32; 3]; 6] = [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]];
 
-fn damage(id: PartitionId, end_offset: i64) -> Damage {
-    Damage { partitions: SortedMap::from([(id, end_offset)]), everything: false }
+fn damage(id: PartitionId, end_offset: i64) -> DamagedReplicas {
+    DamagedReplicas { partitions: SortedMap::from([(id, end_offset)]), everything: false }
 }
 
 /// The topic's `min.insync.replicas`, and whether all killed brokers are fenced before the first one returns.
 const CASES: [(&str, bool); 4] = [("1", false), ("1", true), ("2", false), ("2", true)];
 
 /// Three brokers that were killed together, and a topic on them whose leader is the first, with its own `min.insync.replicas`.
-fn killed((min_insync_replicas, are_fenced): (&str, bool)) -> (Harness, PartitionId) {
+fn killed_cluster((min_insync_replicas, are_fenced): (&str, bool)) -> (ControllerHarness, PartitionId) {
     let (mut cluster, id) = cluster(min_insync_replicas);
     if are_fenced {
-        cluster.pass(cluster.config.broker_session_timeout_ms);
+        cluster.advance(cluster.config.broker_session_timeout_ms);
     }
     (cluster, id)
 }
 
 /// A topic on three brokers whose leader is the first, with its own `min.insync.replicas`.
-fn cluster(min_insync_replicas: &str) -> (Harness, PartitionId) {
-    let mut cluster = Harness::with_brokers(3);
-    let id = cluster.topic("orders", &[&[1, 2, 3]]);
+fn cluster(min_insync_replicas: &str) -> (ControllerHarness, PartitionId) {
+    let mut cluster = ControllerHarness::with_brokers(3);
+    let id = cluster.create_topic("orders", &[&[1, 2, 3]]);
     let text = |text: &str| StrBytes::from_string(text.to_owned());
     let config =
         AlterableConfig::default().with_name(text("min.insync.replicas")).with_value(Some(text(min_insync_replicas)));
@@ -39,35 +39,35 @@ fn cluster(min_insync_replicas: &str) -> (Harness, PartitionId) {
         .with_resource_name(text("orders"))
         .with_configs(vec![config]);
     let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-    cluster.ask(ApiKey::IncrementalAlterConfigs, &request);
+    cluster.admin_request(ApiKey::IncrementalAlterConfigs, &request);
     assert_eq!(cluster.state(id).isr, ids(&[1, 2, 3]));
     (cluster, id)
 }
 
 /// Brokers that were killed together return one after the other, some with damage.
-fn come_back(cluster: &mut Harness, id: PartitionId, order: &[i32], damaged: &[(i32, i64)]) {
+fn restart_brokers(cluster: &mut ControllerHarness, id: PartitionId, order: &[i32], damaged: &[(i32, i64)]) {
     for broker in order {
         let found = damaged.iter().find(|(damaged, _)| damaged == broker);
-        let damage = found.map_or_else(Damage::default, |(_, end_offset)| damage(id, *end_offset));
+        let damage = found.map_or_else(DamagedReplicas::default, |(_, end_offset)| damage(id, *end_offset));
         cluster.expire_sessions();
         assert!(cluster.register_with(*broker, directory(*broker), -1, damage).error.is_none());
-        assert!(!cluster.alive(*broker).is_fenced);
+        assert!(!cluster.healthy_heartbeat(*broker).is_fenced);
     }
 }
 
 #[test]
-fn whoever_is_damaged_the_others_lead_in_every_order_of_registration() {
+fn an_intact_replica_leads_in_every_order_of_registration() {
     for case in CASES {
         for order in ORDERS {
             for damaged in 1..=3 {
-                let (mut cluster, id) = killed(case);
-                come_back(&mut cluster, id, &order, &[(damaged, 7)]);
+                let (mut cluster, id) = killed_cluster(case);
+                restart_brokers(&mut cluster, id, &order, &[(damaged, 7)]);
                 let state = cluster.state(id);
                 let leader =
                     state.leader.unwrap_or_else(|| panic!("{order:?} without {damaged}, {case:?}: nobody leads"));
                 assert_ne!(leader, BrokerId(damaged), "{order:?}, {case:?}");
                 assert!(state.is_damaged(BrokerId(damaged)) && !state.isr.contains(&BrokerId(damaged)));
-                assert_eq!(&cluster.replayed(), cluster.image());
+                assert_eq!(&cluster.replayed_image(), cluster.image());
             }
         }
     }
@@ -77,99 +77,99 @@ fn whoever_is_damaged_the_others_lead_in_every_order_of_registration() {
 fn with_one_complete_copy_left_that_one_leads_in_every_order() {
     for case in CASES {
         for order in ORDERS {
-            for whole in 1..=3 {
-                let (mut cluster, id) = killed(case);
-                let damaged: Vec<(i32, i64)> = (1..=3).filter(|broker| *broker != whole).map(|id| (id, 900)).collect();
-                come_back(&mut cluster, id, &order, &damaged);
-                assert_eq!(cluster.state(id).leader, Some(BrokerId(whole)), "{order:?}, {case:?}");
+            for intact in 1..=3 {
+                let (mut cluster, id) = killed_cluster(case);
+                let damaged: Vec<(i32, i64)> = (1..=3).filter(|broker| *broker != intact).map(|id| (id, 900)).collect();
+                restart_brokers(&mut cluster, id, &order, &damaged);
+                assert_eq!(cluster.state(id).leader, Some(BrokerId(intact)), "{order:?}, {case:?}");
             }
         }
     }
 }
 
 #[test]
-fn with_every_copy_damaged_the_one_that_kept_most_leads_and_is_told_so() {
+fn if_all_replicas_are_damaged_the_longest_leads_and_stays_marked() {
     for (order, are_fenced) in ORDERS.into_iter().flat_map(|order| [(order, false), (order, true)]) {
-        let (mut cluster, id) = killed(("2", are_fenced));
-        come_back(&mut cluster, id, &order, &[(1, 5), (2, 90), (3, -1)]);
+        let (mut cluster, id) = killed_cluster(("2", are_fenced));
+        restart_brokers(&mut cluster, id, &order, &[(1, 5), (2, 90), (3, -1)]);
         // The order of registration does not matter.
         let state = cluster.state(id).clone();
         assert!(state.leader == Some(BrokerId(2)), "{order:?}: {state:?}");
         assert!(state.is_damaged(BrokerId(2)), "it is told that it lacks something");
-        assert_eq!(cluster.want_isr(id, &[2, 1]).isr, ids(&[2, 1]));
+        assert_eq!(cluster.request_isr(id, &[2, 1]).isr, ids(&[2, 1]));
         assert_eq!(cluster.state(id).damaged, [DamagedReplica { broker: BrokerId(3), end_offset: -1 }]);
     }
 }
 
 #[test]
-fn the_only_replica_leads_with_what_it_has_even_if_that_is_nothing() {
+fn the_only_replica_leads_even_without_records() {
     for end_offset in [12, -1] {
-        let mut cluster = Harness::with_brokers(1);
-        let id = cluster.topic("orders", &[&[1]]);
-        come_back(&mut cluster, id, &[1], &[(1, end_offset)]);
+        let mut cluster = ControllerHarness::with_brokers(1);
+        let id = cluster.create_topic("orders", &[&[1]]);
+        restart_brokers(&mut cluster, id, &[1], &[(1, end_offset)]);
         let state = cluster.state(id);
         assert_eq!((state.leader, state.is_damaged(BrokerId(1))), (Some(BrokerId(1)), true));
     }
 }
 
 #[test]
-fn a_replica_found_damaged_loses_its_place_and_begins_anew_in_another_epoch() {
+fn a_damaged_replica_leaves_the_isr_and_restarts_in_a_new_leader_epoch() {
     let (mut cluster, id) = cluster("2");
-    cluster.find_damage(3, SortedMap::from([(id, 40)]));
+    cluster.report_damage(3, SortedMap::from([(id, 40)]));
     let state = cluster.state(id).clone();
     assert_eq!((state.leader, state.leader_epoch, &state.isr), (Some(BrokerId(1)), 1, &ids(&[1, 2])));
-    let end = cluster.end();
-    cluster.find_damage(3, SortedMap::from([(id, 40)]));
-    assert_eq!(cluster.end(), end, "told again, it is known");
-    cluster.want_isr(id, &[1, 2, 3]);
+    let end = cluster.end_offset();
+    cluster.report_damage(3, SortedMap::from([(id, 40)]));
+    assert_eq!(cluster.end_offset(), end, "told again, it is known");
+    cluster.request_isr(id, &[1, 2, 3]);
     assert!(cluster.state(id).damaged.is_empty());
-    cluster.find_damage(1, SortedMap::from([(id, 40)]));
+    cluster.report_damage(1, SortedMap::from([(id, 40)]));
     assert_eq!(cluster.state(id).leader, Some(BrokerId(2)), "another leads");
 }
 
 #[test]
-fn after_a_clean_stop_only_damaged_replicas_lose_their_place() {
-    let mut cluster = Harness::with_brokers(3);
-    let damaged = cluster.topic("orders", &[&[3, 2, 1]]);
-    let whole = cluster.topic("payments", &[&[3, 2, 1]]);
+fn after_a_clean_stop_only_damaged_replicas_leave_the_elr() {
+    let mut cluster = ControllerHarness::with_brokers(3);
+    let damaged = cluster.create_topic("orders", &[&[3, 2, 1]]);
+    let intact = cluster.create_topic("payments", &[&[3, 2, 1]]);
     let epoch = cluster.epoch_of(3);
-    cluster.pass(cluster.config.broker_session_timeout_ms);
-    assert_eq!(cluster.state(whole).elr, ids(&[2, 3]));
+    cluster.advance(cluster.config.broker_session_timeout_ms);
+    assert_eq!(cluster.state(intact).elr, ids(&[2, 3]));
     cluster.register_with(3, directory(3), epoch, damage(damaged, 4));
-    assert!(!cluster.alive(3).is_fenced);
-    assert_eq!(cluster.state(whole).leader, Some(BrokerId(3)));
+    assert!(!cluster.healthy_heartbeat(3).is_fenced);
+    assert_eq!(cluster.state(intact).leader, Some(BrokerId(3)));
     assert_eq!((cluster.state(damaged).leader, &cluster.state(damaged).elr), (None, &ids(&[2])));
 }
 
 #[test]
-fn a_replica_that_others_went_on_without_is_no_complete_copy() {
+fn a_replica_that_left_a_working_isr_is_not_complete() {
     let (mut cluster, id) = cluster("1");
-    cluster.lose(1);
+    cluster.expire_broker(1);
     cluster.start(1, -1);
-    cluster.lose(1);
-    cluster.lose(3);
+    cluster.expire_broker(1);
+    cluster.expire_broker(3);
     assert_eq!((cluster.state(id).isr.clone(), cluster.state(id).last_in_sync.clone()), (ids(&[2]), vec![]));
-    cluster.find_damage(2, SortedMap::from([(id, 40)]));
+    cluster.report_damage(2, SortedMap::from([(id, 40)]));
     let state = cluster.state(id);
     assert_eq!((state.leader, state.is_damaged(BrokerId(2))), (Some(BrokerId(2)), true), "the others lack all since");
 }
 
 #[test]
-fn nobody_waits_for_a_complete_copy_on_a_broker_that_was_unregistered() {
-    let (mut cluster, id) = killed(("2", true));
-    come_back(&mut cluster, id, &[1, 3], &[(1, 5), (3, 7)]);
+fn an_election_does_not_wait_for_an_unregistered_broker() {
+    let (mut cluster, id) = killed_cluster(("2", true));
+    restart_brokers(&mut cluster, id, &[1, 3], &[(1, 5), (3, 7)]);
     assert_eq!(cluster.state(id).leader, None, "2 has everything");
     let request = kafka_protocol::messages::UnregisterBrokerRequest::default().with_broker_id(2.into());
-    cluster.ask(ApiKey::UnregisterBroker, &request);
+    cluster.admin_request(ApiKey::UnregisterBroker, &request);
     assert_eq!(cluster.state(id).leader, Some(BrokerId(3)));
 }
 
 #[test]
-fn topics_that_the_metadata_has_lost_are_made_again_from_their_logs() {
-    let mut cluster = Harness::with_brokers(1);
-    cluster.topic("orders", &[&[1]]);
+fn topics_that_the_metadata_has_lost_are_restored_from_their_logs() {
+    let mut cluster = ControllerHarness::with_brokers(1);
+    cluster.create_topic("orders", &[&[1]]);
     let id = |topic| PartitionId::new(TopicId(uuid::Uuid::from_u128(topic)), 0);
-    let found = |topic, name: &str| FoundLog { partition: id(topic), topic: name.to_owned(), leader_epoch: 6 };
+    let found = |topic, name: &str| OrphanLog { partition: id(topic), topic: name.to_owned(), leader_epoch: 6 };
     let logs = [found(70, "payments"), found(71, "orders"), found(72, "payments")];
     cluster.restore(1, &logs);
     let state = cluster.state(id(70));
@@ -177,55 +177,55 @@ fn topics_that_the_metadata_has_lost_are_made_again_from_their_logs() {
     assert!(cluster.image().partition(id(71)).is_none(), "its name is taken");
     assert!(cluster.image().partition(id(72)).is_none(), "one topic has a name");
     let epoch = cluster.epoch_of(1);
-    cluster.pass(cluster.config.broker_session_timeout_ms);
+    cluster.advance(cluster.config.broker_session_timeout_ms);
     cluster.start(1, epoch);
     assert_eq!(cluster.state(id(70)).leader, Some(BrokerId(1)));
 }
 
 /// Runs a cluster until all brokers are killed. Returns what happened, for messages.
-fn live(cluster: &mut Harness, id: PartitionId, rng: &mut Prng) -> Vec<String> {
-    let mut story = Vec::new();
+fn run_random_history(cluster: &mut ControllerHarness, id: PartitionId, rng: &mut Prng) -> Vec<String> {
+    let mut history = Vec::new();
     for _ in 0..rng.range(0, 6) {
         let broker = i32::try_from(rng.range(1, 3)).expect("one of three");
         let is_fenced = cluster.image().brokers[&BrokerId(broker)].fenced;
         match (rng.range(0, 3), cluster.state(id).leader) {
             (0, _) if !is_fenced => {
-                cluster.lose(broker);
-                story.push(format!("lose {broker}"));
+                cluster.expire_broker(broker);
+                history.push(format!("lose {broker}"));
             }
             (1, _) if is_fenced => {
                 let epoch = if rng.chance(1, 2) { cluster.epoch_of(broker) } else { -1 };
                 cluster.start(broker, epoch);
-                story.push(format!("start {broker} {epoch}"));
+                history.push(format!("start {broker} {epoch}"));
             }
             (2 | 3, Some(leader)) => {
                 let alive = |id: &i32| !cluster.image().brokers[&BrokerId(*id)].fenced;
                 let isr: Vec<i32> = (1..=3).filter(|id| *id == leader.0 || (alive(id) && rng.chance(1, 2))).collect();
-                cluster.want_isr(id, &isr);
-                story.push(format!("isr {isr:?}"));
+                cluster.request_isr(id, &isr);
+                history.push(format!("isr {isr:?}"));
             }
             _ => {}
         }
     }
-    story.push(format!("{:?}", cluster.state(id)));
-    story
+    history.push(format!("{:?}", cluster.state(id)));
+    history
 }
 
 #[test]
-fn once_all_are_back_somebody_leads_whatever_one_of_them_has_lost() {
+fn there_is_a_leader_after_all_restart_with_any_damage_on_one_broker() {
     for seed in 0..4_000 {
         let mut rng = Prng::new(seed);
         let case = CASES[usize::try_from(seed).expect("small") % CASES.len()];
         let (mut cluster, id) = cluster(case.0);
-        let mut story = live(&mut cluster, id, &mut rng);
+        let mut history = run_random_history(&mut cluster, id, &mut rng);
         if case.1 {
-            cluster.pass(cluster.config.broker_session_timeout_ms);
+            cluster.advance(cluster.config.broker_session_timeout_ms);
         }
         let order = ORDERS[usize::try_from(rng.range(0, 5)).expect("small")];
         let damaged = (i32::try_from(rng.range(1, 3)).expect("small"), if rng.chance(1, 2) { -1 } else { 7 });
-        story.push(format!("{case:?}: all killed, back in the order {order:?}, damaged: {damaged:?}"));
-        come_back(&mut cluster, id, &order, &[damaged]);
+        history.push(format!("{case:?}: all killed, back in the order {order:?}, damaged: {damaged:?}"));
+        restart_brokers(&mut cluster, id, &order, &[damaged]);
         let state = cluster.state(id);
-        assert!(state.leader.is_some(), "seed {seed}: {story:#?}\n{state:?}");
+        assert!(state.leader.is_some(), "seed {seed}: {history:#?}\n{state:?}");
     }
 }

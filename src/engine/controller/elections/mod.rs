@@ -5,8 +5,8 @@
 //! read, but has no effect).
 
 use crate::engine::config::ClusterConfig;
-use crate::engine::controller::draft::Draft;
-use crate::engine::controller::partition_change::Election;
+use crate::engine::controller::decision_builder::DecisionBuilder;
+use crate::engine::controller::partition_change::ElectionKind;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
@@ -23,51 +23,55 @@ pub(super) fn unclean_interval_ms(config: &ClusterConfig) -> u64 {
 }
 
 /// ElectLeaders (key 43).
-pub(super) fn elect(draft: &mut Draft, version: i16, request: &ElectLeadersRequest) -> ElectLeadersResponse {
+pub(super) fn elect_leaders(
+    draft: &mut DecisionBuilder,
+    version: i16,
+    request: &ElectLeadersRequest,
+) -> ElectLeadersResponse {
     let election = match request.election_type {
-        0 => Election::Preferred,
-        1 => Election::Unclean,
-        _ => return refused(version, request),
+        0 => ElectionKind::Preferred,
+        1 => ElectionKind::Unclean,
+        _ => return unknown_type_response(version, request),
     };
     let results = match &request.topic_partitions {
-        Some(asked) => {
-            let mut results = Vec::with_capacity(asked.len());
-            for topic in asked {
+        Some(requested) => {
+            let mut results = Vec::with_capacity(requested.len());
+            for topic in requested {
                 let partitions = topic.partitions.iter().map(|number| {
-                    let outcome = elect_one(draft, topic.topic.0.as_str(), *number, election);
-                    result(*number, outcome)
+                    let outcome = elect_partition(draft, topic.topic.0.as_str(), *number, election);
+                    partition_result(*number, outcome)
                 });
                 let partitions = partitions.collect();
                 results.push(topic_result(topic.topic.clone(), partitions));
             }
             results
         }
-        None => elect_everywhere(draft, election),
+        None => elect_all(draft, election),
     };
     ElectLeadersResponse::default().with_replica_election_results(results)
 }
 
 /// Refuses an unknown election type. The response and each partition have the error; version 0 has only the latter.
-fn refused(version: i16, request: &ElectLeadersRequest) -> ElectLeadersResponse {
+fn unknown_type_response(version: i16, request: &ElectLeadersRequest) -> ElectLeadersResponse {
     let error = ErrorCode::InvalidRequest;
-    let asked = request.topic_partitions.as_deref().unwrap_or_default();
-    let why = || Err((error, format!("Unknown election type {}.", request.election_type)));
-    let partitions = |numbers: &[i32]| numbers.iter().map(|number| result(*number, why())).collect();
-    let topics = asked.iter().map(|topic| topic_result(topic.topic.clone(), partitions(&topic.partitions)));
+    let requested = request.topic_partitions.as_deref().unwrap_or_default();
+    let outcome = || Err((error, format!("Unknown election type {}.", request.election_type)));
+    let partitions = |numbers: &[i32]| numbers.iter().map(|number| partition_result(*number, outcome())).collect();
+    let topics = requested.iter().map(|topic| topic_result(topic.topic.clone(), partitions(&topic.partitions)));
     let response = ElectLeadersResponse::default().with_replica_election_results(topics.collect());
     response.with_error_code(if version >= 1 { error.code() } else { 0 })
 }
 
 /// Omits partitions that need no election.
-fn elect_everywhere(draft: &mut Draft, election: Election) -> Vec<ReplicaElectionResult> {
+fn elect_all(draft: &mut DecisionBuilder, election: ElectionKind) -> Vec<ReplicaElectionResult> {
     let image = draft.image;
     let mut results = Vec::new();
     for (name, id) in &image.topic_ids {
         let mut partitions = Vec::new();
         for number in image.topics[id].partitions.keys() {
-            let outcome = elect_one(draft, name, *number, election);
+            let outcome = elect_partition(draft, name, *number, election);
             if !matches!(outcome, Err((ErrorCode::ElectionNotNeeded, _))) {
-                partitions.push(result(*number, outcome));
+                partitions.push(partition_result(*number, outcome));
             }
         }
         results.push(topic_result(TopicName(StrBytes::from_string(name.clone())), partitions));
@@ -75,7 +79,12 @@ fn elect_everywhere(draft: &mut Draft, election: Election) -> Vec<ReplicaElectio
     results
 }
 
-fn elect_one(draft: &mut Draft, topic: &str, number: i32, election: Election) -> Result<(), (ErrorCode, String)> {
+fn elect_partition(
+    draft: &mut DecisionBuilder,
+    topic: &str,
+    number: i32,
+    election: ElectionKind,
+) -> Result<(), (ErrorCode, String)> {
     let unknown = |what: String| (ErrorCode::UnknownTopicOrPartition, what);
     let Some(id) = draft.image.topic_ids.get(topic) else {
         return Err(unknown(format!("No such topic as {topic}")));
@@ -85,25 +94,25 @@ fn elect_one(draft: &mut Draft, topic: &str, number: i32, election: Election) ->
         return Err(unknown(format!("No such partition as {topic}-{number}")));
     };
     let is_needed = match election {
-        Election::Preferred => partition.leader.is_none() || partition.leader != partition.preferred_leader(),
+        ElectionKind::Preferred => partition.leader.is_none() || partition.leader != partition.preferred_leader(),
         _ => partition.leader.is_none(),
     };
     if !is_needed {
         return Err((ErrorCode::ElectionNotNeeded, "Leader election not needed for topic partition.".to_owned()));
     }
-    let rules = draft.rules(topic);
-    if draft.change(id, rules, |change| change.election = election).is_some() {
+    let rules = draft.topic_rules(topic);
+    if draft.change_partition(id, rules, |change| change.election = election).is_some() {
         return Ok(());
     }
     Err(match election {
-        Election::Preferred => {
+        ElectionKind::Preferred => {
             (ErrorCode::PreferredLeaderNotAvailable, "The preferred leader was not available.".to_owned())
         }
         _ => (ErrorCode::EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.".to_owned()),
     })
 }
 
-fn result(number: i32, outcome: Result<(), (ErrorCode, String)>) -> PartitionResult {
+fn partition_result(number: i32, outcome: Result<(), (ErrorCode, String)>) -> PartitionResult {
     let result = PartitionResult::default().with_partition_id(number);
     match outcome {
         Ok(()) => result,
@@ -118,7 +127,7 @@ fn topic_result(topic: TopicName, partitions: Vec<PartitionResult>) -> ReplicaEl
 }
 
 /// Elects the preferred leaders that are in sync. Returns whether all are done; if not, call it again at once.
-pub(super) fn balance(draft: &mut Draft) -> bool {
+pub(super) fn balance_leaders(draft: &mut DecisionBuilder) -> bool {
     let image = draft.image;
     let mut elections = 0;
     for topic in image.topics.values() {
@@ -135,8 +144,8 @@ pub(super) fn balance(draft: &mut Draft) -> bool {
             if elections == MAX_ELECTIONS {
                 return false;
             }
-            let rules = draft.rules(&topic.name);
-            if draft.change(id, rules, |change| change.election = Election::Preferred).is_some() {
+            let rules = draft.topic_rules(&topic.name);
+            if draft.change_partition(id, rules, |change| change.election = ElectionKind::Preferred).is_some() {
                 elections += 1;
             }
         }

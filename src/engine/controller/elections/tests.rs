@@ -1,6 +1,6 @@
 //! Elections on request and by timer.
 
-use crate::engine::controller::harness::{Harness, ids};
+use crate::engine::controller::harness::{ControllerHarness, ids};
 use crate::engine::observe::{ElectionReason, EventKind};
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{RequestHeader, Response};
@@ -14,11 +14,11 @@ use kafka_protocol::protocol::StrBytes;
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 
-fn elect(cluster: &mut Harness, kind: i8, topic: &str, number: i32) -> ErrorCode {
+fn elect(cluster: &mut ControllerHarness, kind: i8, topic: &str, number: i32) -> ErrorCode {
     let topic = TopicName(StrBytes::from_string(topic.to_owned()));
-    let asked = TopicPartitions::default().with_topic(topic).with_partitions(vec![number]);
-    let request = ElectLeadersRequest::default().with_election_type(kind).with_topic_partitions(Some(vec![asked]));
-    match cluster.ask(ApiKey::ElectLeaders, &request) {
+    let partitions = TopicPartitions::default().with_topic(topic).with_partitions(vec![number]);
+    let request = ElectLeadersRequest::default().with_election_type(kind).with_topic_partitions(Some(vec![partitions]));
+    match cluster.admin_request(ApiKey::ElectLeaders, &request) {
         Response::ElectLeaders(response) if response.error_code == 0 => {
             ErrorCode::from_code(response.replica_election_results[0].partition_result[0].error_code)
         }
@@ -28,20 +28,20 @@ fn elect(cluster: &mut Harness, kind: i8, topic: &str, number: i32) -> ErrorCode
 }
 
 /// Three brokers; 1 was away and is in sync again, but 2 leads.
-fn moved() -> (Harness, PartitionId) {
-    let mut cluster = Harness::with_brokers(3);
-    let partition = cluster.topic("orders", &[&[1, 2, 3]]);
+fn with_moved_leader() -> (ControllerHarness, PartitionId) {
+    let mut cluster = ControllerHarness::with_brokers(3);
+    let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     let epoch = cluster.epoch_of(1);
-    cluster.lose(1);
+    cluster.expire_broker(1);
     cluster.start(1, epoch);
-    assert_eq!(cluster.want_isr(partition, &[1, 2, 3]).error, ErrorCode::None);
+    assert_eq!(cluster.request_isr(partition, &[1, 2, 3]).error, ErrorCode::None);
     assert_eq!(cluster.state(partition).leader, Some(BrokerId(2)));
     (cluster, partition)
 }
 
 #[test]
 fn the_preferred_leader_is_put_back_on_demand_and_only_if_needed() {
-    let (mut cluster, partition) = moved();
+    let (mut cluster, partition) = with_moved_leader();
     assert_eq!(elect(&mut cluster, PREFERRED, "orders", 0), ErrorCode::None);
     assert_eq!(cluster.state(partition).leader, Some(BrokerId(1)));
     assert_eq!(elect(&mut cluster, PREFERRED, "orders", 0), ErrorCode::ElectionNotNeeded);
@@ -50,15 +50,15 @@ fn the_preferred_leader_is_put_back_on_demand_and_only_if_needed() {
 
 #[test]
 fn a_preferred_leader_that_is_not_in_sync_is_not_available() {
-    let mut cluster = Harness::with_brokers(3);
-    cluster.topic("orders", &[&[1, 2, 3]]);
-    cluster.lose(1);
+    let mut cluster = ControllerHarness::with_brokers(3);
+    cluster.create_topic("orders", &[&[1, 2, 3]]);
+    cluster.expire_broker(1);
     assert_eq!(elect(&mut cluster, PREFERRED, "orders", 0), ErrorCode::PreferredLeaderNotAvailable);
 }
 
 #[test]
 fn unknown_partitions_and_kinds_of_election_are_refused() {
-    let (mut cluster, _) = moved();
+    let (mut cluster, _) = with_moved_leader();
     assert_eq!(elect(&mut cluster, PREFERRED, "nothing", 0), ErrorCode::UnknownTopicOrPartition);
     assert_eq!(elect(&mut cluster, PREFERRED, "orders", 5), ErrorCode::UnknownTopicOrPartition);
     assert_eq!(elect(&mut cluster, 7, "orders", 0), ErrorCode::InvalidRequest);
@@ -66,42 +66,44 @@ fn unknown_partitions_and_kinds_of_election_are_refused() {
         let request = ElectLeadersRequest::default().with_election_type(7).with_topic_partitions(None);
         let header =
             RequestHeader { api: ApiKey::ElectLeaders, version, correlation_id: 1, client_id: None, client_host: None };
-        let Response::ElectLeaders(response) = cluster.ask_at(&header, &request) else { panic!("another API") };
+        let Response::ElectLeaders(response) = cluster.admin_request_with(&header, &request) else {
+            panic!("another API")
+        };
         assert_eq!(response.error_code, if version == 0 { 0 } else { ErrorCode::InvalidRequest.code() });
     }
 }
 
 #[test]
-fn an_election_everywhere_leaves_out_what_needs_none() {
-    let (mut cluster, partition) = moved();
-    cluster.topic("payments", &[&[2, 3]]);
+fn an_election_for_all_partitions_omits_those_that_need_none() {
+    let (mut cluster, partition) = with_moved_leader();
+    cluster.create_topic("payments", &[&[2, 3]]);
     let request = ElectLeadersRequest::default().with_topic_partitions(None);
-    let Response::ElectLeaders(response) = cluster.ask(ApiKey::ElectLeaders, &request) else {
+    let Response::ElectLeaders(response) = cluster.admin_request(ApiKey::ElectLeaders, &request) else {
         panic!("ElectLeaders is answered");
     };
-    let told: usize = response.replica_election_results.iter().map(|topic| topic.partition_result.len()).sum();
-    assert_eq!(told, 1);
+    let count: usize = response.replica_election_results.iter().map(|topic| topic.partition_result.len()).sum();
+    assert_eq!(count, 1);
     assert_eq!(cluster.state(partition).leader, Some(BrokerId(1)));
 }
 
 #[test]
 fn preferred_leaders_come_back_by_themselves_after_the_interval() {
-    let (mut cluster, partition) = moved();
+    let (mut cluster, partition) = with_moved_leader();
     for _ in 0..=cluster.config.leader_imbalance_check_interval_ms / 500 {
         for id in 1..=3 {
-            cluster.alive(id);
+            cluster.healthy_heartbeat(id);
         }
-        cluster.pass(500);
+        cluster.advance(500);
     }
     assert_eq!(cluster.state(partition).leader, Some(BrokerId(1)));
 }
 
 /// All brokers are lost. Only 3 returns, not eligible.
-fn leaderless() -> (Harness, PartitionId) {
-    let mut cluster = Harness::with_brokers(3);
-    let partition = cluster.topic("orders", &[&[1, 2, 3]]);
-    cluster.want_isr(partition, &[1, 2]);
-    cluster.pass(cluster.config.broker_session_timeout_ms);
+fn leaderless_cluster() -> (ControllerHarness, PartitionId) {
+    let mut cluster = ControllerHarness::with_brokers(3);
+    let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
+    cluster.request_isr(partition, &[1, 2]);
+    cluster.advance(cluster.config.broker_session_timeout_ms);
     assert_eq!(cluster.state(partition).elr, ids(&[1, 2]));
     cluster.start(3, -1);
     assert_eq!(cluster.state(partition).leader, None);
@@ -109,31 +111,31 @@ fn leaderless() -> (Harness, PartitionId) {
 }
 
 #[test]
-fn an_unclean_election_on_demand_takes_who_is_there() {
-    let (mut cluster, partition) = leaderless();
+fn a_requested_unclean_election_picks_an_active_replica() {
+    let (mut cluster, partition) = leaderless_cluster();
     assert_eq!(elect(&mut cluster, UNCLEAN, "orders", 0), ErrorCode::None);
     let state = cluster.state(partition);
     assert_eq!((state.leader, &state.isr, state.is_recovering), (Some(BrokerId(3)), &ids(&[3]), true));
     assert!(state.elr.is_empty());
-    let is_told = cluster
-        .last
+    let has_event = cluster
+        .last_decision
         .events
         .iter()
         .any(|event| matches!(event, EventKind::LeaderElected { reason: ElectionReason::Unclean, .. }));
-    assert!(is_told);
+    assert!(has_event);
 }
 
 #[test]
-fn without_anybody_there_an_unclean_election_fails() {
-    let mut cluster = Harness::with_brokers(2);
-    cluster.topic("orders", &[&[1]]);
-    cluster.lose(1);
+fn without_an_active_replica_an_unclean_election_fails() {
+    let mut cluster = ControllerHarness::with_brokers(2);
+    cluster.create_topic("orders", &[&[1]]);
+    cluster.expire_broker(1);
     assert_eq!(elect(&mut cluster, UNCLEAN, "orders", 0), ErrorCode::EligibleLeadersNotAvailable);
 }
 
 #[test]
-fn allowing_unclean_elections_elects_without_being_asked() {
-    let (mut cluster, partition) = leaderless();
+fn enabling_unclean_elections_triggers_one() {
+    let (mut cluster, partition) = leaderless_cluster();
     let config = AlterableConfig::default()
         .with_name(StrBytes::from_static_str("unclean.leader.election.enable"))
         .with_value(Some(StrBytes::from_static_str("true")));
@@ -142,7 +144,7 @@ fn allowing_unclean_elections_elects_without_being_asked() {
         .with_resource_name(StrBytes::from_static_str("orders"))
         .with_configs(vec![config]);
     let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-    cluster.ask(ApiKey::IncrementalAlterConfigs, &request);
+    cluster.admin_request(ApiKey::IncrementalAlterConfigs, &request);
     assert!(cluster.controller.next_wake().is_some_and(|wake| wake.at <= cluster.now));
     cluster.tick();
     assert_eq!(cluster.state(partition).leader, Some(BrokerId(3)));

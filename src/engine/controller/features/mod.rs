@@ -2,7 +2,7 @@
 //!
 //! Invariant: this release supports every finalized level; level 0 means "off".
 
-use crate::engine::controller::draft::Draft;
+use crate::engine::controller::decision_builder::DecisionBuilder;
 use crate::engine::controller::record::{ConfigResource, MetadataRecord};
 use crate::protocol::error::ErrorCode;
 use crate::sorted::LargeSet;
@@ -53,7 +53,7 @@ pub const FEATURES: &[Feature] = &[
 
 /// The first records of a new cluster. As in Kafka, a cluster with ELR has its own `min.insync.replicas`: whether a
 /// replica stays eligible must not depend on one broker's file.
-pub(super) fn bootstrap(draft: &mut Draft) {
+pub(super) fn bootstrap(draft: &mut DecisionBuilder) {
     let is_on = |feature: &&Feature| feature.name != STREAMS_VERSION || draft.config.streams.is_on;
     for feature in FEATURES.iter().filter(|feature| feature.initial > 0).filter(is_on).collect::<Vec<_>>() {
         draft.push(MetadataRecord::Feature { name: feature.name.to_owned(), level: feature.initial });
@@ -67,31 +67,35 @@ pub(super) fn bootstrap(draft: &mut Draft) {
 }
 
 /// UpdateFeatures (key 57): all updates or none.
-pub(super) fn update(draft: &mut Draft, version: i16, request: &UpdateFeaturesRequest) -> UpdateFeaturesResponse {
+pub(super) fn update_features(
+    draft: &mut DecisionBuilder,
+    version: i16,
+    request: &UpdateFeaturesRequest,
+) -> UpdateFeaturesResponse {
     let mut records = Vec::new();
     let mut failure = None;
     let mut results = Vec::new();
     let mut names = LargeSet::new();
-    for asked in &request.feature_updates {
-        let name = asked.feature.as_str();
+    for requested in &request.feature_updates {
+        let name = requested.feature.as_str();
         let is_repeated = !names.insert(name);
         let upgrade_type = match version {
-            0 if asked.allow_downgrade => 2,
+            0 if requested.allow_downgrade => 2,
             0 => 1,
-            _ => asked.upgrade_type,
+            _ => requested.upgrade_type,
         };
         let outcome = if is_repeated {
             Err((ErrorCode::InvalidRequest, format!("Feature {name} was given twice.")))
         } else {
-            check(draft, name, asked.max_version_level, upgrade_type)
+            validate_update(draft, name, requested.max_version_level, upgrade_type)
         };
         match outcome {
             Ok(()) => {
-                records.push(MetadataRecord::Feature { name: name.to_owned(), level: asked.max_version_level });
-                results.push(UpdatableFeatureResult::default().with_feature(asked.feature.clone()));
+                records.push(MetadataRecord::Feature { name: name.to_owned(), level: requested.max_version_level });
+                results.push(UpdatableFeatureResult::default().with_feature(requested.feature.clone()));
             }
-            Err(refusal) => {
-                failure = Some(refusal);
+            Err(api_error) => {
+                failure = Some(api_error);
                 break;
             }
         }
@@ -102,7 +106,7 @@ pub(super) fn update(draft: &mut Draft, version: i16, request: &UpdateFeaturesRe
     };
     if failure.is_none() && !request.validate_only {
         if records.iter().any(is_elr_off) {
-            draft.change_all(|partition| !partition.elr.is_empty(), |_, change| change.forgets_elr = true);
+            draft.change_all(|partition| !partition.elr.is_empty(), |_, change| change.clears_elr = true);
         }
         for record in records {
             draft.push(record);
@@ -122,9 +126,14 @@ pub(super) fn update(draft: &mut Draft, version: i16, request: &UpdateFeaturesRe
     }
 }
 
-fn check(draft: &Draft, name: &str, level: i16, upgrade_type: i8) -> Result<(), (ErrorCode, String)> {
-    let invalid = |why: String| {
-        Err((ErrorCode::InvalidUpdateVersion, format!("Invalid update version {level} for feature {name}. {why}")))
+fn validate_update(
+    draft: &DecisionBuilder,
+    name: &str,
+    level: i16,
+    upgrade_type: i8,
+) -> Result<(), (ErrorCode, String)> {
+    let invalid = |reason: String| {
+        Err((ErrorCode::InvalidUpdateVersion, format!("Invalid update version {level} for feature {name}. {reason}")))
     };
     let Some(feature) = FEATURES.iter().find(|feature| feature.name == name) else {
         return invalid("The controller does not support the given feature.".to_owned());

@@ -1,7 +1,7 @@
 //! Features: the levels of a new cluster, and their changes.
 
 use crate::engine::controller::features::{ELIGIBLE_LEADER_REPLICAS, FEATURES, METADATA_VERSION, STREAMS_VERSION};
-use crate::engine::controller::harness::{Harness, ids};
+use crate::engine::controller::harness::{ControllerHarness, ids};
 use crate::engine::controller::record::ConfigResource;
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{RequestHeader, Response};
@@ -13,13 +13,13 @@ use kafka_protocol::protocol::StrBytes;
 const UPGRADE: i8 = 1;
 const SAFE_DOWNGRADE: i8 = 2;
 
-fn update(cluster: &mut Harness, name: &str, level: i16, kind: i8) -> ErrorCode {
+fn update(cluster: &mut ControllerHarness, name: &str, level: i16, kind: i8) -> ErrorCode {
     let key = FeatureUpdateKey::default()
         .with_feature(StrBytes::from_string(name.to_owned()))
         .with_max_version_level(level)
         .with_upgrade_type(kind);
     let request = UpdateFeaturesRequest::default().with_feature_updates(vec![key]);
-    match cluster.ask(ApiKey::UpdateFeatures, &request) {
+    match cluster.admin_request(ApiKey::UpdateFeatures, &request) {
         Response::UpdateFeatures(response) => ErrorCode::from_code(response.error_code),
         other => panic!("UpdateFeatures is answered, not {other:?}"),
     }
@@ -27,7 +27,7 @@ fn update(cluster: &mut Harness, name: &str, level: i16, kind: i8) -> ErrorCode 
 
 #[test]
 fn a_new_cluster_has_its_features_and_its_minimum_of_in_sync_replicas() {
-    let cluster = Harness::new(3);
+    let cluster = ControllerHarness::new(3);
     for feature in FEATURES {
         // Simulated clusters begin without groups of Kafka Streams (`streams.is_on`).
         let initial = if feature.name == STREAMS_VERSION { 0 } else { feature.initial };
@@ -38,12 +38,12 @@ fn a_new_cluster_has_its_features_and_its_minimum_of_in_sync_replicas() {
 }
 
 #[test]
-fn levels_move_within_their_bounds_and_down_only_when_said_so() {
-    let mut cluster = Harness::new(3);
+fn levels_stay_within_their_bounds_and_a_downgrade_is_explicit() {
+    let mut cluster = ControllerHarness::new(3);
     assert_eq!(update(&mut cluster, METADATA_VERSION, 99, UPGRADE), ErrorCode::InvalidUpdateVersion);
     assert_eq!(update(&mut cluster, "teleport", 1, UPGRADE), ErrorCode::InvalidUpdateVersion);
     assert_eq!(update(&mut cluster, METADATA_VERSION, 25, UPGRADE), ErrorCode::InvalidUpdateVersion);
-    assert!(cluster.last.records.is_empty());
+    assert!(cluster.last_decision.records.is_empty());
     assert_eq!(update(&mut cluster, METADATA_VERSION, 25, SAFE_DOWNGRADE), ErrorCode::None);
     assert_eq!(cluster.image().feature(METADATA_VERSION), 25);
     assert_eq!(update(&mut cluster, METADATA_VERSION, 27, UPGRADE), ErrorCode::None);
@@ -51,7 +51,7 @@ fn levels_move_within_their_bounds_and_down_only_when_said_so() {
 
 #[test]
 fn one_unknown_feature_fails_all_in_every_version() {
-    let mut cluster = Harness::new(3);
+    let mut cluster = ControllerHarness::new(3);
     let key = FeatureUpdateKey::default()
         .with_feature(StrBytes::from_static_str("teleport"))
         .with_max_version_level(1)
@@ -64,7 +64,7 @@ fn one_unknown_feature_fails_all_in_every_version() {
         client_id: None,
         client_host: None,
     };
-    let Response::UpdateFeatures(response) = cluster.ask_at(&header, &request) else {
+    let Response::UpdateFeatures(response) = cluster.admin_request_with(&header, &request) else {
         panic!("UpdateFeatures is answered");
     };
     assert_eq!(response.error_code, ErrorCode::InvalidUpdateVersion.code());
@@ -73,18 +73,18 @@ fn one_unknown_feature_fails_all_in_every_version() {
 
 #[test]
 fn without_elr_the_last_replica_stays_in_the_isr() {
-    let mut cluster = Harness::with_brokers(2);
-    let partition = cluster.topic("orders", &[&[1, 2]]);
+    let mut cluster = ControllerHarness::with_brokers(2);
+    let partition = cluster.create_topic("orders", &[&[1, 2]]);
     let epochs = [1, 2].map(|id| cluster.epoch_of(id));
-    cluster.pass(cluster.config.broker_session_timeout_ms);
+    cluster.advance(cluster.config.broker_session_timeout_ms);
     let refused = update(&mut cluster, ELIGIBLE_LEADER_REPLICAS, 0, SAFE_DOWNGRADE);
     assert_eq!(refused, ErrorCode::InvalidUpdateVersion, "who is eligible would be forgotten");
     cluster.start(1, epochs[0]);
     cluster.start(2, epochs[1]);
-    cluster.want_isr(partition, &[1, 2]);
+    cluster.request_isr(partition, &[1, 2]);
     assert_eq!(update(&mut cluster, ELIGIBLE_LEADER_REPLICAS, 0, SAFE_DOWNGRADE), ErrorCode::None);
-    cluster.pass(cluster.config.broker_session_timeout_ms);
+    cluster.advance(cluster.config.broker_session_timeout_ms);
     let state = cluster.state(partition);
     assert_eq!((state.leader, &state.isr, &state.elr), (None, &ids(&[1]), &vec![]));
-    assert_eq!(&cluster.replayed(), cluster.image());
+    assert_eq!(&cluster.replayed_image(), cluster.image());
 }

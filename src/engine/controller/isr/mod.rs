@@ -4,43 +4,43 @@
 //! controller has to find another controller, and one with older metadata has to update first.
 
 use crate::engine::controller::brokers::check_broker_epoch;
-use crate::engine::controller::draft::Draft;
+use crate::engine::controller::decision_builder::DecisionBuilder;
 use crate::engine::controller::record::PartitionState;
 use crate::engine::mutant::Mutant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::protocol::peer::{AlterPartitionAnswer, AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse};
+use crate::protocol::peer::{AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlterPartitionResult};
 
 /// Decides each partition on its own.
-pub(super) fn alter(draft: &mut Draft, request: &AlterPartitionRequest) -> AlterPartitionResponse {
+pub(super) fn alter_partitions(draft: &mut DecisionBuilder, request: &AlterPartitionRequest) -> AlterPartitionResponse {
     if let Err(error) = check_broker_epoch(draft.image, request.broker, request.broker_epoch) {
         return AlterPartitionResponse { error, partitions: Vec::new() };
     }
-    let partitions = request.partitions.iter().map(|item| alter_one(draft, request.broker, item)).collect();
+    let partitions = request.partitions.iter().map(|item| alter_partition(draft, request.broker, item)).collect();
     AlterPartitionResponse { error: ErrorCode::None, partitions }
 }
 
-fn alter_one(draft: &mut Draft, from: BrokerId, item: &AlterPartitionItem) -> AlterPartitionAnswer {
+fn alter_partition(draft: &mut DecisionBuilder, from: BrokerId, item: &AlterPartitionItem) -> AlterPartitionResult {
     let Some(topic) = draft.image.topics.get(&item.partition.topic) else {
-        return refused(item, ErrorCode::UnknownTopicId);
+        return error_result(item, ErrorCode::UnknownTopicId);
     };
     let Some(partition) = draft.partition(item.partition) else {
-        return refused(item, ErrorCode::UnknownTopicOrPartition);
+        return error_result(item, ErrorCode::UnknownTopicOrPartition);
     };
-    if let Err(error) = check(draft, partition, from, item) {
-        return refused(item, error);
+    if let Err(error) = validate_alter_partition(draft, partition, from, item) {
+        return error_result(item, error);
     }
-    let rules = draft.rules(&topic.name);
+    let rules = draft.topic_rules(&topic.name);
     let unchanged = partition.clone();
-    let changed = draft.change(item.partition, rules, |change| {
+    let changed = draft.change_partition(item.partition, rules, |change| {
         change.isr = item.new_isr.iter().map(|(member, _)| *member).collect();
         change.is_recovering = item.is_recovering;
-        change.is_asked_by_leader = true;
+        change.is_leader_request = true;
     });
     let after = changed.unwrap_or(&unchanged);
     // The ISR completed a reassignment that removed the leader, which has to learn of the new one.
     let error = if after.leader == Some(from) { ErrorCode::None } else { ErrorCode::NewLeaderElected };
-    AlterPartitionAnswer {
+    AlterPartitionResult {
         partition: item.partition,
         error,
         leader: after.leader,
@@ -51,8 +51,8 @@ fn alter_one(draft: &mut Draft, from: BrokerId, item: &AlterPartitionItem) -> Al
     }
 }
 
-fn refused(item: &AlterPartitionItem, error: ErrorCode) -> AlterPartitionAnswer {
-    AlterPartitionAnswer {
+fn error_result(item: &AlterPartitionItem, error: ErrorCode) -> AlterPartitionResult {
+    AlterPartitionResult {
         partition: item.partition,
         error,
         leader: None,
@@ -63,13 +63,13 @@ fn refused(item: &AlterPartitionItem, error: ErrorCode) -> AlterPartitionAnswer 
     }
 }
 
-fn check(
-    draft: &Draft,
+fn validate_alter_partition(
+    draft: &DecisionBuilder,
     partition: &PartitionState,
     from: BrokerId,
     item: &AlterPartitionItem,
 ) -> Result<(), ErrorCode> {
-    let is_stale_allowed = draft.config.has(Mutant::StaleAlterPartition);
+    let is_stale_allowed = draft.config.has_mutant(Mutant::StaleAlterPartition);
     if item.leader_epoch > partition.leader_epoch || item.partition_epoch > partition.partition_epoch {
         return Err(ErrorCode::NotController);
     }
@@ -91,10 +91,10 @@ fn check(
     let is_eligible = |(member, broker_epoch): &(BrokerId, i64)| {
         let registered = draft.image.brokers.get(member);
         // A leader that does not know a member's epoch sends −1: then only the state counts.
-        (draft.is_active(*member) || draft.config.has(Mutant::FencedReplicaJoinsIsr))
+        (draft.is_active(*member) || draft.config.has_mutant(Mutant::FencedReplicaJoinsIsr))
             && registered.is_some_and(|broker| {
                 let is_current = *broker_epoch == -1 || *broker_epoch == broker.broker_epoch;
-                is_current || draft.config.has(Mutant::StaleBrokerEpochJoinsIsr)
+                is_current || draft.config.has_mutant(Mutant::StaleBrokerEpochJoinsIsr)
             })
     };
     if item.new_isr.iter().all(is_eligible) { Ok(()) } else { Err(ErrorCode::IneligibleReplica) }

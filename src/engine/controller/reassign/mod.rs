@@ -3,11 +3,11 @@
 //! Invariants: new replicas are added first. Old ones are removed last, when all remaining replicas are in sync (`PartitionReassignmentReplicas`). A
 //! reassignment can be cancelled until then, if an old replica is in sync. No old replica is removed before.
 
-use crate::engine::controller::alter_configs::Refusal;
-use crate::engine::controller::draft::Draft;
+use crate::engine::controller::alter_configs::ApiError;
+use crate::engine::controller::decision_builder::DecisionBuilder;
 use crate::engine::controller::image::{MetadataImage, TopicImage};
 use crate::engine::controller::record::PartitionState;
-use crate::engine::controller::topics::check_assignment;
+use crate::engine::controller::topics::validate_assignment;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::sorted::Sorting;
@@ -25,8 +25,8 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 /// AlterPartitionReassignments (key 45): each partition on its own.
-pub(super) fn alter(
-    draft: &mut Draft,
+pub(super) fn alter_reassignments(
+    draft: &mut DecisionBuilder,
     version: i16,
     request: &AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
@@ -34,9 +34,9 @@ pub(super) fn alter(
     let mut responses = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
-        for asked in &topic.partitions {
-            let outcome = alter_one(draft, topic.name.0.as_str(), asked, may_change_factor);
-            let response = ReassignablePartitionResponse::default().with_partition_index(asked.partition_index);
+        for requested in &topic.partitions {
+            let outcome = reassign_partition(draft, topic.name.0.as_str(), requested, may_change_factor);
+            let response = ReassignablePartitionResponse::default().with_partition_index(requested.partition_index);
             partitions.push(match outcome {
                 Ok(()) => response.with_error_message(None),
                 Err((error, message)) => {
@@ -50,13 +50,13 @@ pub(super) fn alter(
     if version < 1 { response } else { response.with_allow_replication_factor_change(may_change_factor) }
 }
 
-fn alter_one(
-    draft: &mut Draft,
+fn reassign_partition(
+    draft: &mut DecisionBuilder,
     topic: &str,
-    asked: &ReassignablePartition,
+    requested: &ReassignablePartition,
     may_change_factor: bool,
-) -> Result<(), Refusal> {
-    let number = asked.partition_index;
+) -> Result<(), ApiError> {
+    let number = requested.partition_index;
     let unknown = |message| Err((ErrorCode::UnknownTopicOrPartition, message));
     let Some(topic_id) = draft.image.topic_ids.get(topic) else {
         return unknown(format!("Unable to find a topic named {topic}."));
@@ -65,18 +65,18 @@ fn alter_one(
     let Some(before) = draft.partition(id).cloned() else {
         return unknown(format!("Unable to find partition {topic}:{number}."));
     };
-    let target = match &asked.replicas {
-        None => return cancel(draft, topic, id, &before),
+    let target = match &requested.replicas {
+        None => return cancel_reassignment(draft, topic, id, &before),
         Some(target) => target.iter().map(|replica| BrokerId::from(*replica)).collect::<Vec<_>>(),
     };
-    check_assignment(draft, &target, None)?;
+    validate_assignment(draft, &target, None)?;
     let original: Vec<BrokerId> = original_replicas(&before);
     if !may_change_factor && target.len() != original.len() {
         let message = format!("The replication factor is changed from {} to {}", original.len(), target.len());
         return Err((ErrorCode::InvalidReplicationFactor, message));
     }
-    let rules = draft.rules(topic);
-    draft.change(id, rules, |change| {
+    let rules = draft.topic_rules(topic);
+    draft.change_partition(id, rules, |change| {
         change.adding = target.iter().copied().filter(|replica| !original.contains(replica)).collect();
         change.removing = before.replicas.iter().copied().filter(|replica| !target.contains(replica)).collect();
         change.removing.order();
@@ -90,12 +90,17 @@ fn original_replicas(partition: &PartitionState) -> Vec<BrokerId> {
     partition.replicas.iter().copied().filter(|replica| !partition.adding.contains(replica)).collect()
 }
 
-fn cancel(draft: &mut Draft, topic: &str, id: PartitionId, before: &PartitionState) -> Result<(), Refusal> {
+fn cancel_reassignment(
+    draft: &mut DecisionBuilder,
+    topic: &str,
+    id: PartitionId,
+    before: &PartitionState,
+) -> Result<(), ApiError> {
     if !before.is_reassigning() {
         let message = "No partition reassignment is in progress.";
         return Err((ErrorCode::NoReassignmentInProgress, message.to_owned()));
     }
-    let rules = draft.rules(topic);
+    let rules = draft.topic_rules(topic);
     let replicas = original_replicas(before);
     let isr: Vec<BrokerId> = before.isr.iter().copied().filter(|member| replicas.contains(member)).collect();
     // This also applies if some that stay are eligible but none is in sync: if they turn out to be unclean, the last leader is needed.
@@ -107,7 +112,7 @@ fn cancel(draft: &mut Draft, topic: &str, id: PartitionId, before: &PartitionSta
         );
         return Err((ErrorCode::InvalidReplicaAssignment, message));
     }
-    draft.change(id, rules, |change| {
+    draft.change_partition(id, rules, |change| {
         change.isr = isr;
         change.replicas = replicas;
         change.adding.clear();
@@ -117,7 +122,7 @@ fn cancel(draft: &mut Draft, topic: &str, id: PartitionId, before: &PartitionSta
 }
 
 /// ListPartitionReassignments (key 46): of the requested partitions, or of all.
-pub(super) fn list(
+pub(super) fn list_reassignments(
     image: &MetadataImage,
     request: &ListPartitionReassignmentsRequest,
 ) -> ListPartitionReassignmentsResponse {
@@ -126,11 +131,11 @@ pub(super) fn list(
             let all = image.topic_ids.values().map(|id| &image.topics[id]);
             all.filter_map(|topic| list_topic(topic, topic.partitions.keys().copied())).collect()
         }
-        Some(asked) => asked
+        Some(requested) => requested
             .iter()
-            .filter_map(|asked| {
-                let topic = image.topic_by_name(asked.name.0.as_str())?;
-                list_topic(topic, asked.partition_indexes.iter().copied())
+            .filter_map(|requested| {
+                let topic = image.topic_by_name(requested.name.0.as_str())?;
+                list_topic(topic, requested.partition_indexes.iter().copied())
             })
             .collect(),
     };
@@ -151,8 +156,8 @@ fn list_topic(topic: &TopicImage, numbers: impl Iterator<Item = i32>) -> Option<
         })
         .collect();
     let name = TopicName(StrBytes::from_string(topic.name.clone()));
-    let told = OngoingTopicReassignment::default().with_name(name);
-    (!partitions.is_empty()).then(|| told.with_partitions(partitions))
+    let listed = OngoingTopicReassignment::default().with_name(name);
+    (!partitions.is_empty()).then(|| listed.with_partitions(partitions))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Reassignments, completed and cancelled.
 
-use crate::engine::controller::harness::{Harness, ids};
+use crate::engine::controller::harness::{ControllerHarness, ids};
 use crate::engine::observe::EventKind;
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::Response;
@@ -12,16 +12,22 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 
-fn reassign(cluster: &mut Harness, topic: &str, partition: i32, to: Option<&[i32]>, may_change: bool) -> ErrorCode {
+fn reassign(
+    cluster: &mut ControllerHarness,
+    topic: &str,
+    partition: i32,
+    to: Option<&[i32]>,
+    may_change: bool,
+) -> ErrorCode {
     let replicas = to.map(|to| to.iter().map(|id| WireBrokerId(*id)).collect());
-    let asked = ReassignablePartition::default().with_partition_index(partition).with_replicas(replicas);
+    let requested = ReassignablePartition::default().with_partition_index(partition).with_replicas(replicas);
     let topic = ReassignableTopic::default()
         .with_name(StrBytes::from_string(topic.to_owned()).into())
-        .with_partitions(vec![asked]);
+        .with_partitions(vec![requested]);
     let request = AlterPartitionReassignmentsRequest::default()
         .with_allow_replication_factor_change(may_change)
         .with_topics(vec![topic]);
-    match cluster.ask(ApiKey::AlterPartitionReassignments, &request) {
+    match cluster.admin_request(ApiKey::AlterPartitionReassignments, &request) {
         Response::AlterPartitionReassignments(response) => {
             ErrorCode::from_code(response.responses[0].partitions[0].error_code)
         }
@@ -29,17 +35,17 @@ fn reassign(cluster: &mut Harness, topic: &str, partition: i32, to: Option<&[i32
     }
 }
 
-fn ongoing(cluster: &mut Harness) -> usize {
+fn ongoing(cluster: &mut ControllerHarness) -> usize {
     let request = ListPartitionReassignmentsRequest::default().with_topics(None);
-    match cluster.ask(ApiKey::ListPartitionReassignments, &request) {
+    match cluster.admin_request(ApiKey::ListPartitionReassignments, &request) {
         Response::ListPartitionReassignments(response) => response.topics.len(),
         other => panic!("ListPartitionReassignments is answered, not {other:?}"),
     }
 }
 
-fn cluster() -> (Harness, PartitionId) {
-    let mut cluster = Harness::with_brokers(4);
-    let partition = cluster.topic("orders", &[&[1, 2, 3]]);
+fn cluster() -> (ControllerHarness, PartitionId) {
+    let mut cluster = ControllerHarness::with_brokers(4);
+    let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     (cluster, partition)
 }
 
@@ -51,10 +57,10 @@ fn replicas_are_added_first_and_removed_when_all_targets_are_in_sync() {
     assert_eq!((&state.replicas, &state.isr), (&ids(&[4, 2, 3, 1]), &ids(&[1, 2, 3])));
     assert_eq!((&state.adding, &state.removing), (&ids(&[4]), &ids(&[1])));
     assert_eq!(ongoing(&mut cluster), 1);
-    let answer = cluster.want_isr(partition, &[1, 2, 3, 4]);
-    assert_eq!(answer.error, ErrorCode::NewLeaderElected, "the leader that asked was taken away");
+    let result = cluster.request_isr(partition, &[1, 2, 3, 4]);
+    assert_eq!(result.error, ErrorCode::NewLeaderElected, "the leader that asked was taken away");
     let done = EventKind::ReassignmentDone { partition, replicas: ids(&[4, 2, 3]) };
-    assert!(cluster.last.events.contains(&done));
+    assert!(cluster.last_decision.events.contains(&done));
     let state = cluster.state(partition);
     assert_eq!((&state.replicas, state.leader), (&ids(&[4, 2, 3]), Some(BrokerId(4))));
     assert_eq!(ongoing(&mut cluster), 0);
@@ -79,7 +85,7 @@ fn fewer_replicas_are_there_at_once_when_the_rest_is_in_sync() {
 }
 
 #[test]
-fn a_reassignment_is_taken_back_and_the_added_replicas_go() {
+fn cancelling_a_reassignment_removes_the_added_replicas() {
     let (mut cluster, partition) = cluster();
     assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::NoReassignmentInProgress);
     reassign(&mut cluster, "orders", 0, Some(&[4, 2, 3]), true);
@@ -90,16 +96,16 @@ fn a_reassignment_is_taken_back_and_the_added_replicas_go() {
 }
 
 #[test]
-fn a_reassignment_is_not_taken_back_while_no_former_replica_is_in_sync() {
-    let mut cluster = Harness::with_brokers(3);
-    let partition = cluster.topic("orders", &[&[1]]);
+fn a_reassignment_cannot_be_cancelled_while_no_original_replica_is_in_sync() {
+    let mut cluster = ControllerHarness::with_brokers(3);
+    let partition = cluster.create_topic("orders", &[&[1]]);
     reassign(&mut cluster, "orders", 0, Some(&[2, 3]), true);
-    cluster.want_isr(partition, &[1, 2]);
-    cluster.lose(1);
+    cluster.request_isr(partition, &[1, 2]);
+    cluster.expire_broker(1);
     assert_eq!(cluster.state(partition).leader, Some(BrokerId(2)));
     assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::InvalidReplicaAssignment);
     // Broker 1 returns uncleanly, so the partition needs its last leader.
-    cluster.lose(2);
+    cluster.expire_broker(2);
     cluster.start(1, -1);
     assert_eq!(cluster.state(partition).last_known_elr, ids(&[2]));
     assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::InvalidReplicaAssignment);
@@ -109,8 +115,8 @@ fn a_reassignment_is_not_taken_back_while_no_former_replica_is_in_sync() {
 
 #[test]
 fn a_second_reassignment_replaces_the_first() {
-    let mut cluster = Harness::with_brokers(5);
-    let partition = cluster.topic("orders", &[&[1, 2, 3]]);
+    let mut cluster = ControllerHarness::with_brokers(5);
+    let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     reassign(&mut cluster, "orders", 0, Some(&[4, 2, 3]), true);
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[5, 2, 3]), true), ErrorCode::None);
     let state = cluster.state(partition);

@@ -5,13 +5,13 @@
 //!
 //! Not here: the automatic creation of a topic on a metadata request, which the broker decides.
 
-use crate::engine::controller::admin::AdminTurn;
-use crate::engine::controller::alter_configs::{Refusal, check_topic};
+use crate::engine::controller::admin::AdminContext;
+use crate::engine::controller::alter_configs::{ApiError, validate_topic_configs};
+use crate::engine::controller::config_entries::{self, ConfigEntry};
 use crate::engine::controller::configs;
-use crate::engine::controller::describe::{self, ConfigEntry};
-use crate::engine::controller::draft::Draft;
+use crate::engine::controller::decision_builder::DecisionBuilder;
 use crate::engine::controller::image::TopicImage;
-use crate::engine::controller::placement::Placer;
+use crate::engine::controller::placement::ReplicaPlacer;
 use crate::engine::controller::record::{ConfigResource, MetadataRecord, PartitionState};
 use crate::engine::observe::{ElectionReason, EventKind};
 use crate::engine::prng::Prng;
@@ -33,9 +33,9 @@ use kafka_protocol::protocol::StrBytes;
 const MAX_PARTITIONS: usize = 10_000;
 
 /// From these versions on a request beyond its client's quota is refused (KIP-599).
-const STRICT_CREATION: i16 = 6;
-const STRICT_DELETION: i16 = 5;
-const STRICT_GROWTH: i16 = 3;
+const STRICT_CREATE_TOPICS_FROM: i16 = 6;
+const STRICT_DELETE_TOPICS_FROM: i16 = 5;
+const STRICT_CREATE_PARTITIONS_FROM: i16 = 3;
 
 /// The longest name (`Topic.MAX_NAME_LENGTH`).
 const MAX_NAME_LENGTH: usize = 249;
@@ -47,9 +47,9 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 ///
 /// # Errors
 /// Kafka's message.
-pub fn check_name(name: &str) -> Result<(), String> {
+pub fn validate_name(name: &str) -> Result<(), String> {
     let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
-    let why = match name {
+    let reason = match name {
         "" => "the empty string is not allowed".to_owned(),
         "." | ".." => format!("'{name}' is not allowed"),
         _ if name.len() > MAX_NAME_LENGTH => {
@@ -60,12 +60,12 @@ pub fn check_name(name: &str) -> Result<(), String> {
         }
         _ => return Ok(()),
     };
-    Err(format!("Topic name is invalid: {why}"))
+    Err(format!("Topic name is invalid: {reason}"))
 }
 
 /// Whether a topic may have this name.
 pub fn is_valid_name(name: &str) -> bool {
-    check_name(name).is_ok()
+    validate_name(name).is_ok()
 }
 
 /// Whether a topic is Kafka's own.
@@ -74,31 +74,33 @@ pub fn is_internal(name: &str) -> bool {
 }
 
 /// CreateTopics (key 19).
-pub(super) fn create(turn: &mut AdminTurn, request: &CreateTopicsRequest) -> CreateTopicsResponse {
-    let AdminTurn { draft, rng, permits, version, .. } = turn;
+pub(super) fn create_topics(context: &mut AdminContext, request: &CreateTopicsRequest) -> CreateTopicsResponse {
+    let AdminContext { draft, rng, permits, version, .. } = context;
     let mut seen = SortedSet::new();
     let repeated: SortedSet<&TopicName> =
         request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
-    let mut taken = Taken::new(draft);
+    let mut used = UsedNames::new(draft);
     let mut partitions_left = MAX_PARTITIONS;
-    let mut told = SortedSet::new();
+    let mut reported = SortedSet::new();
     let mut results = Vec::with_capacity(request.topics.len());
-    for asked in &request.topics {
-        let result = CreatableTopicResult::default().with_name(asked.name.clone()).with_error_message(None);
-        let outcome = if repeated.contains(&asked.name) {
-            if !told.insert(&asked.name) {
+    for requested in &request.topics {
+        let result = CreatableTopicResult::default().with_name(requested.name.clone()).with_error_message(None);
+        let outcome = if repeated.contains(&requested.name) {
+            if !reported.insert(&requested.name) {
                 continue;
             }
             Err((ErrorCode::InvalidRequest, "Duplicate topic name.".to_owned()))
         } else {
-            let plan = plan_topic(draft, rng, &mut taken, &mut partitions_left, asked);
-            plan.and_then(|plan| permits.take(plan.partitions.len(), *version >= STRICT_CREATION).map(|()| plan))
+            let plan = plan_topic(draft, rng, &mut used, &mut partitions_left, requested);
+            plan.and_then(|plan| {
+                permits.acquire(plan.partitions.len(), *version >= STRICT_CREATE_TOPICS_FROM).map(|()| plan)
+            })
         };
         results.push(match outcome {
             Ok(plan) => {
                 let result = plan.describe(draft, *version, result);
                 if !request.validate_only {
-                    plan.write(draft);
+                    plan.write_records(draft);
                 }
                 result
             }
@@ -113,21 +115,21 @@ pub(super) fn create(turn: &mut AdminTurn, request: &CreateTopicsRequest) -> Cre
 }
 
 /// The existing names, including those of this request.
-struct Taken<'a> {
+struct UsedNames<'a> {
     names: SortedSet<&'a str>,
     /// By the name with '_' for '.': metrics cannot distinguish these.
-    unified: SortedMap<String, String>,
+    normalized: SortedMap<String, String>,
 }
 
-impl<'a> Taken<'a> {
-    fn new(draft: &Draft<'a>) -> Taken<'a> {
+impl<'a> UsedNames<'a> {
+    fn new(draft: &DecisionBuilder<'a>) -> UsedNames<'a> {
         let names: SortedSet<&str> = draft.image.topic_ids.keys().map(String::as_str).collect();
-        let unified = names.iter().map(|name| (unify(name), (*name).to_owned())).collect();
-        Taken { names, unified }
+        let normalized = names.iter().map(|name| (normalize_name(name), (*name).to_owned())).collect();
+        UsedNames { names, normalized }
     }
 
-    fn check(&self, name: &str) -> Result<(), Refusal> {
-        check_name(name).map_err(|why| (ErrorCode::InvalidTopicException, why))?;
+    fn validate_new_name(&self, name: &str) -> Result<(), ApiError> {
+        validate_name(name).map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
         if name == METADATA_TOPIC {
             let message = format!("Creation of internal topic {METADATA_TOPIC} is prohibited.");
             return Err((ErrorCode::InvalidRequest, message));
@@ -135,7 +137,7 @@ impl<'a> Taken<'a> {
         if self.names.contains(name) {
             return Err((ErrorCode::TopicAlreadyExists, format!("Topic '{name}' already exists.")));
         }
-        if let Some(other) = self.unified.get(&unify(name)) {
+        if let Some(other) = self.normalized.get(&normalize_name(name)) {
             let message = format!("Topic '{name}' collides with existing topic: {other}");
             return Err((ErrorCode::InvalidTopicException, message));
         }
@@ -143,33 +145,33 @@ impl<'a> Taken<'a> {
     }
 }
 
-fn unify(name: &str) -> String {
+fn normalize_name(name: &str) -> String {
     name.replace('.', "_")
 }
 
 /// A topic that can be created.
-struct Plan {
+struct TopicPlan {
     id: TopicId,
     name: String,
     configs: SortedMap<String, String>,
     partitions: Vec<PartitionState>,
 }
 
-impl Plan {
-    fn describe(&self, draft: &Draft, version: i16, result: CreatableTopicResult) -> CreatableTopicResult {
+impl TopicPlan {
+    fn describe(&self, draft: &DecisionBuilder, version: i16, result: CreatableTopicResult) -> CreatableTopicResult {
         let result = result.with_topic_id(self.id.0);
         if version < 5 {
             return result;
         }
-        let entries = describe::topic_entries(draft.image, draft.config, None, &self.configs);
+        let entries = config_entries::topic_entries(draft.image, draft.config, None, &self.configs);
         let replicas = self.partitions.first().map_or(0, |partition| partition.replicas.len());
         result
             .with_num_partitions(i32::try_from(self.partitions.len()).expect("bounded"))
             .with_replication_factor(i16::try_from(replicas).expect("as many as there are brokers"))
-            .with_configs(Some(entries.into_iter().map(told_config).collect()))
+            .with_configs(Some(entries.into_iter().map(config_to_wire).collect()))
     }
 
-    fn write(self, draft: &mut Draft) {
+    fn write_records(self, draft: &mut DecisionBuilder) {
         let id = self.id;
         draft.push(MetadataRecord::Topic { name: self.name.clone(), id });
         for (key, value) in self.configs {
@@ -182,7 +184,7 @@ impl Plan {
     }
 }
 
-fn told_config(entry: ConfigEntry) -> CreatableTopicConfigs {
+fn config_to_wire(entry: ConfigEntry) -> CreatableTopicConfigs {
     CreatableTopicConfigs::default()
         .with_name(StrBytes::from_string(entry.name))
         .with_value(entry.value.map(StrBytes::from_string))
@@ -190,7 +192,7 @@ fn told_config(entry: ConfigEntry) -> CreatableTopicConfigs {
         .with_config_source(entry.source as i8)
 }
 
-fn write_partitions(draft: &mut Draft, topic: TopicId, first: i32, partitions: Vec<PartitionState>) {
+fn write_partitions(draft: &mut DecisionBuilder, topic: TopicId, first: i32, partitions: Vec<PartitionState>) {
     for (partition, state) in (first..).zip(partitions) {
         draft.emit(EventKind::LeaderElected {
             partition: PartitionId::new(topic, partition),
@@ -203,45 +205,45 @@ fn write_partitions(draft: &mut Draft, topic: TopicId, first: i32, partitions: V
 }
 
 fn plan_topic<'a>(
-    draft: &Draft,
+    draft: &DecisionBuilder,
     rng: &mut Prng,
-    taken: &mut Taken<'a>,
+    used: &mut UsedNames<'a>,
     partitions_left: &mut usize,
-    asked: &'a CreatableTopic,
-) -> Result<Plan, Refusal> {
-    let name = asked.name.0.as_str();
-    taken.check(name)?;
+    requested: &'a CreatableTopic,
+) -> Result<TopicPlan, ApiError> {
+    let name = requested.name.0.as_str();
+    used.validate_new_name(name)?;
     let mut configs = SortedMap::new();
-    for config in &asked.configs {
+    for config in &requested.configs {
         let key = config.name.as_str();
         let Some(value) = &config.value else {
             return Err((ErrorCode::InvalidConfig, format!("Null value not supported for topic configs: {key}")));
         };
         configs.insert(key.to_owned(), value.as_str().to_owned());
     }
-    check_topic(draft, &configs)?;
-    let partitions = if asked.assignments.is_empty() {
-        place_topic(draft, rng, *partitions_left, asked)?
+    validate_topic_configs(draft, &configs)?;
+    let partitions = if requested.assignments.is_empty() {
+        place_topic(draft, rng, *partitions_left, requested)?
     } else {
-        assign_topic(draft, *partitions_left, asked)?
+        assign_topic(draft, *partitions_left, requested)?
     };
     *partitions_left -= partitions.len();
-    taken.names.insert(name);
-    taken.unified.insert(unify(name), name.to_owned());
-    Ok(Plan { id: TopicId(rng.uuid()), name: name.to_owned(), configs, partitions })
+    used.names.insert(name);
+    used.normalized.insert(normalize_name(name), name.to_owned());
+    Ok(TopicPlan { id: TopicId(rng.uuid()), name: name.to_owned(), configs, partitions })
 }
 
-fn too_many() -> Refusal {
+fn too_many_partitions_error() -> ApiError {
     (ErrorCode::PolicyViolation, "Excessively large number of partitions per request.".to_owned())
 }
 
 fn place_topic(
-    draft: &Draft,
+    draft: &DecisionBuilder,
     rng: &mut Prng,
     partitions_left: usize,
-    asked: &CreatableTopic,
-) -> Result<Vec<PartitionState>, Refusal> {
-    let factor = match asked.replication_factor {
+    requested: &CreatableTopic,
+) -> Result<Vec<PartitionState>, ApiError> {
+    let factor = match requested.replication_factor {
         -1 => draft.config.default_replication_factor,
         factor => factor,
     };
@@ -249,24 +251,29 @@ fn place_topic(
         let message = "Replication factor must be larger than 0, or -1 to use the default value.";
         (ErrorCode::InvalidReplicationFactor, message.to_owned())
     })?;
-    let count = if asked.num_partitions == -1 { draft.config.num_partitions } else { asked.num_partitions };
+    let count = if requested.num_partitions == -1 { draft.config.num_partitions } else { requested.num_partitions };
     let count = usize::try_from(count).ok().filter(|count| *count > 0).ok_or_else(|| {
         let message = "Number of partitions was set to an invalid non-positive value.";
         (ErrorCode::InvalidPartitions, message.to_owned())
     })?;
     if count > partitions_left {
-        return Err(too_many());
+        return Err(too_many_partitions_error());
     }
-    place(draft, rng, count, factor)
+    place_partitions(draft, rng, count, factor)
 }
 
-fn place(draft: &Draft, rng: &mut Prng, count: usize, factor: usize) -> Result<Vec<PartitionState>, Refusal> {
-    let refused = |why: String| {
-        let message = format!("Unable to replicate the partition {factor} time(s): {why}");
+fn place_partitions(
+    draft: &DecisionBuilder,
+    rng: &mut Prng,
+    count: usize,
+    factor: usize,
+) -> Result<Vec<PartitionState>, ApiError> {
+    let refused = |reason: String| {
+        let message = format!("Unable to replicate the partition {factor} time(s): {reason}");
         (ErrorCode::InvalidReplicationFactor, message)
     };
-    let mut placer = Placer::new(draft.image, rng);
-    placer.check(factor).map_err(refused)?;
+    let mut placer = ReplicaPlacer::new(draft.image, rng);
+    placer.validate_replication_factor(factor).map_err(refused)?;
     let mut partitions = Vec::with_capacity(count);
     for _ in 0..count {
         let replicas = placer.place(factor);
@@ -279,28 +286,32 @@ fn place(draft: &Draft, rng: &mut Prng, count: usize, factor: usize) -> Result<V
     Ok(partitions)
 }
 
-fn assign_topic(draft: &Draft, partitions_left: usize, asked: &CreatableTopic) -> Result<Vec<PartitionState>, Refusal> {
+fn assign_topic(
+    draft: &DecisionBuilder,
+    partitions_left: usize,
+    requested: &CreatableTopic,
+) -> Result<Vec<PartitionState>, ApiError> {
     let both = |what: &str| {
         let message = format!("A manual partition assignment was specified, but {what} was not set to -1.");
         Err((ErrorCode::InvalidRequest, message))
     };
-    if asked.replication_factor != -1 {
+    if requested.replication_factor != -1 {
         return both("replication factor");
     }
-    if asked.num_partitions != -1 {
+    if requested.num_partitions != -1 {
         return both("numPartitions");
     }
-    if asked.assignments.len() > partitions_left {
-        return Err(too_many());
+    if requested.assignments.len() > partitions_left {
+        return Err(too_many_partitions_error());
     }
     let mut by_number = SortedMap::new();
     let mut factor = None;
-    for assignment in &asked.assignments {
+    for assignment in &requested.assignments {
         let number = assignment.partition_index;
         let replicas: Vec<BrokerId> = assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
-        check_assignment(draft, &replicas, factor)?;
+        validate_assignment(draft, &replicas, factor)?;
         factor = Some(replicas.len());
-        if by_number.insert(number, assigned(draft, number, replicas)?).is_some() {
+        if by_number.insert(number, assigned_partition(draft, number, replicas)?).is_some() {
             let message = format!("Found multiple manual partition assignments for partition {number}");
             return Err((ErrorCode::InvalidReplicaAssignment, message));
         }
@@ -312,7 +323,11 @@ fn assign_topic(draft: &Draft, partitions_left: usize, asked: &CreatableTopic) -
     Ok(by_number.into_values().collect())
 }
 
-fn assigned(draft: &Draft, number: i32, replicas: Vec<BrokerId>) -> Result<PartitionState, Refusal> {
+fn assigned_partition(
+    draft: &DecisionBuilder,
+    number: i32,
+    replicas: Vec<BrokerId>,
+) -> Result<PartitionState, ApiError> {
     let isr: Vec<BrokerId> = replicas.iter().copied().filter(|replica| draft.is_active(*replica)).collect();
     if isr.is_empty() {
         let message = format!(
@@ -325,7 +340,11 @@ fn assigned(draft: &Draft, number: i32, replicas: Vec<BrokerId>) -> Result<Parti
 }
 
 /// Whether requested replicas are valid: registered brokers, each once, as many as in other partitions.
-pub(super) fn check_assignment(draft: &Draft, replicas: &[BrokerId], factor: Option<usize>) -> Result<(), Refusal> {
+pub(super) fn validate_assignment(
+    draft: &DecisionBuilder,
+    replicas: &[BrokerId],
+    factor: Option<usize>,
+) -> Result<(), ApiError> {
     let refused = |what: String| Err((ErrorCode::InvalidReplicaAssignment, what));
     if replicas.is_empty() {
         return refused("The manual partition assignment includes an empty replica list.".to_owned());
@@ -352,25 +371,30 @@ pub(super) fn check_assignment(draft: &Draft, replicas: &[BrokerId], factor: Opt
 }
 
 /// CreatePartitions (key 37).
-pub(super) fn create_partitions(turn: &mut AdminTurn, request: &CreatePartitionsRequest) -> CreatePartitionsResponse {
-    let AdminTurn { draft, rng, permits, version, .. } = turn;
+pub(super) fn create_partitions(
+    context: &mut AdminContext,
+    request: &CreatePartitionsRequest,
+) -> CreatePartitionsResponse {
+    let AdminContext { draft, rng, permits, version, .. } = context;
     let mut seen = SortedSet::new();
     let repeated: SortedSet<&TopicName> =
         request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
-    let mut told = SortedSet::new();
+    let mut reported = SortedSet::new();
     let mut partitions_left = MAX_PARTITIONS;
     let mut results = Vec::with_capacity(request.topics.len());
-    for asked in &request.topics {
-        let outcome = if repeated.contains(&asked.name) {
-            if !told.insert(&asked.name) {
+    for requested in &request.topics {
+        let outcome = if repeated.contains(&requested.name) {
+            if !reported.insert(&requested.name) {
                 continue;
             }
             Err((ErrorCode::InvalidRequest, "Duplicate topic name.".to_owned()))
         } else {
-            let plan = plan_partitions(draft, rng, &mut partitions_left, asked);
-            plan.and_then(|plan| permits.take(plan.2.len(), *version >= STRICT_GROWTH).map(|()| plan))
+            let plan = plan_partitions(draft, rng, &mut partitions_left, requested);
+            plan.and_then(|plan| {
+                permits.acquire(plan.2.len(), *version >= STRICT_CREATE_PARTITIONS_FROM).map(|()| plan)
+            })
         };
-        let result = CreatePartitionsTopicResult::default().with_name(asked.name.clone());
+        let result = CreatePartitionsTopicResult::default().with_name(requested.name.clone());
         results.push(match outcome {
             Ok((topic, first, partitions)) => {
                 if !request.validate_only {
@@ -387,12 +411,12 @@ pub(super) fn create_partitions(turn: &mut AdminTurn, request: &CreatePartitions
 }
 
 fn plan_partitions(
-    draft: &Draft,
+    draft: &DecisionBuilder,
     rng: &mut Prng,
     partitions_left: &mut usize,
-    asked: &CreatePartitionsTopic,
-) -> Result<(TopicId, i32, Vec<PartitionState>), Refusal> {
-    let name = asked.name.0.as_str();
+    requested: &CreatePartitionsTopic,
+) -> Result<(TopicId, i32, Vec<PartitionState>), ApiError> {
+    let name = requested.name.0.as_str();
     let Some(topic) = draft.image.topic_by_name(name) else {
         let message = "This server does not host this topic-partition.";
         return Err((ErrorCode::UnknownTopicOrPartition, message.to_owned()));
@@ -403,21 +427,23 @@ fn plan_partitions(
         return Err((ErrorCode::InvalidTopicException, message));
     }
     let before = i32::try_from(topic.partitions.len()).expect("bounded");
-    if asked.count == before {
+    if requested.count == before {
         return Err((ErrorCode::InvalidPartitions, format!("Topic already has {before} partition(s).")));
     }
-    let Some(more) = usize::try_from(i64::from(asked.count) - i64::from(before)).ok() else {
-        let message =
-            format!("The topic {name} currently has {before} partition(s); {} would not be an increase.", asked.count);
+    let Some(more) = usize::try_from(i64::from(requested.count) - i64::from(before)).ok() else {
+        let message = format!(
+            "The topic {name} currently has {before} partition(s); {} would not be an increase.",
+            requested.count
+        );
         return Err((ErrorCode::InvalidPartitions, message));
     };
     if more > *partitions_left {
-        return Err(too_many());
+        return Err(too_many_partitions_error());
     }
     // Replicas that a reassignment adds do not count towards the topic's replication factor.
     let factor = topic.partitions.values().next().map_or(1, |first| first.replicas.len() - first.adding.len());
-    let partitions = match &asked.assignments {
-        None => place(draft, rng, more, factor.max(1))?,
+    let partitions = match &requested.assignments {
+        None => place_partitions(draft, rng, more, factor.max(1))?,
         Some(assignments) => {
             if assignments.len() != more {
                 let message = format!(
@@ -429,8 +455,8 @@ fn plan_partitions(
             let mut partitions = Vec::with_capacity(more);
             for (number, assignment) in (before..).zip(assignments) {
                 let replicas: Vec<BrokerId> = assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
-                check_assignment(draft, &replicas, Some(factor))?;
-                partitions.push(assigned(draft, number, replicas)?);
+                validate_assignment(draft, &replicas, Some(factor))?;
+                partitions.push(assigned_partition(draft, number, replicas)?);
             }
             partitions
         }
@@ -440,61 +466,65 @@ fn plan_partitions(
 }
 
 /// DeleteTopics (key 20), by name or, from version 6 on, by id.
-pub(super) fn delete(turn: &mut AdminTurn, request: &DeleteTopicsRequest) -> DeleteTopicsResponse {
-    let AdminTurn { draft, permits, version, .. } = turn;
+pub(super) fn delete_topics(context: &mut AdminContext, request: &DeleteTopicsRequest) -> DeleteTopicsResponse {
+    let AdminContext { draft, permits, version, .. } = context;
     let version = *version;
     let is_enabled = draft.config.properties.get("delete.topic.enable").is_none_or(|value| configs::is_true(value));
     let disabled = if version < 3 { ErrorCode::InvalidRequest } else { ErrorCode::TopicDeletionDisabled };
     let by_name = request.topic_names.iter().map(|name| (Some(name.clone()), TopicId::NONE));
     let by_either = request.topics.iter().map(|topic| (topic.name.clone(), TopicId(topic.topic_id)));
-    let look_up = |(name, id): (Option<TopicName>, TopicId)| {
-        let refusal = || (disabled, "Topic deletion is disabled.".to_owned());
-        let found = if is_enabled { find(draft, name.as_ref(), id) } else { Err(refusal()) };
+    let resolve = |(name, id): (Option<TopicName>, TopicId)| {
+        let api_error = || (disabled, "Topic deletion is disabled.".to_owned());
+        let found = if is_enabled { find_topic(draft, name.as_ref(), id) } else { Err(api_error()) };
         (name, id, found)
     };
-    let asked: Vec<_> = by_name.chain(by_either).map(look_up).collect();
+    let requested: Vec<_> = by_name.chain(by_either).map(resolve).collect();
     // If a request names a topic twice, it may mean another one: the topic stays.
     let mut seen = SortedSet::new();
-    let found = asked.iter().filter_map(|(_, _, found)| found.as_ref().ok());
+    let found = requested.iter().filter_map(|(_, _, found)| found.as_ref().ok());
     let repeated: SortedSet<TopicId> = found.map(|topic| topic.id).filter(|id| !seen.insert(*id)).collect();
-    let refused = |name: Option<TopicName>, id: TopicId, (error, message): Refusal| {
+    let refused = |name: Option<TopicName>, id: TopicId, (error, message): ApiError| {
         DeletableTopicResult::default()
             .with_name(name)
             .with_topic_id(id.0)
             .with_error_code(error.code())
             .with_error_message(Some(StrBytes::from_string(message)))
     };
-    let mut told = SortedSet::new();
-    let mut responses = Vec::with_capacity(asked.len());
-    for (name, id, found) in asked {
+    let mut reported = SortedSet::new();
+    let mut responses = Vec::with_capacity(requested.len());
+    for (name, id, found) in requested {
         let topic = match found {
             Ok(topic) => topic,
-            Err(refusal) => {
-                responses.push(refused(name, id, refusal));
+            Err(api_error) => {
+                responses.push(refused(name, id, api_error));
                 continue;
             }
         };
         let own_name = Some(TopicName(StrBytes::from_string(topic.name.clone())));
         if repeated.contains(&topic.id) {
-            if told.insert(topic.id) {
-                let refusal = (ErrorCode::InvalidRequest, "Duplicate topic.".to_owned());
-                responses.push(refused(own_name, id, refusal));
+            if reported.insert(topic.id) {
+                let api_error = (ErrorCode::InvalidRequest, "Duplicate topic.".to_owned());
+                responses.push(refused(own_name, id, api_error));
             }
             continue;
         }
-        responses.push(match permits.take(topic.partitions.len(), version >= STRICT_DELETION) {
+        responses.push(match permits.acquire(topic.partitions.len(), version >= STRICT_DELETE_TOPICS_FROM) {
             Ok(()) => {
                 draft.push(MetadataRecord::RemoveTopic { id: topic.id });
                 draft.emit(EventKind::TopicDeleted { topic: topic.name.clone() });
                 DeletableTopicResult::default().with_name(own_name).with_topic_id(topic.id.0)
             }
-            Err(refusal) => refused(name, id, refusal),
+            Err(api_error) => refused(name, id, api_error),
         });
     }
     DeleteTopicsResponse::default().with_responses(responses)
 }
 
-fn find<'a>(draft: &Draft<'a>, name: Option<&TopicName>, id: TopicId) -> Result<&'a TopicImage, Refusal> {
+fn find_topic<'a>(
+    draft: &DecisionBuilder<'a>,
+    name: Option<&TopicName>,
+    id: TopicId,
+) -> Result<&'a TopicImage, ApiError> {
     let refused = |error, message: &str| Err((error, message.to_owned()));
     let image = draft.image;
     match name {

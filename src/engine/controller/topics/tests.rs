@@ -1,8 +1,8 @@
 //! Topics: creation, growth, deletion, and Kafka's error codes.
 
-use crate::engine::controller::harness::{Harness, ids};
+use crate::engine::controller::harness::{ControllerHarness, ids};
 use crate::engine::controller::record::{ConfigResource, MetadataRecord};
-use crate::engine::controller::topics::{check_name, is_valid_name};
+use crate::engine::controller::topics::{is_valid_name, validate_name};
 use crate::engine::observe::EventKind;
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{RequestHeader, Response};
@@ -43,15 +43,15 @@ fn assigned(text: &str, partitions: &[(i32, &[i32])]) -> CreatableTopic {
     topic(text, -1, -1).with_assignments(assignments.collect())
 }
 
-fn create_all(cluster: &mut Harness, topics: Vec<CreatableTopic>, only: bool) -> Vec<CreatableTopicResult> {
+fn create_all(cluster: &mut ControllerHarness, topics: Vec<CreatableTopic>, only: bool) -> Vec<CreatableTopicResult> {
     let request = CreateTopicsRequest::default().with_topics(topics).with_validate_only(only);
-    match cluster.ask(ApiKey::CreateTopics, &request) {
+    match cluster.admin_request(ApiKey::CreateTopics, &request) {
         Response::CreateTopics(response) => response.topics,
         other => panic!("CreateTopics is answered, not {other:?}"),
     }
 }
 
-fn create(cluster: &mut Harness, topic: CreatableTopic) -> (ErrorCode, String) {
+fn create(cluster: &mut ControllerHarness, topic: CreatableTopic) -> (ErrorCode, String) {
     let result = create_all(cluster, vec![topic], false).remove(0);
     let message = result.error_message.map(|message| message.to_string()).unwrap_or_default();
     (ErrorCode::from_code(result.error_code), message)
@@ -59,7 +59,7 @@ fn create(cluster: &mut Harness, topic: CreatableTopic) -> (ErrorCode, String) {
 
 #[test]
 fn a_topic_is_placed_on_active_brokers_with_the_first_leading() {
-    let mut cluster = Harness::with_brokers(4);
+    let mut cluster = ControllerHarness::with_brokers(4);
     let result = create_all(&mut cluster, vec![topic("orders", 8, 3)], false).remove(0);
     assert_eq!((result.error_code, result.num_partitions, result.replication_factor), (0, 8, 3));
     assert_eq!(result.error_message, None);
@@ -69,8 +69,8 @@ fn a_topic_is_placed_on_active_brokers_with_the_first_leading() {
         assert_eq!((state.replicas.len(), &state.isr), (3, &state.replicas));
         assert_eq!((state.leader, state.leader_epoch), (state.preferred_leader(), 0));
     }
-    let told = EventKind::TopicCreated { topic: "orders".to_owned(), id: topic.id, partitions: 8 };
-    assert!(cluster.last.events.contains(&told));
+    let event = EventKind::TopicCreated { topic: "orders".to_owned(), id: topic.id, partitions: 8 };
+    assert!(cluster.last_decision.events.contains(&event));
     let configs = result.configs.expect("from version 5 on");
     let min_isr = configs.iter().find(|config| config.name.as_str() == "min.insync.replicas").expect("all are told");
     assert_eq!((min_isr.value.as_deref(), min_isr.config_source), (Some("2"), 3));
@@ -78,7 +78,7 @@ fn a_topic_is_placed_on_active_brokers_with_the_first_leading() {
 
 #[test]
 fn minus_one_stands_for_the_clusters_defaults() {
-    let mut cluster = Harness::with_brokers(3);
+    let mut cluster = ControllerHarness::with_brokers(3);
     cluster.config.num_partitions = 5;
     create(&mut cluster, topic("orders", -1, -1));
     let topic = cluster.image().topic_by_name("orders").expect("it was made");
@@ -88,8 +88,8 @@ fn minus_one_stands_for_the_clusters_defaults() {
 
 #[test]
 fn fenced_brokers_hold_replicas_that_are_not_in_sync() {
-    let mut cluster = Harness::with_brokers(3);
-    cluster.lose(2);
+    let mut cluster = ControllerHarness::with_brokers(3);
+    cluster.expire_broker(2);
     assert_eq!(create(&mut cluster, topic("orders", 6, 3)).0, ErrorCode::None);
     for state in cluster.image().topic_by_name("orders").expect("it was made").partitions.values() {
         assert!(state.replicas.contains(&BrokerId(2)) && !state.isr.contains(&BrokerId(2)));
@@ -106,7 +106,7 @@ fn names_follow_kafkas_rules() {
         assert!(!is_valid_name(bad));
     }
     assert_eq!(
-        check_name("a b"),
+        validate_name("a b"),
         Err("Topic name is invalid: 'a b' contains one or more characters other than ASCII alphanumerics, '.', '_' \
              and '-'"
             .to_owned())
@@ -114,8 +114,8 @@ fn names_follow_kafkas_rules() {
 }
 
 #[test]
-fn refusals_have_kafkas_codes_and_words() {
-    let mut cluster = Harness::with_brokers(3);
+fn errors_have_kafkas_codes_and_messages() {
+    let mut cluster = ControllerHarness::with_brokers(3);
     assert_eq!(create(&mut cluster, topic("web.orders", 1, 1)).0, ErrorCode::None);
     let cases = [
         (topic("web.orders", 1, 1), ErrorCode::TopicAlreadyExists, "Topic 'web.orders' already exists."),
@@ -157,15 +157,15 @@ fn refusals_have_kafkas_codes_and_words() {
             "Null value not supported for topic configs: retention.ms",
         ),
     ];
-    for (asked, error, message) in cases {
-        assert_eq!(create(&mut cluster, asked), (error, message.to_owned()));
-        assert!(cluster.last.records.is_empty());
+    for (requested, error, message) in cases {
+        assert_eq!(create(&mut cluster, requested), (error, message.to_owned()));
+        assert!(cluster.last_decision.records.is_empty());
     }
 }
 
 #[test]
-fn assignments_that_cannot_be_are_refused() {
-    let mut cluster = Harness::with_brokers(3);
+fn invalid_assignments_are_rejected() {
+    let mut cluster = ControllerHarness::with_brokers(3);
     let cases = [
         (
             assigned("b", &[(0, &[1]), (2, &[1])]),
@@ -194,18 +194,18 @@ fn assignments_that_cannot_be_are_refused() {
             "A manual partition assignment was specified, but numPartitions was not set to -1.",
         ),
     ];
-    for (asked, error, message) in cases {
-        assert_eq!(create(&mut cluster, asked), (error, message.to_owned()));
-        assert!(cluster.last.records.is_empty());
+    for (requested, error, message) in cases {
+        assert_eq!(create(&mut cluster, requested), (error, message.to_owned()));
+        assert!(cluster.last_decision.records.is_empty());
     }
 }
 
 #[test]
 fn one_request_makes_several_topics_and_refuses_repeated_and_colliding_ones() {
-    let mut cluster = Harness::with_brokers(3);
+    let mut cluster = ControllerHarness::with_brokers(3);
     let topics = ["a", "b", "a", "c.d", "c_d"].map(|text| topic(text, 1, 1)).to_vec();
     let results = create_all(&mut cluster, topics, false);
-    let told: Vec<(String, ErrorCode)> =
+    let errors: Vec<(String, ErrorCode)> =
         results.iter().map(|one| (one.name.0.to_string(), ErrorCode::from_code(one.error_code))).collect();
     let expected = [
         ("a", ErrorCode::InvalidRequest),
@@ -213,30 +213,30 @@ fn one_request_makes_several_topics_and_refuses_repeated_and_colliding_ones() {
         ("c.d", ErrorCode::None),
         ("c_d", ErrorCode::InvalidTopicException),
     ];
-    assert_eq!(told, expected.map(|(text, error)| (text.to_owned(), error)));
+    assert_eq!(errors, expected.map(|(text, error)| (text.to_owned(), error)));
     assert_eq!(cluster.image().topics.len(), 2);
 }
 
 #[test]
-fn what_is_only_validated_is_described_and_not_made() {
-    let mut cluster = Harness::with_brokers(3);
+fn validate_only_describes_a_topic_without_creating_it() {
+    let mut cluster = ControllerHarness::with_brokers(3);
     let result = create_all(&mut cluster, vec![topic("orders", 4, 2)], true).remove(0);
     assert_eq!((result.error_code, result.num_partitions), (0, 4));
-    assert!(cluster.last.records.is_empty() && cluster.last.events.is_empty());
+    assert!(cluster.last_decision.records.is_empty() && cluster.last_decision.events.is_empty());
 }
 
 #[test]
 fn configurations_of_a_new_topic_are_written_with_it() {
-    let mut cluster = Harness::with_brokers(1);
-    let asked = with_config(topic("orders", 1, 1), "retention.ms", Some("5"));
-    assert_eq!(create(&mut cluster, asked).0, ErrorCode::None);
+    let mut cluster = ControllerHarness::with_brokers(1);
+    let requested = with_config(topic("orders", 1, 1), "retention.ms", Some("5"));
+    assert_eq!(create(&mut cluster, requested).0, ErrorCode::None);
     let resource = ConfigResource::Topic("orders".to_owned());
     assert_eq!(cluster.image().config(&resource, "retention.ms"), Some("5"));
 }
 
-fn grow(cluster: &mut Harness, topic: CreatePartitionsTopic) -> ErrorCode {
+fn add_partitions(cluster: &mut ControllerHarness, topic: CreatePartitionsTopic) -> ErrorCode {
     let request = CreatePartitionsRequest::default().with_topics(vec![topic]);
-    match cluster.ask(ApiKey::CreatePartitions, &request) {
+    match cluster.admin_request(ApiKey::CreatePartitions, &request) {
         Response::CreatePartitions(response) => ErrorCode::from_code(response.results[0].error_code),
         other => panic!("CreatePartitions is answered, not {other:?}"),
     }
@@ -244,32 +244,38 @@ fn grow(cluster: &mut Harness, topic: CreatePartitionsTopic) -> ErrorCode {
 
 #[test]
 fn partitions_are_added_at_the_end_with_the_topics_factor() {
-    let mut cluster = Harness::with_brokers(3);
+    let mut cluster = ControllerHarness::with_brokers(3);
     create(&mut cluster, topic("orders", 2, 2));
     let to =
         |count| CreatePartitionsTopic::default().with_name(name("orders")).with_count(count).with_assignments(None);
-    assert_eq!(grow(&mut cluster, to(2)), ErrorCode::InvalidPartitions);
-    assert_eq!(grow(&mut cluster, to(1)), ErrorCode::InvalidPartitions);
-    assert_eq!(grow(&mut cluster, to(i32::MAX)), ErrorCode::PolicyViolation);
-    assert_eq!(grow(&mut cluster, to(5).with_name(name("nothing"))), ErrorCode::UnknownTopicOrPartition);
-    let place = |replicas: &[i32]| {
+    assert_eq!(add_partitions(&mut cluster, to(2)), ErrorCode::InvalidPartitions);
+    assert_eq!(add_partitions(&mut cluster, to(1)), ErrorCode::InvalidPartitions);
+    assert_eq!(add_partitions(&mut cluster, to(i32::MAX)), ErrorCode::PolicyViolation);
+    assert_eq!(add_partitions(&mut cluster, to(5).with_name(name("nothing"))), ErrorCode::UnknownTopicOrPartition);
+    let assignment = |replicas: &[i32]| {
         let replicas = replicas.iter().map(|id| WireBrokerId(*id)).collect();
         Some(vec![CreatePartitionsAssignment::default().with_broker_ids(replicas)])
     };
-    assert_eq!(grow(&mut cluster, to(4).with_assignments(place(&[1, 2]))), ErrorCode::InvalidReplicaAssignment);
-    assert_eq!(grow(&mut cluster, to(3).with_assignments(place(&[1]))), ErrorCode::InvalidReplicaAssignment);
-    assert_eq!(grow(&mut cluster, to(3).with_assignments(place(&[3, 1]))), ErrorCode::None);
-    assert_eq!(grow(&mut cluster, to(4)), ErrorCode::None);
+    assert_eq!(
+        add_partitions(&mut cluster, to(4).with_assignments(assignment(&[1, 2]))),
+        ErrorCode::InvalidReplicaAssignment
+    );
+    assert_eq!(
+        add_partitions(&mut cluster, to(3).with_assignments(assignment(&[1]))),
+        ErrorCode::InvalidReplicaAssignment
+    );
+    assert_eq!(add_partitions(&mut cluster, to(3).with_assignments(assignment(&[3, 1]))), ErrorCode::None);
+    assert_eq!(add_partitions(&mut cluster, to(4)), ErrorCode::None);
     let topic = cluster.image().topic_by_name("orders").expect("it is there");
     assert_eq!(topic.partitions.keys().copied().collect::<Vec<_>>(), [0, 1, 2, 3]);
     assert_eq!(topic.partitions[&2].replicas, ids(&[3, 1]));
     assert_eq!(topic.partitions[&3].replicas.len(), 2);
 }
 
-fn delete(cluster: &mut Harness, version: i16, request: DeleteTopicsRequest) -> Vec<ErrorCode> {
+fn delete(cluster: &mut ControllerHarness, version: i16, request: DeleteTopicsRequest) -> Vec<ErrorCode> {
     let header =
         RequestHeader { api: ApiKey::DeleteTopics, version, correlation_id: 1, client_id: None, client_host: None };
-    match cluster.ask_at(&header, &request) {
+    match cluster.admin_request_with(&header, &request) {
         Response::DeleteTopics(response) => {
             response.responses.iter().map(|one| ErrorCode::from_code(one.error_code)).collect()
         }
@@ -278,8 +284,8 @@ fn delete(cluster: &mut Harness, version: i16, request: DeleteTopicsRequest) -> 
 }
 
 #[test]
-fn topics_go_by_name_and_by_id() {
-    let mut cluster = Harness::with_brokers(1);
+fn topics_are_deleted_by_name_and_by_id() {
+    let mut cluster = ControllerHarness::with_brokers(1);
     for text in ["a", "b", "c"] {
         create(&mut cluster, topic(text, 1, 1));
     }
@@ -305,12 +311,12 @@ fn topics_go_by_name_and_by_id() {
     let errors = delete(&mut cluster, 5, DeleteTopicsRequest::default().with_topic_names(names));
     assert_eq!(errors, [ErrorCode::None, ErrorCode::UnknownTopicOrPartition]);
     assert!(cluster.image().topics.is_empty());
-    assert!(matches!(&cluster.last.records[..], [MetadataRecord::RemoveTopic { .. }]));
+    assert!(matches!(&cluster.last_decision.records[..], [MetadataRecord::RemoveTopic { .. }]));
 }
 
 #[test]
-fn a_topic_that_is_named_twice_stays_and_is_told_once() {
-    let mut cluster = Harness::with_brokers(1);
+fn a_topic_that_is_named_twice_is_not_deleted_and_gets_one_error() {
+    let mut cluster = ControllerHarness::with_brokers(1);
     create(&mut cluster, topic("a", 1, 1));
     create(&mut cluster, topic("b", 1, 1));
     let names = vec![name("a"), name("a"), name("b")];
@@ -325,11 +331,11 @@ fn a_topic_that_is_named_twice_stays_and_is_told_once() {
 
 #[test]
 fn an_internal_topic_can_be_deleted_but_not_grown() {
-    let mut cluster = Harness::with_brokers(1);
+    let mut cluster = ControllerHarness::with_brokers(1);
     create(&mut cluster, topic("__consumer_offsets", 2, 1));
     let more =
         CreatePartitionsTopic::default().with_name(name("__consumer_offsets")).with_count(3).with_assignments(None);
-    assert_eq!(grow(&mut cluster, more), ErrorCode::InvalidTopicException);
+    assert_eq!(add_partitions(&mut cluster, more), ErrorCode::InvalidTopicException);
     let request = DeleteTopicsRequest::default().with_topic_names(vec![name("__consumer_offsets")]);
     assert_eq!(delete(&mut cluster, 5, request), [ErrorCode::None]);
     assert!(cluster.image().topics.is_empty());
@@ -337,7 +343,7 @@ fn an_internal_topic_can_be_deleted_but_not_grown() {
 
 #[test]
 fn deletion_can_be_switched_off() {
-    let mut cluster = Harness::with_brokers(1);
+    let mut cluster = ControllerHarness::with_brokers(1);
     create(&mut cluster, topic("a", 1, 1));
     cluster.config.properties.insert("delete.topic.enable".to_owned(), "false".to_owned());
     let request = DeleteTopicsRequest::default().with_topic_names(vec![name("a")]);

@@ -3,34 +3,39 @@
 //! member with the consumer protocol would get a new assignment.
 
 use crate::engine::config::ClusterConfig;
-use crate::engine::group::classic::CONSUMER;
-use crate::engine::group::consumer::draft::Draft;
-use crate::engine::group::consumer::embedded::by_id;
-use crate::engine::group::consumer::image::ConsumerImage;
-use crate::engine::group::consumer::record::{ClassicMember, ConsumerMember, Current, MemberState};
-use crate::engine::group::member::Join;
-use crate::engine::group::session::Sync;
+use crate::engine::group::classic::CONSUMER_PROTOCOL_TYPE;
+use crate::engine::group::consumer::classic_conversion::to_topic_ids;
+use crate::engine::group::consumer::image::ConsumerGroupImage;
+use crate::engine::group::consumer::record::{ClassicMember, ConsumerMember, CurrentAssignment, MemberState};
+use crate::engine::group::consumer::update::ConsumerGroupUpdate;
+use crate::engine::group::member::JoinParams;
+use crate::engine::group::session::SyncParams;
 use crate::protocol::consumer_protocol::{Subscription, decode_subscription};
 use crate::protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// From this version on, a client gets a member id before it joins (KIP-394).
-const ID_FIRST_FROM: i16 = 4;
+const MEMBER_ID_REQUIRED_FROM: i16 = 4;
 
 /// Checks whether a client may join with its protocols, and returns its subscription.
 ///
 /// # Errors
 /// `GROUP_MAX_SIZE_REACHED`, `INCONSISTENT_GROUP_PROTOCOL` or `MEMBER_ID_REQUIRED`.
-pub fn check_join(image: &ConsumerImage, join: &Join, config: &ClusterConfig) -> Result<Subscription, ErrorCode> {
+pub fn check_join(
+    image: &ConsumerGroupImage,
+    join: &JoinParams,
+    config: &ClusterConfig,
+) -> Result<Subscription, ErrorCode> {
     if image.member(&join.member).is_none() && image.size() >= config.group_consumer_max_size {
         return Err(ErrorCode::GroupMaxSizeReached);
     }
     let others = || image.members().filter_map(|(_, member)| member.classic.as_ref());
-    let all_speak = |name: &Arc<str>| others().all(|classic| classic.protocols.iter().any(|(other, _)| other == name));
-    if *join.protocol_type != *CONSUMER || !join.protocols.iter().any(|(name, _)| all_speak(name)) {
+    let all_support =
+        |name: &Arc<str>| others().all(|classic| classic.protocols.iter().any(|(other, _)| other == name));
+    if *join.protocol_type != *CONSUMER_PROTOCOL_TYPE || !join.protocols.iter().any(|(name, _)| all_support(name)) {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
-    if join.member.is_empty() && join.instance.is_none() && join.asker.version >= ID_FIRST_FROM {
+    if join.member.is_empty() && join.instance.is_none() && join.request.version >= MEMBER_ID_REQUIRED_FROM {
         return Err(ErrorCode::MemberIdRequired);
     }
     let first = join.protocols.first().ok_or(ErrorCode::InconsistentGroupProtocol)?;
@@ -42,15 +47,15 @@ pub fn check_join(image: &ConsumerImage, join: &Join, config: &ClusterConfig) ->
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `FENCED_INSTANCE_ID`, or the error of a regular expression in the group.
 pub fn join(
-    draft: &mut Draft,
+    draft: &mut ConsumerGroupUpdate,
     id: &Arc<str>,
-    join: &Join,
+    join: &JoinParams,
     subscription: &Subscription,
     has_new_topics: bool,
-) -> Result<Current, ErrorCode> {
+) -> Result<CurrentAssignment, ErrorCode> {
     if let Some(instance) = &join.instance {
         match draft.image().static_member(instance).cloned() {
-            Some(holder) if join.member.is_empty() => draft.replace(&holder, id),
+            Some(holder) if join.member.is_empty() => draft.replace_static_member(&holder, id),
             Some(holder) if holder != *id => return Err(ErrorCode::FencedInstanceId),
             None if !join.member.is_empty() => return Err(ErrorCode::UnknownMemberId),
             _ => {}
@@ -71,12 +76,12 @@ pub fn join(
             protocols: join.protocols.clone(),
         }),
     };
-    let has_changed = draft.subscribe(id, member);
+    let has_changed = draft.update_member(id, member);
     if has_changed || has_new_topics {
-        draft.look_at_topics(has_changed, None).map_err(|refusal| refusal.error)?;
+        draft.refresh_subscriptions(has_changed, None).map_err(|rejection| rejection.error)?;
     }
-    draft.assign();
-    let owned = by_id(&subscription.owned, draft.world().metadata);
+    draft.update_target_assignment();
+    let owned = to_topic_ids(&subscription.owned, draft.env().metadata);
     Ok(draft.reconcile(id, Some(&owned)))
 }
 
@@ -85,12 +90,12 @@ pub fn join(
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, also for a member of the consumer protocol, `FENCED_INSTANCE_ID` or `ILLEGAL_GENERATION`.
 pub fn check_member<'a>(
-    image: &'a ConsumerImage,
+    image: &'a ConsumerGroupImage,
     id: &str,
     instance: Option<&str>,
     generation: i32,
 ) -> Result<(&'a ConsumerMember, &'a ClassicMember), ErrorCode> {
-    let member = who(image, id, instance)?;
+    let member = find_member(image, id, instance)?;
     let found = (member, member.classic.as_ref().ok_or(ErrorCode::UnknownMemberId)?);
     if image.member_epoch(id) == generation { Ok(found) } else { Err(ErrorCode::IllegalGeneration) }
 }
@@ -99,7 +104,11 @@ pub fn check_member<'a>(
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
-pub fn who<'a>(image: &'a ConsumerImage, id: &str, instance: Option<&str>) -> Result<&'a ConsumerMember, ErrorCode> {
+pub fn find_member<'a>(
+    image: &'a ConsumerGroupImage,
+    id: &str,
+    instance: Option<&str>,
+) -> Result<&'a ConsumerMember, ErrorCode> {
     if let Some(instance) = instance {
         let holder = image.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?;
         if **holder != *id {
@@ -113,26 +122,26 @@ pub fn who<'a>(image: &'a ConsumerImage, id: &str, instance: Option<&str>) -> Re
 ///
 /// # Errors
 /// `INCONSISTENT_GROUP_PROTOCOL`.
-pub fn check_sync(classic: &ClassicMember, sync: &Sync) -> Result<(), ErrorCode> {
+pub fn check_sync(classic: &ClassicMember, sync: &SyncParams) -> Result<(), ErrorCode> {
     let chosen = classic.protocols.first().map(|(name, _)| name);
-    let has_other_type = sync.protocol_type.as_deref().is_some_and(|kind| *kind != *CONSUMER);
+    let has_other_type = sync.protocol_type.as_deref().is_some_and(|kind| *kind != *CONSUMER_PROTOCOL_TYPE);
     let has_other_name = sync.protocol.is_some() && sync.protocol.as_ref() != chosen;
     if has_other_type || has_other_name { Err(ErrorCode::InconsistentGroupProtocol) } else { Ok(()) }
 }
 
 /// Whether a member has to rejoin before SyncGroup. One that revokes partitions has already rejoined.
-pub fn must_rejoin_before_sync(image: &ConsumerImage, id: &str) -> bool {
+pub fn must_rejoin_before_sync(image: &ConsumerGroupImage, id: &str) -> bool {
     let current = image.current(id);
     image.epoch() > current.epoch && current.state != MemberState::UnrevokedPartitions
 }
 
 /// Whether a member has to rejoin: the group has changed, it has to revoke partitions, or awaited ones are free.
-pub fn must_rejoin(image: &ConsumerImage, id: &str) -> bool {
+pub fn must_rejoin(image: &ConsumerGroupImage, id: &str) -> bool {
     let current = image.current(id);
     let is_waiting = || {
-        let missing = super::reconcile::without(&image.target(id), &current.assigned);
-        let mut places = missing.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
-        places.any(|(topic, number)| image.owner(topic, number).is_some())
+        let missing = super::reconcile::difference(&image.target(id), &current.assigned);
+        let mut partitions = missing.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
+        partitions.any(|(topic, number)| image.owner(topic, number).is_some())
     };
     current.epoch < image.epoch()
         || current.state == MemberState::UnrevokedPartitions

@@ -1,24 +1,25 @@
 //! The state of a consumer group in its records (KIP-848): its epoch, its members, their target and current
-//! assignments. Only [`ConsumerImage::apply`] changes it.
+//! assignments. Only [`ConsumerGroupImage::apply`] changes it.
 //!
 //! Invariant: `owners` follows from the current assignments; while a compacted log is read, the last assignment of a
 //! partition counts. In an image from decisions no partition has two owners.
 
 use crate::engine::group::consumer::record::{
-    ConsumerMember, ConsumerRecord, Current, GroupEpoch, MemberState, Partitions, ResolvedRegex, each,
+    ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberState, Partitions, ResolvedRegex,
+    iter_partitions,
 };
-use crate::engine::group::image::put;
+use crate::engine::group::image::apply_entry;
 use crate::protocol::ids::TopicId;
 use crate::sorted::{LargeMap, SortedMap};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// The epoch of a static member that has left temporarily.
-pub const WILL_COME_BACK: i32 = -2;
+pub const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// The state of a consumer group (`ConsumerGroupState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum ConsumerState {
+pub enum ConsumerGroupState {
     /// It has no members, but may have offsets.
     Empty,
     /// It has changed, and its next assignment is not computed yet.
@@ -29,39 +30,40 @@ pub enum ConsumerState {
     Stable,
 }
 
-impl ConsumerState {
+impl ConsumerGroupState {
     /// Kafka's name for it.
     pub fn name(self) -> &'static str {
         match self {
-            ConsumerState::Empty => "Empty",
-            ConsumerState::Assigning => "Assigning",
-            ConsumerState::Reconciling => "Reconciling",
-            ConsumerState::Stable => "Stable",
+            ConsumerGroupState::Empty => "Empty",
+            ConsumerGroupState::Assigning => "Assigning",
+            ConsumerGroupState::Reconciling => "Reconciling",
+            ConsumerGroupState::Stable => "Stable",
         }
     }
 }
 
-/// See the module.
+/// The durable state of a consumer group, built from its records: its epochs, members, and target and current
+/// assignments.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ConsumerImage {
+pub struct ConsumerGroupImage {
     epoch: Option<GroupEpoch>,
     target_epoch: Option<i32>,
     members: SortedMap<Arc<str>, Arc<ConsumerMember>>,
     targets: SortedMap<Arc<str>, Arc<Partitions>>,
-    currents: SortedMap<Arc<str>, Arc<Current>>,
+    currents: SortedMap<Arc<str>, Arc<CurrentAssignment>>,
     regexes: SortedMap<Arc<str>, Arc<ResolvedRegex>>,
     owners: LargeMap<(TopicId, i32), Arc<str>>,
 }
 
-impl ConsumerImage {
+impl ConsumerGroupImage {
     /// Whether the group exists. Some of its records may exist before or after that.
     pub fn exists(&self) -> bool {
         self.epoch.is_some()
     }
 
     /// Whether there are no records of it.
-    pub fn is_blank(&self) -> bool {
-        *self == ConsumerImage::default()
+    pub fn has_no_records(&self) -> bool {
+        *self == ConsumerGroupImage::default()
     }
 
     /// The number of changes of members, subscriptions and topics.
@@ -108,7 +110,7 @@ impl ConsumerImage {
     }
 
     /// A member's current assignment; empty, in epoch 0, for a new member.
-    pub fn current(&self, member: &str) -> Current {
+    pub fn current(&self, member: &str) -> CurrentAssignment {
         self.currents.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
@@ -117,8 +119,8 @@ impl ConsumerImage {
     }
 
     /// The epoch in which a member got a partition that it owns or has to revoke.
-    pub fn given_in(&self, member: &str, place: (TopicId, i32)) -> Option<i32> {
-        self.currents.get(member)?.given_in.get(&place).copied()
+    pub fn assignment_epoch(&self, member: &str, partition: (TopicId, i32)) -> Option<i32> {
+        self.currents.get(member)?.assignment_epochs.get(&partition).copied()
     }
 
     /// The member that owns a partition or still has to revoke it.
@@ -144,15 +146,15 @@ impl ConsumerImage {
     }
 
     /// The state of the group.
-    pub fn state(&self) -> ConsumerState {
+    pub fn state(&self) -> ConsumerGroupState {
         if self.members.is_empty() {
-            ConsumerState::Empty
+            ConsumerGroupState::Empty
         } else if self.epoch() > self.target_epoch() {
-            ConsumerState::Assigning
+            ConsumerGroupState::Assigning
         } else if self.members.keys().all(|member| self.is_reconciled(member)) {
-            ConsumerState::Stable
+            ConsumerGroupState::Stable
         } else {
-            ConsumerState::Reconciling
+            ConsumerGroupState::Reconciling
         }
     }
 
@@ -167,7 +169,7 @@ impl ConsumerImage {
     }
 
     /// The names of all topics that a member subscribes to.
-    pub fn topics_of<'a>(&'a self, member: &'a ConsumerMember) -> impl Iterator<Item = &'a Arc<str>> {
+    pub fn subscribed_topics<'a>(&'a self, member: &'a ConsumerMember) -> impl Iterator<Item = &'a Arc<str>> {
         let by_regex = member.regex.as_ref().and_then(|regex| self.regexes.get(regex));
         member.topics.iter().chain(by_regex.into_iter().flat_map(|resolved| &resolved.topics))
     }
@@ -190,29 +192,29 @@ impl ConsumerImage {
             ConsumerRecord::Epoch(epoch) => self.epoch = *epoch,
             ConsumerRecord::TopicPartitions => {}
             ConsumerRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
-            ConsumerRecord::Member(member, value) => put(&mut self.members, member, value.as_ref()),
-            ConsumerRecord::Target(member, value) => put(&mut self.targets, member, value.as_ref()),
-            ConsumerRecord::Regex(regex, value) => put(&mut self.regexes, regex, value.as_ref()),
+            ConsumerRecord::Member(member, value) => apply_entry(&mut self.members, member, value.as_ref()),
+            ConsumerRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
+            ConsumerRecord::Regex(regex, value) => apply_entry(&mut self.regexes, regex, value.as_ref()),
             ConsumerRecord::Current(member, value) => {
                 let before = self.currents.get(member).cloned();
-                for key in before.iter().flat_map(|current| held(current)) {
+                for key in before.iter().flat_map(|current| held_partitions(current)) {
                     // In a compacted log, another member may already own it.
                     if self.owners.get(&key).is_some_and(|owner| owner == member) {
                         self.owners.remove(&key);
                     }
                 }
-                for key in value.iter().flat_map(held) {
+                for key in value.iter().flat_map(held_partitions) {
                     self.owners.insert(key, Arc::clone(member));
                 }
-                put(&mut self.currents, member, value.as_ref());
+                apply_entry(&mut self.currents, member, value.as_ref());
             }
         }
     }
 }
 
 /// All partitions that a member owns or still has to revoke.
-fn held(current: &Current) -> impl Iterator<Item = (TopicId, i32)> {
-    each(&current.assigned).chain(each(&current.pending_revocation))
+fn held_partitions(current: &CurrentAssignment) -> impl Iterator<Item = (TopicId, i32)> {
+    iter_partitions(&current.assigned).chain(iter_partitions(&current.pending_revocation))
 }
 
 #[cfg(test)]
@@ -223,18 +225,21 @@ mod tests {
 
     const TOPIC: TopicId = TopicId(Uuid::from_u128(1));
 
-    fn has(member: &str, numbers: &[i32]) -> ConsumerRecord {
+    fn assignment_record(member: &str, numbers: &[i32]) -> ConsumerRecord {
         let assigned = Partitions::from([(TOPIC, numbers.iter().copied().collect::<SortedSet<i32>>())]);
-        ConsumerRecord::Current(Arc::from(member), Some(Current { epoch: 1, assigned, ..Current::default() }))
+        ConsumerRecord::Current(
+            Arc::from(member),
+            Some(CurrentAssignment { epoch: 1, assigned, ..CurrentAssignment::default() }),
+        )
     }
 
     #[test]
-    fn a_partitions_last_assignment_wins_and_an_older_ones_end_does_not_touch_it() {
-        let mut image = ConsumerImage::default();
-        image.apply(&has("a", &[0, 1]));
+    fn the_last_assignment_of_a_partition_wins_over_older_records() {
+        let mut image = ConsumerGroupImage::default();
+        image.apply(&assignment_record("a", &[0, 1]));
         // The records between were compacted away.
-        image.apply(&has("b", &[1]));
-        image.apply(&has("a", &[0]));
+        image.apply(&assignment_record("b", &[1]));
+        image.apply(&assignment_record("a", &[0]));
         assert_eq!(image.owner(TOPIC, 0).map(|owner| &**owner), Some("a"));
         assert_eq!(image.owner(TOPIC, 1).map(|owner| &**owner), Some("b"));
         image.apply(&ConsumerRecord::Current(Arc::from("b"), None));
@@ -243,17 +248,17 @@ mod tests {
 
     #[test]
     fn after_its_tombstones_nothing_is_left() {
-        let mut image = ConsumerImage::default();
+        let mut image = ConsumerGroupImage::default();
         let member = || Arc::from("a");
         image.apply(&ConsumerRecord::Epoch(Some(GroupEpoch { epoch: 3, metadata_hash: 9 })));
         image.apply(&ConsumerRecord::Member(member(), Some(ConsumerMember::default())));
         image.apply(&ConsumerRecord::TargetEpoch(Some(3)));
         image.apply(&ConsumerRecord::Target(member(), Some(Partitions::new())));
-        image.apply(&has("a", &[4]));
-        assert_eq!(image.state(), ConsumerState::Reconciling);
+        image.apply(&assignment_record("a", &[4]));
+        assert_eq!(image.state(), ConsumerGroupState::Reconciling);
         for record in image.tombstones() {
             image.apply(&record);
         }
-        assert!(image.is_blank());
+        assert!(image.has_no_records());
     }
 }

@@ -5,14 +5,14 @@
 //! Invariant: members keep their partitions. The records of both groups change in one append.
 
 use crate::engine::config::{ClusterConfig, MigrationPolicy};
-use crate::engine::group::classic::{CONSUMER, ClassicGroup};
-use crate::engine::group::consumer::draft::{Draft, Refusal};
-use crate::engine::group::consumer::embedded::{by_id, read_assignment, write_assignment};
-use crate::engine::group::consumer::image::ConsumerImage;
+use crate::engine::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup};
+use crate::engine::group::consumer::classic_conversion::{read_assignment, to_topic_ids, write_assignment};
+use crate::engine::group::consumer::image::ConsumerGroupImage;
 use crate::engine::group::consumer::record::{
-    ClassicMember, ConsumerMember, ConsumerRecord, Current, GroupEpoch, MemberState, each,
+    ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberState, iter_partitions,
 };
-use crate::engine::group::member::Member;
+use crate::engine::group::consumer::update::{ConsumerGroupUpdate, GroupError};
+use crate::engine::group::member::ClassicGroupMember;
 use crate::engine::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
 use crate::protocol::consumer_protocol::{decode_subscription, has_user_data};
 use crate::protocol::error::ErrorCode;
@@ -28,15 +28,15 @@ const ASSIGNORS: [&str; 4] = ["range", "roundrobin", "sticky", "cooperative-stic
 ///
 /// # Errors
 /// `GROUP_ID_NOT_FOUND`: no consumer group has that name.
-pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(), Refusal> {
+pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(), GroupError> {
     let policy = config.group_consumer_migration_policy;
     let is_allowed = matches!(policy, MigrationPolicy::Bidirectional | MigrationPolicy::Upgrade)
-        && group.protocol_type().is_some_and(|kind| **kind == *CONSUMER)
+        && group.protocol_type().is_some_and(|kind| **kind == *CONSUMER_PROTOCOL_TYPE)
         && group.members().count() <= config.group_consumer_max_size;
     if is_allowed {
         return Ok(());
     }
-    Err(Refusal::new(ErrorCode::GroupIdNotFound, format!("Group {} is not a consumer group.", group.id())))
+    Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {} is not a consumer group.", group.id())))
 }
 
 /// Converts a classic group. Its members keep their partitions in the consumer group.
@@ -44,7 +44,7 @@ pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(),
 /// # Errors
 /// `GROUP_ID_NOT_FOUND` if a member's subscription cannot be read, or if a custom assignor gave it data, which the
 /// coordinator's assignors ignore (`ConsumerGroup.fromClassicGroup`).
-pub fn upgrade(draft: &mut Draft, group: &ClassicGroup) -> Result<(), Refusal> {
+pub fn upgrade(update: &mut ConsumerGroupUpdate, group: &ClassicGroup) -> Result<(), GroupError> {
     // librdkafka sends data with `cooperative-sticky`, too.
     let is_custom = group.protocol().is_none_or(|name| !ASSIGNORS.contains(&&**name));
     if is_custom && group.members().any(|member| has_user_data(member.assignment.clone())) {
@@ -53,69 +53,72 @@ pub fn upgrade(draft: &mut Draft, group: &ClassicGroup) -> Result<(), Refusal> {
              to one of Kafka's first.",
             group.id()
         );
-        return Err(Refusal::new(ErrorCode::GroupIdNotFound, message));
+        return Err(GroupError::new(ErrorCode::GroupIdNotFound, message));
     }
-    draft.end_classic();
+    update.delete_classic_group();
     let epoch = group.generation();
-    draft.push(ConsumerRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash: 0 })));
-    let given = group.members().map(|member| read_assignment(&member.assignment, draft.world().metadata));
-    let mut taken: LargeSet<(TopicId, i32)> = given.flat_map(|given| each(&given).collect::<Vec<_>>()).collect();
+    update.push(ConsumerRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash: 0 })));
+    let assignments = group.members().map(|member| read_assignment(&member.assignment, update.env().metadata));
+    let mut taken: LargeSet<(TopicId, i32)> =
+        assignments.flat_map(|assignments| iter_partitions(&assignments).collect::<Vec<_>>()).collect();
     for member in group.members() {
-        let told = group.protocol().map(|protocol| member.subscription(protocol)).filter(|told| !told.is_empty());
-        let told = told.or_else(|| member.protocols.first().map(|(_, told)| told.clone())).unwrap_or_default();
-        let subscription = decode_subscription(told).ok_or_else(|| {
+        let metadata =
+            group.protocol().map(|protocol| member.subscription(protocol)).filter(|metadata| !metadata.is_empty());
+        let metadata =
+            metadata.or_else(|| member.protocols.first().map(|(_, metadata)| metadata.clone())).unwrap_or_default();
+        let subscription = decode_subscription(metadata).ok_or_else(|| {
             let message = format!(
                 "Cannot upgrade the classic group {} to consumer group because the embedded consumer protocol is \
                  malformed.",
                 group.id()
             );
-            Refusal::new(ErrorCode::GroupIdNotFound, message)
+            GroupError::new(ErrorCode::GroupIdNotFound, message)
         })?;
-        let mut assigned = read_assignment(&member.assignment, draft.world().metadata);
+        let mut assigned = read_assignment(&member.assignment, update.env().metadata);
         // A cooperative member reads the partitions that it owned until it rejoins, whatever its new assignment is.
-        for (topic, number) in each(&by_id(&subscription.owned, draft.world().metadata)) {
+        for (topic, number) in iter_partitions(&to_topic_ids(&subscription.owned, update.env().metadata)) {
             if taken.insert((topic, number)) {
                 assigned.entry(topic).or_default().insert(number);
             }
         }
-        let current = Current {
+        let current = CurrentAssignment {
             epoch,
             previous_epoch: epoch,
             state: MemberState::Stable,
-            given_in: each(&assigned).map(|place| (place, epoch)).collect(),
+            assignment_epochs: iter_partitions(&assigned).map(|partition| (partition, epoch)).collect(),
             assigned: assigned.clone(),
-            ..Current::default()
+            ..CurrentAssignment::default()
         };
-        let described = ConsumerMember {
+        let converted = ConsumerMember {
             instance: member.instance.clone(),
             rack: None,
             client_id: Arc::clone(&member.client_id),
             client_host: Arc::clone(&member.client_host),
             topics: subscription.topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
             regex: None,
-            rebalance_timeout_ms: clamp(member.rebalance_timeout_ms),
+            rebalance_timeout_ms: clamp_to_i32(member.rebalance_timeout_ms),
             assignor: None,
-            classic: Some(classic_of(member)),
+            classic: Some(to_classic_member(member)),
         };
-        draft.push(ConsumerRecord::Member(Arc::clone(&member.id), Some(described)));
-        draft.push(ConsumerRecord::Target(Arc::clone(&member.id), Some(assigned)));
-        draft.push(ConsumerRecord::Current(Arc::clone(&member.id), Some(current)));
+        update.push(ConsumerRecord::Member(Arc::clone(&member.id), Some(converted)));
+        update.push(ConsumerRecord::Target(Arc::clone(&member.id), Some(assigned)));
+        update.push(ConsumerRecord::Current(Arc::clone(&member.id), Some(current)));
     }
-    draft.push(ConsumerRecord::TargetEpoch(Some(epoch)));
+    update.push(ConsumerRecord::TargetEpoch(Some(epoch)));
     Ok(())
 }
 
-fn clamp(milliseconds: u64) -> i32 {
+fn clamp_to_i32(milliseconds: u64) -> i32 {
     i32::try_from(milliseconds).unwrap_or(i32::MAX)
 }
 
-fn classic_of(member: &Member) -> ClassicMember {
-    ClassicMember { session_timeout_ms: clamp(member.session_timeout_ms), protocols: member.protocols.clone() }
+fn to_classic_member(member: &ClassicGroupMember) -> ClassicMember {
+    ClassicMember { session_timeout_ms: clamp_to_i32(member.session_timeout_ms), protocols: member.protocols.clone() }
 }
 
 /// Whether a consumer group becomes a classic one without some of its members: others are left, and all of them use the
 /// classic protocol.
-pub fn may_downgrade(image: &ConsumerImage, without: &[Arc<str>], config: &ClusterConfig) -> bool {
+pub fn may_downgrade(image: &ConsumerGroupImage, without: &[Arc<str>], config: &ClusterConfig) -> bool {
     let policy = config.group_consumer_migration_policy;
     let mut left = image.members().filter(|(id, _)| !without.contains(id)).peekable();
     let is_allowed = matches!(policy, MigrationPolicy::Bidirectional | MigrationPolicy::Downgrade);
@@ -126,9 +129,9 @@ pub fn may_downgrade(image: &ConsumerImage, without: &[Arc<str>], config: &Clust
 }
 
 /// The records that convert a consumer group to a classic group of the remaining members.
-pub fn downgrade(group: &Arc<str>, draft: Draft, without: &[Arc<str>]) -> Vec<GroupRecord> {
-    let (image, world) = (draft.image().clone(), draft.world());
-    let mut records = draft.into_records();
+pub fn downgrade(group: &Arc<str>, update: ConsumerGroupUpdate, without: &[Arc<str>]) -> Vec<GroupRecord> {
+    let (image, env) = (update.image().clone(), update.env());
+    let mut records = update.into_records();
     let consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };
     records.extend(image.tombstones().into_iter().map(consumer));
     let left: Vec<(&Arc<str>, &ConsumerMember, &ClassicMember)> = image
@@ -138,8 +141,8 @@ pub fn downgrade(group: &Arc<str>, draft: Draft, without: &[Arc<str>]) -> Vec<Gr
         .collect();
     let protocol = common_protocol(&left);
     let member = |(id, member, classic): &(&Arc<str>, &ConsumerMember, &ClassicMember)| {
-        let spoken = classic.protocols.iter().find(|(name, _)| Some(name) == protocol.as_ref());
-        let subscription = spoken.map(|(_, told)| told.clone()).unwrap_or_default();
+        let supported = classic.protocols.iter().find(|(name, _)| Some(name) == protocol.as_ref());
+        let subscription = supported.map(|(_, metadata)| metadata.clone()).unwrap_or_default();
         MemberMetadata {
             member: Arc::clone(id),
             instance: member.instance.clone(),
@@ -148,15 +151,15 @@ pub fn downgrade(group: &Arc<str>, draft: Draft, without: &[Arc<str>]) -> Vec<Gr
             rebalance_timeout_ms: member.rebalance_timeout_ms,
             session_timeout_ms: classic.session_timeout_ms,
             subscription,
-            assignment: write_assignment(&image.current(id).assigned, world.metadata),
+            assignment: write_assignment(&image.current(id).assigned, env.metadata),
         }
     };
     let value = GroupMetadata {
-        protocol_type: Arc::from(CONSUMER),
+        protocol_type: Arc::from(CONSUMER_PROTOCOL_TYPE),
         generation: image.epoch(),
         protocol: protocol.clone(),
         leader: left.first().map(|(id, _, _)| Arc::clone(id)),
-        state_since_ms: Some(world.wall_ms),
+        state_since_ms: Some(env.wall_ms),
         members: left.iter().map(member).collect(),
     };
     records.push(GroupRecord::Group { group: Arc::clone(group), value: Some(value) });
@@ -165,8 +168,8 @@ pub fn downgrade(group: &Arc<str>, draft: Draft, without: &[Arc<str>]) -> Vec<Gr
 
 /// The first protocol of the first member that all members support.
 fn common_protocol(members: &[(&Arc<str>, &ConsumerMember, &ClassicMember)]) -> Option<Arc<str>> {
-    let speaks = |classic: &ClassicMember, name: &Arc<str>| classic.protocols.iter().any(|(other, _)| other == name);
+    let supports = |classic: &ClassicMember, name: &Arc<str>| classic.protocols.iter().any(|(other, _)| other == name);
     let (_, _, first) = members.first()?;
     let names = first.protocols.iter().map(|(name, _): &(Arc<str>, Bytes)| name);
-    names.into_iter().find(|name| members.iter().all(|(_, _, classic)| speaks(classic, name))).cloned()
+    names.into_iter().find(|name| members.iter().all(|(_, _, classic)| supports(classic, name))).cloned()
 }

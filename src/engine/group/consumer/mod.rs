@@ -5,9 +5,9 @@
 //! target: it revokes partitions, reaches the epoch, and gets partitions that are free.
 //!
 //! - [`record`], [`image`]: the durable state, and the only way to change it.
-//! - [`draft`], [`heartbeat`], [`reconcile`], [`assignor`]: decisions, which create records.
-//! - [`classic`], [`migration`], [`embedded`]: members with the classic protocol, and groups that change their protocol.
-//! - [`group`], [`turn`]: timers, and the calls from the coordinator.
+//! - [`update`], [`heartbeat`], [`reconcile`], [`assignor`]: decisions, which create records.
+//! - [`classic`], [`migration`], [`classic_conversion`]: members with the classic protocol, and groups that change their protocol.
+//! - [`timers`], [`handlers`]: timers, and the calls from the coordinator.
 //!
 //! Invariant: at any offset of the log, no partition has two members with valid epochs that may both use it.
 //!
@@ -15,13 +15,13 @@
 
 pub mod assignor;
 pub mod classic;
-pub mod draft;
-pub mod embedded;
-pub mod group;
+pub mod classic_conversion;
+pub mod handlers;
 pub mod heartbeat;
 pub mod image;
 pub mod migration;
 pub mod reconcile;
 pub mod record;
 pub mod regex;
-pub mod turn;
+pub mod timers;
+pub mod update;

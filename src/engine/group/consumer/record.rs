@@ -4,8 +4,8 @@
 //! Type 4 (the partitions of subscribed topics) was replaced by a hash in type 3; it is read and ignored. Kafka uses
 //! another hash function, so a log that Kafka has written causes one additional rebalance.
 
-use crate::engine::coordinator::fields::{Malformed, Reader, put_length, put_text, put_varint};
-use crate::engine::group::record::key_of;
+use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
+use crate::engine::group::record::encode_key;
 use crate::protocol::ids::TopicId;
 use crate::sorted::{LargeMap, SortedMap, SortedSet};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -21,7 +21,7 @@ const TARGET_KEY: i16 = 7;
 const CURRENT_KEY: i16 = 8;
 const REGEX_KEY: i16 = 16;
 /// The version of every value.
-const VALUE: i16 = 0;
+const VALUE_VERSION: i16 = 0;
 
 /// Partitions by topic. Each topic has at least one.
 pub type Partitions = SortedMap<TopicId, SortedSet<i32>>;
@@ -100,7 +100,7 @@ impl MemberState {
 
 /// A member's current assignment.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Current {
+pub struct CurrentAssignment {
     /// Its epoch: −2 for a static member that left temporarily, 0 for one that has not joined yet.
     pub epoch: i32,
     /// The previous epoch: the response with the current one may have been lost.
@@ -112,14 +112,14 @@ pub struct Current {
     /// Partitions that it has to revoke and may still use.
     pub pending_revocation: Partitions,
     /// The epoch in which it got each partition: from then on it may commit for it (KIP-1251).
-    pub given_in: GivenIn,
+    pub assignment_epochs: AssignmentEpochs,
 }
 
-/// Epochs of a group by partition.
-pub type GivenIn = LargeMap<(TopicId, i32), i32>;
+/// The epoch in which a member got each of its partitions.
+pub type AssignmentEpochs = LargeMap<(TopicId, i32), i32>;
 
 /// Partitions one by one.
-pub fn each(partitions: &Partitions) -> impl Iterator<Item = (TopicId, i32)> {
+pub fn iter_partitions(partitions: &Partitions) -> impl Iterator<Item = (TopicId, i32)> {
     partitions.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)))
 }
 
@@ -145,7 +145,7 @@ pub enum ConsumerRecord {
     /// A member's target assignment.
     Target(Arc<str>, Option<Partitions>),
     /// A member's current assignment.
-    Current(Arc<str>, Option<Current>),
+    Current(Arc<str>, Option<CurrentAssignment>),
     /// A regular expression that members subscribe to.
     Regex(Arc<str>, Option<ResolvedRegex>),
 }
@@ -165,13 +165,13 @@ impl ConsumerRecord {
             ConsumerRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
             ConsumerRecord::Regex(regex, _) => (REGEX_KEY, Some(regex)),
         };
-        key_of(kind, group, name)
+        encode_key(kind, group, name)
     }
 
     /// The record's value; `None` for a tombstone.
     pub fn value(&self) -> Option<Bytes> {
         let mut to = BytesMut::with_capacity(128);
-        to.put_i16(VALUE);
+        to.put_i16(VALUE_VERSION);
         match self {
             ConsumerRecord::Epoch(value) => write_epoch(&mut to, value.as_ref()?),
             ConsumerRecord::TopicPartitions => return None,
@@ -202,11 +202,11 @@ impl ConsumerRecord {
     /// If the bytes do not match their type and version.
     pub(in crate::engine::group) fn read(
         kind: i16,
-        key: &mut Reader,
+        key: &mut FieldReader,
         value: Option<&[u8]>,
-    ) -> Result<ConsumerRecord, Malformed> {
+    ) -> Result<ConsumerRecord, MalformedRecordError> {
         let mut value = match value {
-            Some(bytes) => Some(Reader::of_value(bytes, 0)?.1),
+            Some(bytes) => Some(FieldReader::for_value(bytes, 0)?.1),
             None => None,
         };
         let from = value.as_mut();
@@ -218,14 +218,14 @@ impl ConsumerRecord {
             TARGET_KEY => ConsumerRecord::Target(key.string()?, from.map(read_target).transpose()?),
             CURRENT_KEY => ConsumerRecord::Current(key.string()?, from.map(read_current).transpose()?),
             REGEX_KEY => ConsumerRecord::Regex(key.string()?, from.map(read_regex).transpose()?),
-            _ => return Err(Malformed),
+            _ => return Err(MalformedRecordError),
         })
     }
 }
 
 pub(in crate::engine::group) fn put_nullable(to: &mut BytesMut, text: Option<&Arc<str>>) {
     match text {
-        Some(text) => put_text(to, text),
+        Some(text) => put_string(to, text),
         None => put_varint(to, 0),
     }
 }
@@ -233,7 +233,7 @@ pub(in crate::engine::group) fn put_nullable(to: &mut BytesMut, text: Option<&Ar
 pub(in crate::engine::group) fn write_names(to: &mut BytesMut, names: &SortedSet<Arc<str>>) {
     put_length(to, names.len());
     for name in names {
-        put_text(to, name);
+        put_string(to, name);
     }
 }
 
@@ -249,8 +249,8 @@ fn write_epoch(to: &mut BytesMut, value: &GroupEpoch) {
 fn write_member(to: &mut BytesMut, member: &ConsumerMember) {
     put_nullable(to, member.instance.as_ref());
     put_nullable(to, member.rack.as_ref());
-    put_text(to, &member.client_id);
-    put_text(to, &member.client_host);
+    put_string(to, &member.client_id);
+    put_string(to, &member.client_host);
     write_names(to, &member.topics);
     put_nullable(to, member.regex.as_ref());
     to.put_i32(member.rebalance_timeout_ms);
@@ -262,7 +262,7 @@ fn write_member(to: &mut BytesMut, member: &ConsumerMember) {
     tagged.put_i32(classic.session_timeout_ms);
     put_length(&mut tagged, classic.protocols.len());
     for (name, metadata) in &classic.protocols {
-        put_text(&mut tagged, name);
+        put_string(&mut tagged, name);
         put_length(&mut tagged, metadata.len());
         tagged.put_slice(metadata);
         put_varint(&mut tagged, 0);
@@ -277,7 +277,7 @@ fn write_member(to: &mut BytesMut, member: &ConsumerMember) {
 pub(in crate::engine::group) fn write_partitions(
     to: &mut BytesMut,
     partitions: &Partitions,
-    given_in: Option<&GivenIn>,
+    assignment_epochs: Option<&AssignmentEpochs>,
 ) {
     put_length(to, partitions.len());
     for (topic, numbers) in partitions {
@@ -286,14 +286,14 @@ pub(in crate::engine::group) fn write_partitions(
         for number in numbers {
             to.put_i32(*number);
         }
-        let Some(given_in) = given_in else {
+        let Some(assignment_epochs) = assignment_epochs else {
             put_varint(to, 0);
             continue;
         };
         let mut epochs = BytesMut::new();
         put_length(&mut epochs, numbers.len());
         for number in numbers {
-            epochs.put_i32(given_in.get(&(*topic, *number)).copied().unwrap_or(0));
+            epochs.put_i32(assignment_epochs.get(&(*topic, *number)).copied().unwrap_or(0));
         }
         to.put_slice(&[1, 0]);
         put_varint(to, u32::try_from(epochs.len()).expect("a topic has fewer partitions"));
@@ -301,78 +301,80 @@ pub(in crate::engine::group) fn write_partitions(
     }
 }
 
-fn write_current(to: &mut BytesMut, value: &Current) {
+fn write_current(to: &mut BytesMut, value: &CurrentAssignment) {
     to.put_i32(value.epoch);
     to.put_i32(value.previous_epoch);
     to.put_u8(value.state.number());
-    write_partitions(to, &value.assigned, Some(&value.given_in));
-    write_partitions(to, &value.pending_revocation, Some(&value.given_in));
+    write_partitions(to, &value.assigned, Some(&value.assignment_epochs));
+    write_partitions(to, &value.pending_revocation, Some(&value.assignment_epochs));
     put_varint(to, 0);
 }
 
-fn read_epoch(from: &mut Reader) -> Result<GroupEpoch, Malformed> {
+fn read_epoch(from: &mut FieldReader) -> Result<GroupEpoch, MalformedRecordError> {
     let epoch = from.int32()?;
     let mut metadata_hash = 0;
-    for (tag, bytes) in from.tagged()? {
+    for (tag, bytes) in from.tagged_fields()? {
         if tag == 0 {
-            metadata_hash = Reader::of_flexible(bytes).int64()?;
+            metadata_hash = FieldReader::flexible(bytes).int64()?;
         }
     }
     Ok(GroupEpoch { epoch, metadata_hash })
 }
 
-pub(in crate::engine::group) fn read_names(from: &mut Reader) -> Result<SortedSet<Arc<str>>, Malformed> {
-    (0..from.count()?.ok_or(Malformed)?).map(|_| from.string()).collect()
+pub(in crate::engine::group) fn read_names(
+    from: &mut FieldReader,
+) -> Result<SortedSet<Arc<str>>, MalformedRecordError> {
+    (0..from.array_length()?.ok_or(MalformedRecordError)?).map(|_| from.string()).collect()
 }
 
-fn read_member(from: &mut Reader) -> Result<ConsumerMember, Malformed> {
+fn read_member(from: &mut FieldReader) -> Result<ConsumerMember, MalformedRecordError> {
     let mut member = ConsumerMember {
-        instance: from.nullable()?,
-        rack: from.nullable()?,
+        instance: from.nullable_string()?,
+        rack: from.nullable_string()?,
         client_id: from.string()?,
         client_host: from.string()?,
         topics: read_names(from)?,
-        regex: from.nullable()?,
+        regex: from.nullable_string()?,
         rebalance_timeout_ms: from.int32()?,
-        assignor: from.nullable()?,
+        assignor: from.nullable_string()?,
         classic: None,
     };
-    for (tag, bytes) in from.tagged()? {
+    for (tag, bytes) in from.tagged_fields()? {
         if tag == 0 {
-            member.classic = read_classic(&mut Reader::of_flexible(bytes))?;
+            member.classic = read_classic(&mut FieldReader::flexible(bytes))?;
         }
     }
     Ok(member)
 }
 
-fn read_classic(from: &mut Reader) -> Result<Option<ClassicMember>, Malformed> {
+fn read_classic(from: &mut FieldReader) -> Result<Option<ClassicMember>, MalformedRecordError> {
     if from.int8()? != 1 {
         return Ok(None);
     }
     let session_timeout_ms = from.int32()?;
     let mut protocols = Vec::new();
-    for _ in 0..from.count()?.ok_or(Malformed)? {
+    for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
         protocols.push((from.string()?, from.bytes()?));
-        from.tags()?;
+        from.skip_tagged_fields()?;
     }
-    from.tags()?;
+    from.skip_tagged_fields()?;
     Ok(Some(ClassicMember { session_timeout_ms, protocols }))
 }
 
-/// Reads partitions. Their assignment epochs, if the record has them, go to `given_in`.
+/// Reads partitions. Their assignment epochs, if the record has them, go to `assignment_epochs`.
 pub(in crate::engine::group) fn read_partitions(
-    from: &mut Reader,
-    given_in: &mut GivenIn,
-) -> Result<Partitions, Malformed> {
+    from: &mut FieldReader,
+    assignment_epochs: &mut AssignmentEpochs,
+) -> Result<Partitions, MalformedRecordError> {
     let mut partitions = Partitions::new();
-    for _ in 0..from.count()?.ok_or(Malformed)? {
-        let id = TopicId(Uuid::from_slice(from.take(16)?).map_err(|_| Malformed)?);
+    for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
+        let id = TopicId(Uuid::from_slice(from.read_bytes(16)?).map_err(|_| MalformedRecordError)?);
         let numbers = read_numbers(from)?;
-        for (tag, bytes) in from.tagged()? {
+        for (tag, bytes) in from.tagged_fields()? {
             if tag == 0 {
-                let epochs = read_numbers(&mut Reader::of_flexible(bytes))?;
+                let epochs = read_numbers(&mut FieldReader::flexible(bytes))?;
                 if epochs.len() == numbers.len() {
-                    given_in.extend(numbers.iter().map(|number| (id, *number)).zip(epochs));
+                    assignment_epochs.extend(numbers.iter().map(|number| (id, *number)).zip(epochs));
                 }
             }
         }
@@ -383,43 +385,43 @@ pub(in crate::engine::group) fn read_partitions(
     Ok(partitions)
 }
 
-pub(in crate::engine::group) fn read_numbers(from: &mut Reader) -> Result<Vec<i32>, Malformed> {
-    (0..from.count()?.ok_or(Malformed)?).map(|_| from.int32()).collect()
+pub(in crate::engine::group) fn read_numbers(from: &mut FieldReader) -> Result<Vec<i32>, MalformedRecordError> {
+    (0..from.array_length()?.ok_or(MalformedRecordError)?).map(|_| from.int32()).collect()
 }
 
-fn read_target_epoch(from: &mut Reader) -> Result<i32, Malformed> {
+fn read_target_epoch(from: &mut FieldReader) -> Result<i32, MalformedRecordError> {
     let epoch = from.int32()?;
-    from.tags()?;
+    from.skip_tagged_fields()?;
     Ok(epoch)
 }
 
-fn read_target(from: &mut Reader) -> Result<Partitions, Malformed> {
-    let partitions = read_partitions(from, &mut GivenIn::new())?;
-    from.tags()?;
+fn read_target(from: &mut FieldReader) -> Result<Partitions, MalformedRecordError> {
+    let partitions = read_partitions(from, &mut AssignmentEpochs::new())?;
+    from.skip_tagged_fields()?;
     Ok(partitions)
 }
 
-fn read_current(from: &mut Reader) -> Result<Current, Malformed> {
-    let mut given_in = GivenIn::new();
-    let mut current = Current {
+fn read_current(from: &mut FieldReader) -> Result<CurrentAssignment, MalformedRecordError> {
+    let mut assignment_epochs = AssignmentEpochs::new();
+    let mut current = CurrentAssignment {
         epoch: from.int32()?,
         previous_epoch: from.int32()?,
         state: MemberState::from_number(from.int8()?.cast_unsigned()),
-        assigned: read_partitions(from, &mut given_in)?,
-        pending_revocation: read_partitions(from, &mut given_in)?,
-        given_in,
+        assigned: read_partitions(from, &mut assignment_epochs)?,
+        pending_revocation: read_partitions(from, &mut assignment_epochs)?,
+        assignment_epochs,
     };
-    from.tags()?;
+    from.skip_tagged_fields()?;
     // Releases before 4.3 did not write them.
-    for place in each(&current.assigned).chain(each(&current.pending_revocation)) {
-        current.given_in.entry(place).or_insert(current.epoch.max(0));
+    for partition in iter_partitions(&current.assigned).chain(iter_partitions(&current.pending_revocation)) {
+        current.assignment_epochs.entry(partition).or_insert(current.epoch.max(0));
     }
     Ok(current)
 }
 
-fn read_regex(from: &mut Reader) -> Result<ResolvedRegex, Malformed> {
+fn read_regex(from: &mut FieldReader) -> Result<ResolvedRegex, MalformedRecordError> {
     let regex = ResolvedRegex { topics: read_names(from)?, version: from.int64()?, at_ms: from.int64()? };
-    from.tags()?;
+    from.skip_tagged_fields()?;
     Ok(regex)
 }
 
@@ -446,18 +448,21 @@ mod tests {
         }
     }
 
-    fn all() -> Vec<ConsumerRecord> {
+    fn sample_records() -> Vec<ConsumerRecord> {
         let classic = ClassicMember {
             session_timeout_ms: 10_000,
             protocols: vec![(Arc::from("range"), Bytes::from(vec![7; 200])), (Arc::from("other"), Bytes::new())],
         };
-        let current = Current {
+        let current = CurrentAssignment {
             epoch: 5,
             previous_epoch: 4,
             state: MemberState::UnrevokedPartitions,
             assigned: partitions(),
             pending_revocation: Partitions::new(),
-            given_in: GivenIn::from([((TopicId(Uuid::from_u128(7)), 1), 3), ((TopicId(Uuid::from_u128(7)), 300), 5)]),
+            assignment_epochs: AssignmentEpochs::from([
+                ((TopicId(Uuid::from_u128(7)), 1), 3),
+                ((TopicId(Uuid::from_u128(7)), 300), 5),
+            ]),
         };
         let regex = ResolvedRegex { topics: SortedSet::from([Arc::from("t")]), version: 12, at_ms: 99 };
         let name = || Arc::from("m-1");
@@ -481,17 +486,21 @@ mod tests {
     }
 
     #[test]
-    fn every_record_comes_back_and_every_cut_is_refused() {
-        for record in all() {
+    fn every_record_round_trips_and_every_truncation_is_rejected() {
+        for record in sample_records() {
             let record = GroupRecord::Consumer { group: Arc::from("g"), record };
             let (key, value) = (record.key(), record.value());
             assert_eq!(GroupRecord::read(&key, value.as_deref()), Ok(Some(record.clone())));
             for cut in 0..key.len() {
-                assert_eq!(GroupRecord::read(&key[..cut], value.as_deref()), Err(Malformed), "{record:?} at {cut}");
+                assert_eq!(
+                    GroupRecord::read(&key[..cut], value.as_deref()),
+                    Err(MalformedRecordError),
+                    "{record:?} at {cut}"
+                );
             }
             for cut in 0..value.as_ref().map_or(0, Bytes::len) {
                 let cut_value = value.as_ref().map(|value| &value[..cut]);
-                assert_eq!(GroupRecord::read(&key, cut_value), Err(Malformed), "{record:?} at {cut}");
+                assert_eq!(GroupRecord::read(&key, cut_value), Err(MalformedRecordError), "{record:?} at {cut}");
             }
         }
     }
@@ -507,32 +516,35 @@ mod tests {
         value.extend([0; 15]);
         value.extend([7, 3, 0, 0, 0, 1, 0, 0, 1, 44, 0, 0]);
         assert_eq!(target.value().expect("a value")[..], value);
-        let current = ConsumerRecord::Current(Arc::from("m"), Some(Current { epoch: -2, ..Current::default() }));
+        let current = ConsumerRecord::Current(
+            Arc::from("m"),
+            Some(CurrentAssignment { epoch: -2, ..CurrentAssignment::default() }),
+        );
         assert_eq!(current.key("g")[..2], [0, 8]);
         assert_eq!(current.value().expect("a value")[..], [0, 0, 255, 255, 255, 254, 0, 0, 0, 0, 0, 1, 1, 0]);
         let topic = TopicId(Uuid::from_u128(7));
-        let given = Current {
+        let with_epochs = CurrentAssignment {
             epoch: 5,
             assigned: Partitions::from([(topic, SortedSet::from([2]))]),
-            given_in: GivenIn::from([((topic, 2), 3)]),
-            ..Current::default()
+            assignment_epochs: AssignmentEpochs::from([((topic, 2), 3)]),
+            ..CurrentAssignment::default()
         };
         let mut value = vec![0, 0, 0, 0, 0, 5, 0, 0, 0, 0, 0, 2];
         value.extend(topic.0.as_bytes());
         let without_epochs = [&value[..], &[2, 0, 0, 0, 2, 0, 1, 0]].concat();
         value.extend([2, 0, 0, 0, 2, 1, 0, 5, 2, 0, 0, 0, 3, 1, 0]);
-        let given = ConsumerRecord::Current(Arc::from("m"), Some(given));
-        assert_eq!(given.value().expect("a value")[..], value);
+        let with_epochs = ConsumerRecord::Current(Arc::from("m"), Some(with_epochs));
+        assert_eq!(with_epochs.value().expect("a value")[..], value);
         // Releases before 4.3 have no assignment epochs: the member's epoch counts.
-        let read = GroupRecord::read(&given.key("g"), Some(&without_epochs));
+        let read = GroupRecord::read(&with_epochs.key("g"), Some(&without_epochs));
         let Ok(Some(GroupRecord::Consumer { record: ConsumerRecord::Current(_, Some(read)), .. })) = read else {
             panic!("{read:?}")
         };
-        assert_eq!(read.given_in, GivenIn::from([((topic, 2), 5)]));
+        assert_eq!(read.assignment_epochs, AssignmentEpochs::from([((topic, 2), 5)]));
         let value = ConsumerRecord::Member(Arc::from("m"), Some(member(None))).value().expect("a value");
-        let mut wanted = vec![0, 0, 2, b'i', 0, 2, b'c', 3, b'/', b'h', 3, 2, b'a', 2, b'b', 4, b'x', b'.', b'*'];
-        wanted.extend(300_000_i32.to_be_bytes());
-        wanted.extend([0, 0]);
-        assert_eq!(value[..], wanted);
+        let mut expected = vec![0, 0, 2, b'i', 0, 2, b'c', 3, b'/', b'h', 3, 2, b'a', 2, b'b', 4, b'x', b'.', b'*'];
+        expected.extend(300_000_i32.to_be_bytes());
+        expected.extend([0, 0]);
+        assert_eq!(value[..], expected);
     }
 }

@@ -14,8 +14,8 @@ use std::sync::Arc;
 /// The error message.
 pub fn resolve(expression: &str, metadata: &MetadataImage) -> Result<SortedSet<Arc<str>>, String> {
     let compiled = pattern::compile(expression)?;
-    let is_wanted = |name: &&String| !is_internal(name) && compiled.is_match(name);
-    Ok(metadata.topic_ids.keys().filter(is_wanted).map(|name| Arc::from(name.as_str())).collect())
+    let is_match = |name: &&String| !is_internal(name) && compiled.is_match(name);
+    Ok(metadata.topic_ids.keys().filter(is_match).map(|name| Arc::from(name.as_str())).collect())
 }
 
 #[cfg(test)]
@@ -34,7 +34,7 @@ mod tests {
     }
 
     #[test]
-    fn the_whole_name_has_to_match_and_internal_topics_never_do() {
+    fn the_full_name_has_to_match_and_internal_topics_never_do() {
         assert_eq!(resolved("orders"), Ok(vec!["orders".to_owned()]));
         assert_eq!(resolved("orders.*|b"), Ok(vec!["orders".to_owned(), "orders-eu".to_owned()]));
         assert_eq!(resolved(".*").map(|names| names.len()), Ok(3));

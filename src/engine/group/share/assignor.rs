@@ -4,16 +4,16 @@
 //! fewer members than partitions each partition has one member; otherwise members share partitions. Members keep their
 //! partitions as far as possible.
 
-use crate::engine::group::consumer::record::{Partitions, each};
+use crate::engine::group::consumer::record::{Partitions, iter_partitions};
 use crate::protocol::ids::TopicId;
 use crate::sorted::{LargeMap, LargeSet, SortedMap, SortedSet};
 use std::sync::Arc;
 
-pub const NAME: &str = "simple";
+pub const ASSIGNOR_NAME: &str = "simple";
 
 /// A member that can get partitions.
 #[derive(Debug, Clone)]
-pub struct Candidate {
+pub struct ShareMemberSpec {
     pub member: Arc<str>,
     /// The existing topics that it subscribes to.
     pub topics: SortedSet<TopicId>,
@@ -24,56 +24,56 @@ pub struct Candidate {
 type TopicIdPartition = (TopicId, i32);
 
 /// Computes each member's target from the partitions that can be assigned.
-pub fn assign(members: &[Candidate], partitions: &Partitions) -> SortedMap<Arc<str>, Partitions> {
-    let mut given: Vec<LargeSet<TopicIdPartition>> = vec![LargeSet::new(); members.len()];
+pub fn assign(members: &[ShareMemberSpec], partitions: &Partitions) -> SortedMap<Arc<str>, Partitions> {
+    let mut assigned: Vec<LargeSet<TopicIdPartition>> = vec![LargeSet::new(); members.len()];
     let is_uniform = members.windows(2).all(|pair| pair[0].topics == pair[1].topics);
     // With different subscriptions, each topic is shared separately.
     let sets: Vec<Vec<TopicIdPartition>> = match is_uniform {
-        true => vec![each(partitions).collect()],
+        true => vec![iter_partitions(partitions).collect()],
         false => partitions.iter().map(|(id, of)| of.iter().map(|number| (*id, *number)).collect()).collect(),
     };
-    for places in sets {
-        let reads = |member: &Candidate| places.iter().all(|(topic, _)| member.topics.contains(topic));
-        let wanted: Vec<TopicIdPartition> = match is_uniform {
-            true => places
+    for ids in sets {
+        let reads = |member: &ShareMemberSpec| ids.iter().all(|(topic, _)| member.topics.contains(topic));
+        let subscribed: Vec<TopicIdPartition> = match is_uniform {
+            true => ids
                 .iter()
                 .copied()
                 .filter(|(topic, _)| members.first().is_some_and(|of| of.topics.contains(topic)))
                 .collect(),
-            false => places.clone(),
+            false => ids.clone(),
         };
         let readers: Vec<usize> = (0..members.len()).filter(|index| is_uniform || reads(&members[*index])).collect();
-        share(members, &readers, &wanted, &mut given);
+        distribute(members, &readers, &subscribed, &mut assigned);
     }
-    let gather = |places: LargeSet<TopicIdPartition>| {
+    let gather = |ids: LargeSet<TopicIdPartition>| {
         let mut partitions = Partitions::new();
-        for (topic, number) in places {
+        for (topic, number) in ids {
             partitions.entry(topic).or_default().insert(number);
         }
         partitions
     };
-    members.iter().zip(given).map(|(member, places)| (Arc::clone(&member.member), gather(places))).collect()
+    members.iter().zip(assigned).map(|(member, ids)| (Arc::clone(&member.member), gather(ids))).collect()
 }
 
 /// Shares partitions among some members.
-fn share(
-    members: &[Candidate],
+fn distribute(
+    members: &[ShareMemberSpec],
     readers: &[usize],
-    places: &[TopicIdPartition],
-    given: &mut [LargeSet<TopicIdPartition>],
+    ids: &[TopicIdPartition],
+    assigned: &mut [LargeSet<TopicIdPartition>],
 ) {
-    if readers.is_empty() || places.is_empty() {
+    if readers.is_empty() || ids.is_empty() {
         return;
     }
-    let sharing = readers.len().div_ceil(places.len());
-    let total = sharing * places.len();
+    let sharing = readers.len().div_ceil(ids.len());
+    let total = sharing * ids.len();
     let quota = |rank: usize| (total * (rank + 1)).div_ceil(readers.len()) - (total * rank).div_ceil(readers.len());
     let mut holders: LargeMap<TopicIdPartition, LargeSet<usize>> =
-        places.iter().map(|place| (*place, LargeSet::new())).collect();
+        ids.iter().map(|partition| (*partition, LargeSet::new())).collect();
     let mut loads = vec![0_usize; readers.len()];
     for (rank, index) in readers.iter().enumerate() {
-        for place in each(&members[*index].target) {
-            let Some(of) = holders.get_mut(&place).filter(|of| of.len() < sharing) else { continue };
+        for partition in iter_partitions(&members[*index].target) {
+            let Some(of) = holders.get_mut(&partition).filter(|of| of.len() < sharing) else { continue };
             if loads[rank] < quota(rank) && of.insert(rank) {
                 loads[rank] += 1;
             }
@@ -94,9 +94,9 @@ fn share(
             of.insert(rank);
         }
     }
-    for (place, of) in holders {
+    for (partition, of) in holders {
         for rank in of {
-            given[readers[rank]].insert(place);
+            assigned[readers[rank]].insert(partition);
         }
     }
 }
@@ -110,17 +110,17 @@ mod tests {
         TopicId(Uuid::from_u128(number))
     }
 
-    fn candidate(name: &str, topics: &[u128], target: &Partitions) -> Candidate {
+    fn candidate(name: &str, topics: &[u128], target: &Partitions) -> ShareMemberSpec {
         let topics = topics.iter().map(|number| topic(*number)).collect();
-        Candidate { member: Arc::from(name), topics, target: target.clone() }
+        ShareMemberSpec { member: Arc::from(name), topics, target: target.clone() }
     }
 
     fn partitions(of: &[(u128, i32)]) -> Partitions {
         of.iter().map(|(number, count)| (topic(*number), (0..*count).collect())).collect()
     }
 
-    fn loads(given: &SortedMap<Arc<str>, Partitions>) -> Vec<usize> {
-        given.values().map(|of| each(of).count()).collect()
+    fn loads(assigned: &SortedMap<Arc<str>, Partitions>) -> Vec<usize> {
+        assigned.values().map(|of| iter_partitions(of).count()).collect()
     }
 
     #[test]
@@ -133,23 +133,24 @@ mod tests {
             (4, 2, vec![1, 1, 1, 1]),
         ] {
             let none = Partitions::new();
-            let all: Vec<Candidate> = (0..members).map(|number| candidate(&number.to_string(), &[1], &none)).collect();
-            let given = assign(&all, &partitions(&[(1, count)]));
-            assert_eq!(loads(&given), expected, "{members} members, {count} partitions");
-            let read: LargeSet<TopicIdPartition> = given.values().flat_map(each).collect();
+            let all: Vec<ShareMemberSpec> =
+                (0..members).map(|number| candidate(&number.to_string(), &[1], &none)).collect();
+            let assigned = assign(&all, &partitions(&[(1, count)]));
+            assert_eq!(loads(&assigned), expected, "{members} members, {count} partitions");
+            let read: LargeSet<TopicIdPartition> = assigned.values().flat_map(iter_partitions).collect();
             assert_eq!(i32::try_from(read.len()), Ok(count));
         }
     }
 
     #[test]
-    fn members_keep_what_they_read_and_read_only_what_they_want() {
+    fn members_keep_their_partitions_and_get_only_subscribed_topics() {
         let none = Partitions::new();
         let first = assign(&[candidate("a", &[1], &none), candidate("b", &[1], &none)], &partitions(&[(1, 4)]));
-        let again: Vec<Candidate> = first.iter().map(|(name, target)| candidate(name, &[1], target)).collect();
+        let again: Vec<ShareMemberSpec> = first.iter().map(|(name, target)| candidate(name, &[1], target)).collect();
         assert_eq!(assign(&again, &partitions(&[(1, 4)])), first);
         let mixed = [candidate("a", &[1, 2], &none), candidate("b", &[2], &none)];
-        let given = assign(&mixed, &partitions(&[(1, 2), (2, 2)]));
-        assert_eq!(each(&given["a"]).filter(|(id, _)| *id == topic(1)).count(), 2);
-        assert_eq!(loads(&given), [3, 1]);
+        let assigned = assign(&mixed, &partitions(&[(1, 2), (2, 2)]));
+        assert_eq!(iter_partitions(&assigned["a"]).filter(|(id, _)| *id == topic(1)).count(), 2);
+        assert_eq!(loads(&assigned), [3, 1]);
     }
 }

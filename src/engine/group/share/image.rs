@@ -1,33 +1,34 @@
 //! The state of a share group in its records: its epoch, its members with their partitions, and the partitions with a
-//! state. Only [`ShareImage::apply`] changes it.
+//! state. Only [`ShareGroupImage::apply`] changes it.
 
 use crate::engine::group::consumer::record::{GroupEpoch, Partitions};
-use crate::engine::group::image::put;
-use crate::engine::group::share::record::{ShareCurrent, ShareGroupRecord, ShareMember, States};
+use crate::engine::group::image::apply_entry;
+use crate::engine::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, StatePartitionMetadata};
 use crate::protocol::ids::PartitionId;
 use crate::sorted::{SortedMap, Sorting};
 use std::sync::Arc;
 
-/// See the module.
+/// The durable state of a share group, built from its records: its epochs, members, assignments, and the partitions
+/// with a state.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ShareImage {
+pub struct ShareGroupImage {
     epoch: Option<GroupEpoch>,
     target_epoch: Option<i32>,
     members: SortedMap<Arc<str>, Arc<ShareMember>>,
     targets: SortedMap<Arc<str>, Arc<Partitions>>,
-    currents: SortedMap<Arc<str>, Arc<ShareCurrent>>,
-    states: Option<Arc<States>>,
+    currents: SortedMap<Arc<str>, Arc<ShareAssignment>>,
+    states: Option<Arc<StatePartitionMetadata>>,
 }
 
-impl ShareImage {
+impl ShareGroupImage {
     /// Whether there is such a group. Other records may be there before or after its own is.
     pub fn exists(&self) -> bool {
         self.epoch.is_some()
     }
 
     /// Whether there are no records of it.
-    pub fn is_blank(&self) -> bool {
-        *self == ShareImage::default()
+    pub fn has_no_records(&self) -> bool {
+        *self == ShareGroupImage::default()
     }
 
     /// The number of changes of members, subscriptions and topics.
@@ -59,17 +60,17 @@ impl ShareImage {
     }
 
     /// A member's current assignment; empty, in epoch 0, for a new member.
-    pub fn current(&self, member: &str) -> ShareCurrent {
+    pub fn current(&self, member: &str) -> ShareAssignment {
         self.currents.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
     /// The partitions of which there is a state.
-    pub fn states(&self) -> States {
+    pub fn states(&self) -> StatePartitionMetadata {
         self.states.as_deref().cloned().unwrap_or_default()
     }
 
     /// All partitions of which there is a state, or may be one.
-    pub fn all_states(&self) -> Vec<PartitionId> {
+    pub fn state_partitions(&self) -> Vec<PartitionId> {
         let Some(states) = &self.states else { return Vec::new() };
         let topics = states.initialized.iter().chain(&states.initializing);
         let mut all: Vec<PartitionId> =
@@ -84,7 +85,7 @@ impl ShareImage {
         if self.members.is_empty() { "Empty" } else { "Stable" }
     }
 
-    /// The ends of all its records.
+    /// The tombstones of all its records.
     pub fn tombstones(&self) -> Vec<ShareGroupRecord> {
         let mut records = Vec::new();
         records.extend(self.currents.keys().map(|member| ShareGroupRecord::Current(Arc::clone(member), None)));
@@ -101,11 +102,11 @@ impl ShareImage {
     /// Applies a record.
     pub fn apply(&mut self, record: &ShareGroupRecord) {
         match record {
-            ShareGroupRecord::Member(member, value) => put(&mut self.members, member, value.as_ref()),
+            ShareGroupRecord::Member(member, value) => apply_entry(&mut self.members, member, value.as_ref()),
             ShareGroupRecord::Epoch(epoch) => self.epoch = *epoch,
             ShareGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
-            ShareGroupRecord::Target(member, value) => put(&mut self.targets, member, value.as_ref()),
-            ShareGroupRecord::Current(member, value) => put(&mut self.currents, member, value.as_ref()),
+            ShareGroupRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
+            ShareGroupRecord::Current(member, value) => apply_entry(&mut self.currents, member, value.as_ref()),
             ShareGroupRecord::States(states) => self.states = states.clone().map(Arc::new),
         }
     }

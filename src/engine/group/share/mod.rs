@@ -6,12 +6,12 @@
 //! time, and ends with the group, with the topic, or when an administrator deletes it.
 //!
 //! - [`record`], [`image`]: the durable state, and the only way to change it.
-//! - [`draft`], [`assignor`]: decisions, which create records.
-//! - [`turn`], [`states`]: the calls from the coordinator.
+//! - [`update`], [`assignor`]: decisions, which create records.
+//! - [`handlers`], [`states`]: the calls from the coordinator.
 
 pub mod assignor;
-pub mod draft;
+pub mod handlers;
 pub mod image;
 pub mod record;
 pub mod states;
-pub mod turn;
+pub mod update;

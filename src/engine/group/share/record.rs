@@ -1,12 +1,12 @@
 //! The records of share groups, byte for byte as Kafka 4.2 writes them: types 10 to 15 of `__consumer_offsets`. Their
 //! keys have the old encoding, their values are flexible from version 0 on.
 
-use crate::engine::coordinator::fields::{Malformed, Reader, put_length, put_text, put_varint};
+use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
 use crate::engine::group::consumer::record::{
-    GivenIn, GroupEpoch, Partitions, put_nullable, read_names, read_numbers, read_partitions, write_names,
+    AssignmentEpochs, GroupEpoch, Partitions, put_nullable, read_names, read_numbers, read_partitions, write_names,
     write_partitions,
 };
-use crate::engine::group::record::key_of;
+use crate::engine::group::record::encode_key;
 use crate::protocol::ids::TopicId;
 use crate::sorted::{SortedMap, SortedSet};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -20,7 +20,7 @@ const TARGET_KEY: i16 = 13;
 const CURRENT_KEY: i16 = 14;
 const STATES_KEY: i16 = 15;
 /// The version of every value.
-const VALUE: i16 = 0;
+const VALUE_VERSION: i16 = 0;
 /// The only state of a member: it has its target assignment.
 const STABLE: i8 = 0;
 
@@ -36,7 +36,7 @@ pub struct ShareMember {
 
 /// A member's current assignment.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ShareCurrent {
+pub struct ShareAssignment {
     pub epoch: i32,
     /// The previous epoch: the response with the current one may have been lost.
     pub previous_epoch: i32,
@@ -57,7 +57,7 @@ pub type StateTopics = SortedMap<TopicId, StateTopic>;
 
 /// The partitions that have a state.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct States {
+pub struct StatePartitionMetadata {
     /// States that are being initialized.
     pub initializing: StateTopics,
     /// States that exist: their partitions can be assigned.
@@ -75,9 +75,9 @@ pub enum ShareGroupRecord {
     /// A member's target assignment.
     Target(Arc<str>, Option<Partitions>),
     /// A member's current assignment.
-    Current(Arc<str>, Option<ShareCurrent>),
+    Current(Arc<str>, Option<ShareAssignment>),
     /// The partitions that have a state.
-    States(Option<States>),
+    States(Option<StatePartitionMetadata>),
 }
 
 impl ShareGroupRecord {
@@ -93,19 +93,19 @@ impl ShareGroupRecord {
             ShareGroupRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
             ShareGroupRecord::States(_) => (STATES_KEY, None),
         };
-        key_of(kind, group, member)
+        encode_key(kind, group, member)
     }
 
     /// The record's value; `None` for a tombstone.
     pub fn value(&self) -> Option<Bytes> {
         let mut to = BytesMut::with_capacity(128);
-        to.put_i16(VALUE);
+        to.put_i16(VALUE_VERSION);
         match self {
             ShareGroupRecord::Member(_, value) => {
                 let value = value.as_ref()?;
                 put_nullable(&mut to, value.rack.as_ref());
-                put_text(&mut to, &value.client_id);
-                put_text(&mut to, &value.client_host);
+                put_string(&mut to, &value.client_id);
+                put_string(&mut to, &value.client_host);
                 write_names(&mut to, &value.topics);
             }
             ShareGroupRecord::Epoch(value) => {
@@ -129,7 +129,7 @@ impl ShareGroupRecord {
                 put_length(&mut to, value.deleting.len());
                 for (id, name) in &value.deleting {
                     to.put_slice(id.0.as_bytes());
-                    put_text(&mut to, name);
+                    put_string(&mut to, name);
                     put_varint(&mut to, 0);
                 }
             }
@@ -144,25 +144,27 @@ impl ShareGroupRecord {
     /// If the bytes do not match their type and version.
     pub(in crate::engine::group) fn read(
         kind: i16,
-        key: &mut Reader,
+        key: &mut FieldReader,
         value: Option<&[u8]>,
-    ) -> Result<ShareGroupRecord, Malformed> {
+    ) -> Result<ShareGroupRecord, MalformedRecordError> {
         let mut value = match value {
-            Some(bytes) => Some(Reader::of_value(bytes, 0)?.1),
+            Some(bytes) => Some(FieldReader::for_value(bytes, 0)?.1),
             None => None,
         };
         let from = value.as_mut();
         let record = match kind {
             MEMBER_KEY => ShareGroupRecord::Member(key.string()?, from.map(read_member).transpose()?),
             EPOCH_KEY => ShareGroupRecord::Epoch(from.map(read_epoch).transpose()?),
-            TARGET_EPOCH_KEY => ShareGroupRecord::TargetEpoch(from.map(Reader::int32).transpose()?),
-            TARGET_KEY => ShareGroupRecord::Target(key.string()?, from.map(read_plain).transpose()?),
+            TARGET_EPOCH_KEY => ShareGroupRecord::TargetEpoch(from.map(FieldReader::int32).transpose()?),
+            TARGET_KEY => {
+                ShareGroupRecord::Target(key.string()?, from.map(read_partitions_without_epochs).transpose()?)
+            }
             CURRENT_KEY => ShareGroupRecord::Current(key.string()?, from.map(read_current).transpose()?),
             STATES_KEY => ShareGroupRecord::States(from.map(read_states).transpose()?),
-            _ => return Err(Malformed),
+            _ => return Err(MalformedRecordError),
         };
         if let Some(from) = &mut value {
-            from.tags()?;
+            from.skip_tagged_fields()?;
         }
         Ok(record)
     }
@@ -172,7 +174,7 @@ fn write_topics(to: &mut BytesMut, topics: &StateTopics) {
     put_length(to, topics.len());
     for (id, topic) in topics {
         to.put_slice(id.0.as_bytes());
-        put_text(to, &topic.name);
+        put_string(to, &topic.name);
         put_length(to, topic.partitions.len());
         for number in &topic.partitions {
             to.put_i32(*number);
@@ -181,53 +183,53 @@ fn write_topics(to: &mut BytesMut, topics: &StateTopics) {
     }
 }
 
-fn read_member(from: &mut Reader) -> Result<ShareMember, Malformed> {
+fn read_member(from: &mut FieldReader) -> Result<ShareMember, MalformedRecordError> {
     Ok(ShareMember {
-        rack: from.nullable()?,
+        rack: from.nullable_string()?,
         client_id: from.string()?,
         client_host: from.string()?,
         topics: read_names(from)?,
     })
 }
 
-fn read_epoch(from: &mut Reader) -> Result<GroupEpoch, Malformed> {
+fn read_epoch(from: &mut FieldReader) -> Result<GroupEpoch, MalformedRecordError> {
     Ok(GroupEpoch { epoch: from.int32()?, metadata_hash: from.int64()? })
 }
 
-fn read_plain(from: &mut Reader) -> Result<Partitions, Malformed> {
-    read_partitions(from, &mut GivenIn::new())
+fn read_partitions_without_epochs(from: &mut FieldReader) -> Result<Partitions, MalformedRecordError> {
+    read_partitions(from, &mut AssignmentEpochs::new())
 }
 
-fn read_current(from: &mut Reader) -> Result<ShareCurrent, Malformed> {
+fn read_current(from: &mut FieldReader) -> Result<ShareAssignment, MalformedRecordError> {
     let (epoch, previous_epoch) = (from.int32()?, from.int32()?);
     from.int8()?;
-    Ok(ShareCurrent { epoch, previous_epoch, assigned: read_plain(from)? })
+    Ok(ShareAssignment { epoch, previous_epoch, assigned: read_partitions_without_epochs(from)? })
 }
 
-fn read_id(from: &mut Reader) -> Result<TopicId, Malformed> {
-    Uuid::from_slice(from.take(16)?).map(TopicId).map_err(|_| Malformed)
+fn read_id(from: &mut FieldReader) -> Result<TopicId, MalformedRecordError> {
+    Uuid::from_slice(from.read_bytes(16)?).map(TopicId).map_err(|_| MalformedRecordError)
 }
 
-fn read_topics(from: &mut Reader) -> Result<StateTopics, Malformed> {
+fn read_topics(from: &mut FieldReader) -> Result<StateTopics, MalformedRecordError> {
     let mut topics = StateTopics::new();
-    for _ in 0..from.count()?.ok_or(Malformed)? {
+    for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
         let (id, name) = (read_id(from)?, from.string()?);
         let partitions = read_numbers(from)?.into_iter().collect();
-        from.tags()?;
+        from.skip_tagged_fields()?;
         topics.insert(id, StateTopic { name, partitions });
     }
     Ok(topics)
 }
 
-fn read_states(from: &mut Reader) -> Result<States, Malformed> {
+fn read_states(from: &mut FieldReader) -> Result<StatePartitionMetadata, MalformedRecordError> {
     let (initializing, initialized) = (read_topics(from)?, read_topics(from)?);
     let mut deleting = SortedMap::new();
-    for _ in 0..from.count()?.ok_or(Malformed)? {
+    for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
         let (id, name) = (read_id(from)?, from.string()?);
-        from.tags()?;
+        from.skip_tagged_fields()?;
         deleting.insert(id, name);
     }
-    Ok(States { initializing, initialized, deleting })
+    Ok(StatePartitionMetadata { initializing, initialized, deleting })
 }
 
 #[cfg(test)]
@@ -235,7 +237,7 @@ mod tests {
     use super::*;
     use crate::engine::group::record::GroupRecord;
 
-    fn all() -> Vec<ShareGroupRecord> {
+    fn sample_records() -> Vec<ShareGroupRecord> {
         let id = TopicId(Uuid::from_u128(7));
         let member = ShareMember {
             rack: None,
@@ -245,12 +247,12 @@ mod tests {
         };
         let assigned = Partitions::from([(id, SortedSet::from([0, 2]))]);
         let topics = StateTopics::from([(id, StateTopic { name: Arc::from("t"), partitions: SortedSet::from([1]) })]);
-        let states = States {
+        let states = StatePartitionMetadata {
             initializing: topics.clone(),
             initialized: topics,
             deleting: SortedMap::from([(id, Arc::from("t"))]),
         };
-        let current = ShareCurrent { epoch: 3, previous_epoch: 2, assigned: assigned.clone() };
+        let current = ShareAssignment { epoch: 3, previous_epoch: 2, assigned: assigned.clone() };
         vec![
             ShareGroupRecord::Member(Arc::from("m"), Some(member)),
             ShareGroupRecord::Epoch(Some(GroupEpoch { epoch: 3, metadata_hash: 9 })),
@@ -263,22 +265,26 @@ mod tests {
 
     #[test]
     fn a_members_bytes_are_kafkas() {
-        let record = &all()[0];
+        let record = &sample_records()[0];
         assert_eq!(record.key("g")[..], [0, 10, 0, 1, b'g', 0, 1, b'm']);
         let value = [0, 0, 0, 2, b'c', 3, b'/', b'h', 2, 2, b't', 0];
         assert_eq!(record.value().expect("a value")[..], value);
-        let epoch = all()[1].value().expect("a value");
+        let epoch = sample_records()[1].value().expect("a value");
         assert_eq!(epoch[..], [0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 9, 0]);
     }
 
     #[test]
-    fn every_record_is_read_as_it_was_written_and_every_cut_is_refused() {
-        for record in all() {
+    fn every_record_round_trips_and_every_truncation_is_rejected() {
+        for record in sample_records() {
             let record = GroupRecord::Share { group: Arc::from("g"), record };
             let (key, value) = (record.key(), record.value().expect("a value"));
             assert_eq!(GroupRecord::read(&key, Some(&value)), Ok(Some(record)));
             for cut in 0..value.len() {
-                assert_eq!(GroupRecord::read(&key, Some(&value[..cut])), Err(Malformed), "value cut at {cut}");
+                assert_eq!(
+                    GroupRecord::read(&key, Some(&value[..cut])),
+                    Err(MalformedRecordError),
+                    "value cut at {cut}"
+                );
             }
         }
     }

@@ -7,7 +7,7 @@
 //! Not here: client tags (racks of standbys) and warm-up tasks, which Kafka 4.2 does not have either.
 
 use crate::engine::group::streams::record::{TaskSet, Tasks};
-use crate::engine::group::streams::topics::Configured;
+use crate::engine::group::streams::topics::ConfiguredTopology;
 use crate::sorted::{SortedMap, SortedSet};
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ type TaskId = (Arc<str>, i32);
 
 /// A member that can get tasks.
 #[derive(Debug, Clone)]
-pub struct Candidate {
+pub struct StreamsMemberSpec {
     pub member: Arc<str>,
     pub process: Arc<str>,
     /// Its previous target.
@@ -24,19 +24,19 @@ pub struct Candidate {
 }
 
 /// How many tasks a member may keep: its share of those that are left, over the members that do not have theirs yet.
-struct Share {
+struct TaskQuota {
     tasks: usize,
     members: usize,
 }
 
-impl Share {
-    fn each(&self) -> usize {
+impl TaskQuota {
+    fn per_member(&self) -> usize {
         self.tasks.div_ceil(self.members.max(1))
     }
 
     /// Notes a member's new number of tasks.
-    fn note(&mut self, count: usize) {
-        if count == self.each() {
+    fn record_count(&mut self, count: usize) {
+        if count == self.per_member() {
             self.members = self.members.saturating_sub(1);
             self.tasks = self.tasks.saturating_sub(count);
         }
@@ -44,118 +44,125 @@ impl Share {
 }
 
 /// The assignment so far.
-struct Table<'a> {
-    candidates: &'a [Candidate],
-    given: Vec<TaskSet>,
+struct AssignmentState<'a> {
+    candidates: &'a [StreamsMemberSpec],
+    assigned: Vec<TaskSet>,
     /// How many tasks each member has.
     counts: Vec<usize>,
     /// How many members each process has, how many tasks, and which.
     processes: SortedMap<&'a str, (usize, usize, SortedSet<TaskId>)>,
 }
 
-impl<'a> Table<'a> {
-    fn new(candidates: &'a [Candidate]) -> Table<'a> {
+impl<'a> AssignmentState<'a> {
+    fn new(candidates: &'a [StreamsMemberSpec]) -> AssignmentState<'a> {
         let mut processes: SortedMap<&str, (usize, usize, SortedSet<TaskId>)> = SortedMap::new();
         for candidate in candidates {
             processes.entry(&candidate.process).or_default().0 += 1;
         }
-        let given = vec![TaskSet::default(); candidates.len()];
-        Table { candidates, given, counts: vec![0; candidates.len()], processes }
+        let assigned = vec![TaskSet::default(); candidates.len()];
+        AssignmentState { candidates, assigned, counts: vec![0; candidates.len()], processes }
     }
 
-    fn give(&mut self, place: usize, task: &TaskId, is_active: bool) -> usize {
-        let tasks = &mut self.given[place];
+    fn assign_task(&mut self, index: usize, task: &TaskId, is_active: bool) -> usize {
+        let tasks = &mut self.assigned[index];
         let to: &mut Tasks = if is_active { &mut tasks.active } else { &mut tasks.standby };
         to.entry(Arc::clone(&task.0)).or_default().insert(task.1);
-        self.counts[place] += 1;
-        let process = self.processes.get_mut(&*self.candidates[place].process).expect("every process is there");
+        self.counts[index] += 1;
+        let process = self.processes.get_mut(&*self.candidates[index].process).expect("every process is there");
         process.1 += 1;
         process.2.insert(task.clone());
-        self.counts[place]
+        self.counts[index]
     }
 
     /// The member with the fewest tasks of the process that has the fewest for its size, among those that do not have the task.
     fn least_loaded(&self, task: &TaskId) -> Option<usize> {
-        let free = |place: &usize| !self.processes[&*self.candidates[*place].process].2.contains(task);
-        let load = |place: &usize| {
-            let (members, tasks, _) = &self.processes[&*self.candidates[*place].process];
+        let free = |index: &usize| !self.processes[&*self.candidates[*index].process].2.contains(task);
+        let load = |index: &usize| {
+            let (members, tasks, _) = &self.processes[&*self.candidates[*index].process];
             // The average number of tasks per member of a process, in millionths, to avoid fractions.
-            (tasks * 1_000_000 / members, self.counts[*place], *place)
+            (tasks * 1_000_000 / members, self.counts[*index], *index)
         };
         (0..self.candidates.len()).filter(free).min_by_key(load)
     }
 
-    fn has_copy(&self, place: usize, task: &TaskId) -> bool {
-        self.processes[&*self.candidates[place].process].2.contains(task)
+    fn has_copy(&self, index: usize, task: &TaskId) -> bool {
+        self.processes[&*self.candidates[index].process].2.contains(task)
     }
 }
 
-fn has(tasks: &Tasks, (subtopology, number): &TaskId) -> bool {
+fn contains_task(tasks: &Tasks, (subtopology, number): &TaskId) -> bool {
     tasks.get(subtopology).is_some_and(|numbers| numbers.contains(number))
 }
 
 /// Computes each member's target.
-pub fn assign(candidates: &[Candidate], topology: &Configured, standbys: usize) -> SortedMap<Arc<str>, TaskSet> {
-    let mut table = Table::new(candidates);
+pub fn assign(
+    candidates: &[StreamsMemberSpec],
+    topology: &ConfiguredTopology,
+    standbys: usize,
+) -> SortedMap<Arc<str>, TaskSet> {
+    let mut state = AssignmentState::new(candidates);
     let tasks_of = |is_stateful: bool| -> Vec<TaskId> {
-        let wanted = topology.tasks.iter().filter(|(id, _)| topology.stateful.contains(*id) == is_stateful);
-        wanted.flat_map(|(id, count)| (0..*count).map(|number| (Arc::clone(id), number))).collect()
+        let matching = topology.tasks.iter().filter(|(id, _)| topology.stateful.contains(*id) == is_stateful);
+        matching.flat_map(|(id, count)| (0..*count).map(|number| (Arc::clone(id), number))).collect()
     };
     let (stateful, stateless) = (tasks_of(true), tasks_of(false));
-    assign_active(&mut table, &stateful, stateful.len());
-    assign_active(&mut table, &stateless, stateful.len() + stateless.len());
-    assign_standby(&mut table, &stateful, standbys);
-    candidates.iter().map(|candidate| Arc::clone(&candidate.member)).zip(table.given).collect()
+    assign_active(&mut state, &stateful, stateful.len());
+    assign_active(&mut state, &stateless, stateful.len() + stateless.len());
+    assign_standby(&mut state, &stateful, standbys);
+    candidates.iter().map(|candidate| Arc::clone(&candidate.member)).zip(state.assigned).collect()
 }
 
-fn assign_active(table: &mut Table, tasks: &[TaskId], total: usize) {
-    let mut share = Share { tasks: total, members: table.candidates.len() };
-    for count in table.counts.clone().into_iter().filter(|count| *count > 0) {
-        share.note(count);
+fn assign_active(state: &mut AssignmentState, tasks: &[TaskId], total: usize) {
+    let mut quota = TaskQuota { tasks: total, members: state.candidates.len() };
+    for count in state.counts.clone().into_iter().filter(|count| *count > 0) {
+        quota.record_count(count);
     }
     let mut left: Vec<&TaskId> = tasks.iter().collect();
     // Where it runs, then where its state is.
-    let holds: [fn(&Candidate, &TaskId) -> bool; 2] = [
-        |candidate, task| has(&candidate.target.active, task),
-        |candidate, task| has(&candidate.target.standby, task) || has(&candidate.target.warmup, task),
+    let holds: [fn(&StreamsMemberSpec, &TaskId) -> bool; 2] = [
+        |candidate, task| contains_task(&candidate.target.active, task),
+        |candidate, task| {
+            contains_task(&candidate.target.standby, task) || contains_task(&candidate.target.warmup, task)
+        },
     ];
     for holds in holds {
         left.retain(|task| {
-            let known = (0..table.candidates.len()).filter(|place| holds(&table.candidates[*place], task));
-            let known =
-                known.filter(|place| table.counts[*place] < share.each()).min_by_key(|place| table.counts[*place]);
-            known.is_none_or(|place| {
-                share.note(table.give(place, task, true));
+            let known = (0..state.candidates.len()).filter(|index| holds(&state.candidates[*index], task));
+            let known = known
+                .filter(|index| state.counts[*index] < quota.per_member())
+                .min_by_key(|index| state.counts[*index]);
+            known.is_none_or(|index| {
+                quota.record_count(state.assign_task(index, task, true));
                 false
             })
         });
     }
     for task in left {
-        if let Some(place) = table.least_loaded(task) {
-            table.give(place, task, true);
+        if let Some(index) = state.least_loaded(task) {
+            state.assign_task(index, task, true);
         }
     }
 }
 
-fn assign_standby(table: &mut Table, tasks: &[TaskId], standbys: usize) {
-    let members = table.candidates.len().max(1);
-    let most = (table.counts.iter().sum::<usize>() + tasks.len() * standbys).div_ceil(members);
+fn assign_standby(state: &mut AssignmentState, tasks: &[TaskId], standbys: usize) {
+    let members = state.candidates.len().max(1);
+    let max_tasks = (state.counts.iter().sum::<usize>() + tasks.len() * standbys).div_ceil(members);
     // Who runs a task has its state, and would be a good standby if another runs it now.
-    let knows = |candidate: &Candidate, task: &TaskId| {
-        has(&candidate.target.standby, task)
-            || has(&candidate.target.active, task)
-            || has(&candidate.target.warmup, task)
+    let has_state = |candidate: &StreamsMemberSpec, task: &TaskId| {
+        contains_task(&candidate.target.standby, task)
+            || contains_task(&candidate.target.active, task)
+            || contains_task(&candidate.target.warmup, task)
     };
     for task in tasks {
         for _ in 0..standbys {
-            let known = (0..table.candidates.len()).filter(|place| knows(&table.candidates[*place], task));
-            let known = known.filter(|place| !table.has_copy(*place, task) && table.counts[*place] < most);
-            let Some(place) = known.min_by_key(|place| table.counts[*place]).or_else(|| table.least_loaded(task))
+            let known = (0..state.candidates.len()).filter(|index| has_state(&state.candidates[*index], task));
+            let known = known.filter(|index| !state.has_copy(*index, task) && state.counts[*index] < max_tasks);
+            let Some(index) = known.min_by_key(|index| state.counts[*index]).or_else(|| state.least_loaded(task))
             else {
                 // There are fewer processes than copies.
                 break;
             };
-            table.give(place, task, false);
+            state.assign_task(index, task, false);
         }
     }
 }
@@ -165,16 +172,16 @@ mod tests {
     use super::*;
     use crate::engine::group::streams::record::tests::tasks;
 
-    fn topology(all: &[(&str, i32)], stateful: &[&str]) -> Configured {
-        Configured {
+    fn topology(all: &[(&str, i32)], stateful: &[&str]) -> ConfiguredTopology {
+        ConfiguredTopology {
             tasks: all.iter().map(|(id, count)| (Arc::from(*id), *count)).collect(),
             stateful: stateful.iter().map(|id| Arc::from(*id)).collect(),
-            ..Configured::default()
+            ..ConfiguredTopology::default()
         }
     }
 
-    fn candidate(member: &str, process: &str, target: TaskSet) -> Candidate {
-        Candidate { member: Arc::from(member), process: Arc::from(process), target }
+    fn candidate(member: &str, process: &str, target: TaskSet) -> StreamsMemberSpec {
+        StreamsMemberSpec { member: Arc::from(member), process: Arc::from(process), target }
     }
 
     fn active(all: &[(&str, &[i32])]) -> TaskSet {
@@ -187,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn members_keep_what_is_fair_and_a_newcomer_gets_the_rest() {
+    fn members_keep_their_quota_and_a_new_member_gets_the_rest() {
         let four = topology(&[("0", 4)], &["0"]);
         let old = [candidate("a", "p", active(&[("0", &[0, 1])])), candidate("b", "q", active(&[("0", &[2, 3])]))];
         let same = assign(&old, &four, 0);
@@ -195,7 +202,10 @@ mod tests {
         let with_third = [&old[..], &[candidate("c", "r", TaskSet::default())]].concat();
         let shared = assign(&with_third, &four, 0);
         assert_eq!(["a", "b", "c"].map(|member| count(&shared[member]).0), [2, 1, 1]);
-        assert!(has(&old[1].target.active, &(Arc::from("0"), *shared["b"].active["0"].first().expect("a task"))));
+        assert!(contains_task(
+            &old[1].target.active,
+            &(Arc::from("0"), *shared["b"].active["0"].first().expect("a task"))
+        ));
     }
 
     #[test]
@@ -217,7 +227,10 @@ mod tests {
         let process_has = |process: &str, number: i32| {
             let of = members.iter().filter(|member| *member.process == *process);
             let id = (Arc::from("0"), number);
-            of.filter(|one| has(&shared[&one.member].active, &id) || has(&shared[&one.member].standby, &id)).count()
+            of.filter(|one| {
+                contains_task(&shared[&one.member].active, &id) || contains_task(&shared[&one.member].standby, &id)
+            })
+            .count()
         };
         for number in 0..2 {
             assert_eq!((process_has("p", number), process_has("q", number)), (1, 1));

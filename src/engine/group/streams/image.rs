@@ -1,10 +1,10 @@
 //! The state of a Streams group in its records (KIP-1071): its epoch, its topology, its members, their target and
-//! current tasks. Only [`StreamsImage::apply`] changes it.
+//! current tasks. Only [`StreamsGroupImage::apply`] changes it.
 
 use crate::engine::group::consumer::record::MemberState;
-use crate::engine::group::image::put;
+use crate::engine::group::image::apply_entry;
 use crate::engine::group::streams::record::{
-    NOT_VALIDATED, StreamsCurrent, StreamsEpoch, StreamsMember, StreamsRecord, TaskSet,
+    NOT_VALIDATED, StreamsAssignment, StreamsEpoch, StreamsMember, StreamsRecord, TaskSet,
 };
 use crate::protocol::messages::streams::Topology;
 use crate::sorted::SortedMap;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// The state of a Streams group (`StreamsGroupState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StreamsState {
+pub enum StreamsGroupState {
     /// It has no members, but may have offsets.
     Empty,
     /// Topics of its topology are missing, or have the wrong numbers of partitions.
@@ -25,39 +25,40 @@ pub enum StreamsState {
     Stable,
 }
 
-impl StreamsState {
+impl StreamsGroupState {
     /// Kafka's name for it.
     pub fn name(self) -> &'static str {
         match self {
-            StreamsState::Empty => "Empty",
-            StreamsState::NotReady => "NotReady",
-            StreamsState::Assigning => "Assigning",
-            StreamsState::Reconciling => "Reconciling",
-            StreamsState::Stable => "Stable",
+            StreamsGroupState::Empty => "Empty",
+            StreamsGroupState::NotReady => "NotReady",
+            StreamsGroupState::Assigning => "Assigning",
+            StreamsGroupState::Reconciling => "Reconciling",
+            StreamsGroupState::Stable => "Stable",
         }
     }
 }
 
-/// See the module.
+/// The durable state of a Streams group, built from its records: its epochs, topology, members, and target and
+/// current tasks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct StreamsImage {
+pub struct StreamsGroupImage {
     epoch: Option<Arc<StreamsEpoch>>,
     target_epoch: Option<i32>,
     topology: Option<Arc<Topology>>,
     members: SortedMap<Arc<str>, Arc<StreamsMember>>,
     targets: SortedMap<Arc<str>, Arc<TaskSet>>,
-    currents: SortedMap<Arc<str>, Arc<StreamsCurrent>>,
+    current_assignments: SortedMap<Arc<str>, Arc<StreamsAssignment>>,
 }
 
-impl StreamsImage {
+impl StreamsGroupImage {
     /// Whether the group exists. Some of its records may exist before or after that.
     pub fn exists(&self) -> bool {
         self.epoch.is_some()
     }
 
     /// Whether there are no records of it.
-    pub fn is_blank(&self) -> bool {
-        *self == StreamsImage::default()
+    pub fn has_no_records(&self) -> bool {
+        *self == StreamsGroupImage::default()
     }
 
     /// The number of changes of members, topology and topics, from 1 on: new members have epoch 0.
@@ -65,8 +66,8 @@ impl StreamsImage {
         self.epoch.as_ref().map_or(1, |epoch| epoch.epoch)
     }
 
-    /// The topics and settings of that epoch.
-    pub fn basis(&self) -> Option<&StreamsEpoch> {
+    /// The group epoch, with its topics and settings.
+    pub fn epoch_metadata(&self) -> Option<&StreamsEpoch> {
         self.epoch.as_deref()
     }
 
@@ -93,13 +94,13 @@ impl StreamsImage {
     }
 
     /// A member's current tasks; none, in epoch 0, for a new member.
-    pub fn current(&self, member: &str) -> StreamsCurrent {
-        self.currents.get(member).map(|current| (**current).clone()).unwrap_or_default()
+    pub fn current(&self, member: &str) -> StreamsAssignment {
+        self.current_assignments.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
     /// The current tasks of all members.
-    pub fn currents(&self) -> impl Iterator<Item = (&Arc<str>, &StreamsCurrent)> {
-        self.currents.iter().map(|(member, current)| (member, &**current))
+    pub fn current_assignments(&self) -> impl Iterator<Item = (&Arc<str>, &StreamsAssignment)> {
+        self.current_assignments.iter().map(|(member, current)| (member, &**current))
     }
 
     /// Whether the application reads a topic.
@@ -113,28 +114,28 @@ impl StreamsImage {
     }
 
     /// The state of the group.
-    pub fn state(&self) -> StreamsState {
+    pub fn state(&self) -> StreamsGroupState {
         let is_reconciled = |member: &Arc<str>| {
-            let current = self.currents.get(member);
+            let current = self.current_assignments.get(member);
             current.is_some_and(|one| one.state == MemberState::Stable && one.epoch == self.target_epoch())
         };
         if self.members.is_empty() {
-            StreamsState::Empty
+            StreamsGroupState::Empty
         } else if self.epoch.as_ref().is_none_or(|epoch| epoch.validated_topology_epoch == NOT_VALIDATED) {
-            StreamsState::NotReady
+            StreamsGroupState::NotReady
         } else if self.epoch() > self.target_epoch() {
-            StreamsState::Assigning
+            StreamsGroupState::Assigning
         } else if self.members.keys().all(is_reconciled) {
-            StreamsState::Stable
+            StreamsGroupState::Stable
         } else {
-            StreamsState::Reconciling
+            StreamsGroupState::Reconciling
         }
     }
 
     /// The tombstones of all its records.
     pub fn tombstones(&self) -> Vec<StreamsRecord> {
         let mut records = Vec::new();
-        records.extend(self.currents.keys().map(|member| StreamsRecord::Current(Arc::clone(member), None)));
+        records.extend(self.current_assignments.keys().map(|member| StreamsRecord::Current(Arc::clone(member), None)));
         records.extend(self.targets.keys().map(|member| StreamsRecord::Target(Arc::clone(member), None)));
         records.extend(self.members.keys().map(|member| StreamsRecord::Member(Arc::clone(member), None)));
         records.extend([StreamsRecord::TargetEpoch(None), StreamsRecord::Topology(None), StreamsRecord::Epoch(None)]);
@@ -147,9 +148,9 @@ impl StreamsImage {
             StreamsRecord::Epoch(epoch) => self.epoch = epoch.clone().map(Arc::new),
             StreamsRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
             StreamsRecord::Topology(topology) => self.topology = topology.clone().map(Arc::new),
-            StreamsRecord::Member(member, value) => put(&mut self.members, member, value.as_ref()),
-            StreamsRecord::Target(member, value) => put(&mut self.targets, member, value.as_ref()),
-            StreamsRecord::Current(member, value) => put(&mut self.currents, member, value.as_ref()),
+            StreamsRecord::Member(member, value) => apply_entry(&mut self.members, member, value.as_ref()),
+            StreamsRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
+            StreamsRecord::Current(member, value) => apply_entry(&mut self.current_assignments, member, value.as_ref()),
         }
     }
 }

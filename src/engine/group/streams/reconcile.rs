@@ -5,107 +5,116 @@
 //! process never has two copies of a task.
 
 use crate::engine::group::consumer::record::MemberState;
-use crate::engine::group::streams::image::StreamsImage;
-use crate::engine::group::streams::record::{StreamsCurrent, TaskRole, TaskSet, Tasks};
+use crate::engine::group::streams::image::StreamsGroupImage;
+use crate::engine::group::streams::record::{StreamsAssignment, TaskRole, TaskSet, Tasks};
 use crate::sorted::{LargeMap, LargeSet, SortedSet};
 use std::sync::Arc;
 
 /// The tasks that other members run or have to revoke.
 #[derive(Debug, Default)]
-pub struct Others {
+pub struct OtherMembersTasks {
     /// Active tasks, wherever they run.
     active: LargeSet<(Arc<str>, i32)>,
     /// Tasks of any role in the member's own process.
-    beside: LargeSet<(Arc<str>, i32)>,
+    same_process: LargeSet<(Arc<str>, i32)>,
 }
 
-impl Others {
+impl OtherMembersTasks {
     /// The tasks of all other members in a group.
-    pub fn of(image: &StreamsImage, member: &str, process: &str) -> Others {
-        let mut others = Others::default();
-        for (id, current) in image.currents().filter(|(id, _)| ***id != *member) {
-            let is_beside = image.member(id).is_some_and(|other| *other.process == *process);
+    pub fn collect(image: &StreamsGroupImage, member: &str, process: &str) -> OtherMembersTasks {
+        let mut others = OtherMembersTasks::default();
+        for (id, current) in image.current_assignments().filter(|(id, _)| ***id != *member) {
+            let is_same_process = image.member(id).is_some_and(|other| *other.process == *process);
             for set in [&current.assigned, &current.pending_revocation] {
-                others.active.extend(each(&set.active));
-                if is_beside {
-                    others.beside.extend(TaskRole::ALL.iter().flat_map(|role| each(set.of(*role))));
+                others.active.extend(iter_tasks(&set.active));
+                if is_same_process {
+                    others.same_process.extend(TaskRole::ALL.iter().flat_map(|role| iter_tasks(set.by_role(*role))));
                 }
             }
         }
         others
     }
 
-    fn has(&self, role: TaskRole, task: &(Arc<str>, i32)) -> bool {
-        self.beside.contains(task) || (role == TaskRole::Active && self.active.contains(task))
+    fn blocks(&self, role: TaskRole, task: &(Arc<str>, i32)) -> bool {
+        self.same_process.contains(task) || (role == TaskRole::Active && self.active.contains(task))
     }
 }
 
-/// All of some tasks, one by one.
-pub fn each(tasks: &Tasks) -> impl Iterator<Item = (Arc<str>, i32)> {
+/// Iterates over tasks as pairs of subtopology and number.
+pub fn iter_tasks(tasks: &Tasks) -> impl Iterator<Item = (Arc<str>, i32)> {
     tasks.iter().flat_map(|(id, numbers)| numbers.iter().map(move |number| (Arc::clone(id), *number)))
 }
 
-fn filtered(tasks: &Tasks, keep: impl Fn(&Arc<str>, i32) -> bool) -> Tasks {
+fn filter_tasks(tasks: &Tasks, keep: impl Fn(&Arc<str>, i32) -> bool) -> Tasks {
     let some = tasks.iter().map(|(id, numbers)| {
-        let kept: SortedSet<i32> = numbers.iter().copied().filter(|number| keep(id, *number)).collect();
-        (Arc::clone(id), kept)
+        let retained: SortedSet<i32> = numbers.iter().copied().filter(|number| keep(id, *number)).collect();
+        (Arc::clone(id), retained)
     });
     some.filter(|(_, numbers)| !numbers.is_empty()).collect()
 }
 
-fn has(tasks: &Tasks, id: &str, number: i32) -> bool {
+fn contains_task(tasks: &Tasks, id: &str, number: i32) -> bool {
     tasks.get(id).is_some_and(|numbers| numbers.contains(&number))
 }
 
 /// Whether a member still owns any of these. If it did not report its tasks, it may.
-fn still_has(owned: Option<&TaskSet>, tasks: &TaskSet) -> bool {
+fn still_owns(owned: Option<&TaskSet>, tasks: &TaskSet) -> bool {
     let Some(owned) = owned else { return true };
-    TaskRole::ALL.iter().any(|role| each(tasks.of(*role)).any(|(id, number)| has(owned.of(*role), &id, number)))
+    TaskRole::ALL.iter().any(|role| {
+        iter_tasks(tasks.by_role(*role)).any(|(id, number)| contains_task(owned.by_role(*role), &id, number))
+    })
 }
 
 /// A member's state after the step; unchanged if it has to wait.
-pub fn step(
-    current: &StreamsCurrent,
+pub fn reconcile_step(
+    current: &StreamsAssignment,
     target_epoch: i32,
     target: &TaskSet,
     owned: Option<&TaskSet>,
-    others: &Others,
-) -> StreamsCurrent {
+    others: &OtherMembersTasks,
+) -> StreamsAssignment {
     match current.state {
         MemberState::Stable if current.epoch == target_epoch => return current.clone(),
-        MemberState::UnrevokedPartitions if still_has(owned, &current.pending_revocation) => return current.clone(),
+        MemberState::UnrevokedPartitions if still_owns(owned, &current.pending_revocation) => return current.clone(),
         _ => {}
     }
-    let kept = TaskSet::each(|role| filtered(current.assigned.of(role), |id, number| has(target.of(role), id, number)));
-    let to_revoke =
-        TaskSet::each(|role| filtered(current.assigned.of(role), |id, number| !has(target.of(role), id, number)));
-    let given_in = |set: &[&TaskSet]| -> LargeMap<(Arc<str>, i32), i32> {
-        let places = set.iter().flat_map(|set| each(&set.active));
-        let had = |place: &(Arc<str>, i32)| {
-            current.given_in.get(place).copied().filter(|_| has(&current.assigned.active, &place.0, place.1))
+    let retained = TaskSet::from_fn(|role| {
+        filter_tasks(current.assigned.by_role(role), |id, number| contains_task(target.by_role(role), id, number))
+    });
+    let to_revoke = TaskSet::from_fn(|role| {
+        filter_tasks(current.assigned.by_role(role), |id, number| !contains_task(target.by_role(role), id, number))
+    });
+    let assignment_epochs = |set: &[&TaskSet]| -> LargeMap<(Arc<str>, i32), i32> {
+        let task_ids = set.iter().flat_map(|set| iter_tasks(&set.active));
+        let had = |task: &(Arc<str>, i32)| {
+            current
+                .assignment_epochs
+                .get(task)
+                .copied()
+                .filter(|_| contains_task(&current.assigned.active, &task.0, task.1))
         };
-        places.map(|place| (place.clone(), had(&place).unwrap_or(target_epoch))).collect()
+        task_ids.map(|task| (task.clone(), had(&task).unwrap_or(target_epoch))).collect()
     };
-    if !to_revoke.is_empty() && still_has(owned, &to_revoke) {
-        return StreamsCurrent {
-            given_in: given_in(&[&kept, &to_revoke]),
+    if !to_revoke.is_empty() && still_owns(owned, &to_revoke) {
+        return StreamsAssignment {
+            assignment_epochs: assignment_epochs(&[&retained, &to_revoke]),
             epoch: current.epoch,
             previous_epoch: current.epoch,
             state: MemberState::UnrevokedPartitions,
-            assigned: kept,
+            assigned: retained,
             pending_revocation: to_revoke,
         };
     }
     let mut is_waiting = false;
-    let assigned = TaskSet::each(|role| {
-        let wanted = filtered(target.of(role), |id, number| {
-            has(kept.of(role), id, number) || !others.has(role, &(Arc::clone(id), number))
+    let assigned = TaskSet::from_fn(|role| {
+        let available = filter_tasks(target.by_role(role), |id, number| {
+            contains_task(retained.by_role(role), id, number) || !others.blocks(role, &(Arc::clone(id), number))
         });
-        is_waiting |= wanted != *target.of(role);
-        wanted
+        is_waiting |= available != *target.by_role(role);
+        available
     });
-    StreamsCurrent {
-        given_in: given_in(&[&assigned]),
+    StreamsAssignment {
+        assignment_epochs: assignment_epochs(&[&assigned]),
         epoch: target_epoch,
         previous_epoch: current.epoch,
         state: if is_waiting { MemberState::UnreleasedPartitions } else { MemberState::Stable },
@@ -124,35 +133,46 @@ mod tests {
         TaskSet { active: tasks(all), ..TaskSet::default() }
     }
 
-    fn others(active: &[i32], beside: &[i32]) -> Others {
-        let place = |number: &i32| (Arc::from("0"), *number);
-        Others { active: active.iter().map(place).collect(), beside: beside.iter().map(place).collect() }
+    fn others(active: &[i32], same_process: &[i32]) -> OtherMembersTasks {
+        let task = |number: &i32| (Arc::from("0"), *number);
+        OtherMembersTasks {
+            active: active.iter().map(task).collect(),
+            same_process: same_process.iter().map(task).collect(),
+        }
     }
 
     #[test]
-    fn what_is_to_be_given_back_comes_first() {
-        let joined = step(&StreamsCurrent::default(), 1, &active(&[0, 1]), Some(&active(&[])), &others(&[], &[]));
+    fn revocation_comes_first() {
+        let joined =
+            reconcile_step(&StreamsAssignment::default(), 1, &active(&[0, 1]), Some(&active(&[])), &others(&[], &[]));
         assert_eq!((joined.epoch, joined.state, &joined.assigned), (1, MemberState::Stable, &active(&[0, 1])));
-        let revoking = step(&joined, 2, &active(&[0]), None, &others(&[], &[]));
+        let revoking = reconcile_step(&joined, 2, &active(&[0]), None, &others(&[], &[]));
         assert_eq!((revoking.epoch, revoking.state), (1, MemberState::UnrevokedPartitions));
         assert_eq!((&revoking.assigned, &revoking.pending_revocation), (&active(&[0]), &active(&[1])));
-        assert_eq!(step(&revoking, 2, &active(&[0]), Some(&active(&[0, 1])), &others(&[], &[])), revoking);
-        let done = step(&revoking, 2, &active(&[0]), Some(&active(&[0])), &others(&[], &[]));
+        assert_eq!(reconcile_step(&revoking, 2, &active(&[0]), Some(&active(&[0, 1])), &others(&[], &[])), revoking);
+        let done = reconcile_step(&revoking, 2, &active(&[0]), Some(&active(&[0])), &others(&[], &[]));
         assert_eq!((done.epoch, done.previous_epoch, done.state), (2, 1, MemberState::Stable));
-        assert_eq!(done.given_in, [((Arc::from("0"), 0), 1)].into());
+        assert_eq!(done.assignment_epochs, [((Arc::from("0"), 0), 1)].into());
     }
 
     #[test]
-    fn a_task_is_had_when_no_other_runs_it_and_no_copy_is_in_the_process() {
-        let waiting = step(&StreamsCurrent::default(), 3, &active(&[0, 1, 2]), Some(&active(&[])), &others(&[0], &[1]));
+    fn a_task_is_assigned_when_no_other_member_runs_it_and_the_process_has_no_copy() {
+        let waiting = reconcile_step(
+            &StreamsAssignment::default(),
+            3,
+            &active(&[0, 1, 2]),
+            Some(&active(&[])),
+            &others(&[0], &[1]),
+        );
         assert_eq!(
             (waiting.epoch, waiting.state, &waiting.assigned),
             (3, MemberState::UnreleasedPartitions, &active(&[2]))
         );
-        let done = step(&waiting, 3, &active(&[0, 1, 2]), None, &others(&[], &[]));
+        let done = reconcile_step(&waiting, 3, &active(&[0, 1, 2]), None, &others(&[], &[]));
         assert_eq!((done.state, done.assigned), (MemberState::Stable, active(&[0, 1, 2])));
         let standby = TaskSet { standby: tasks(&[("0", &[0])]), ..TaskSet::default() };
-        let beside = step(&StreamsCurrent::default(), 1, &standby, Some(&active(&[])), &others(&[0], &[]));
-        assert_eq!(beside.state, MemberState::Stable, "another process runs it");
+        let same_process =
+            reconcile_step(&StreamsAssignment::default(), 1, &standby, Some(&active(&[])), &others(&[0], &[]));
+        assert_eq!(same_process.state, MemberState::Stable, "another process runs it");
     }
 }

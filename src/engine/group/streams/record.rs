@@ -3,10 +3,10 @@
 //!
 //! Kafka uses another hash function for the topics, so a log that Kafka has written causes one additional rebalance.
 
-use crate::engine::coordinator::fields::{Malformed, Reader, put_length, put_text, put_varint};
+use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
 use crate::engine::group::consumer::record::{MemberState, put_nullable, read_numbers};
-use crate::engine::group::record::key_of;
-use crate::protocol::messages::Field;
+use crate::engine::group::record::encode_key;
+use crate::protocol::messages::WireField;
 use crate::protocol::messages::streams::Topology;
 use crate::sorted::{LargeMap, SortedMap, SortedSet};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -19,7 +19,7 @@ const TARGET_KEY: i16 = 21;
 const CURRENT_KEY: i16 = 22;
 const TOPOLOGY_KEY: i16 = 23;
 /// The version of every value.
-const VALUE: i16 = 0;
+const VALUE_VERSION: i16 = 0;
 /// No topology has been found valid.
 pub const NOT_VALIDATED: i32 = -1;
 
@@ -51,7 +51,7 @@ pub struct TaskSet {
 }
 
 impl TaskSet {
-    pub fn of(&self, role: TaskRole) -> &Tasks {
+    pub fn by_role(&self, role: TaskRole) -> &Tasks {
         match role {
             TaskRole::Active => &self.active,
             TaskRole::Standby => &self.standby,
@@ -60,12 +60,16 @@ impl TaskSet {
     }
 
     /// Builds a set from the tasks of each role.
-    pub fn each(mut of: impl FnMut(TaskRole) -> Tasks) -> TaskSet {
-        TaskSet { active: of(TaskRole::Active), standby: of(TaskRole::Standby), warmup: of(TaskRole::Warmup) }
+    pub fn from_fn(mut tasks_for: impl FnMut(TaskRole) -> Tasks) -> TaskSet {
+        TaskSet {
+            active: tasks_for(TaskRole::Active),
+            standby: tasks_for(TaskRole::Standby),
+            warmup: tasks_for(TaskRole::Warmup),
+        }
     }
 
     pub fn is_empty(&self) -> bool {
-        TaskRole::ALL.iter().all(|role| self.of(*role).is_empty())
+        TaskRole::ALL.iter().all(|role| self.by_role(*role).is_empty())
     }
 }
 
@@ -103,7 +107,7 @@ pub struct StreamsMember {
 
 /// A member's current tasks.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct StreamsCurrent {
+pub struct StreamsAssignment {
     pub epoch: i32,
     /// The previous epoch: the response with the current one may have been lost.
     pub previous_epoch: i32,
@@ -114,7 +118,7 @@ pub struct StreamsCurrent {
     /// Tasks that it has to revoke and may still run.
     pub pending_revocation: TaskSet,
     /// The epoch in which it got each active task: from then on it may commit for it (KIP-1251).
-    pub given_in: LargeMap<(Arc<str>, i32), i32>,
+    pub assignment_epochs: LargeMap<(Arc<str>, i32), i32>,
 }
 
 /// A record of a Streams group. `None` as value is a tombstone.
@@ -127,7 +131,7 @@ pub enum StreamsRecord {
     /// A member's target tasks.
     Target(Arc<str>, Option<TaskSet>),
     /// A member's current tasks.
-    Current(Arc<str>, Option<StreamsCurrent>),
+    Current(Arc<str>, Option<StreamsAssignment>),
     /// The application's topology.
     Topology(Option<Topology>),
 }
@@ -145,13 +149,13 @@ impl StreamsRecord {
             StreamsRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
             StreamsRecord::Topology(_) => (TOPOLOGY_KEY, None),
         };
-        key_of(kind, group, member)
+        encode_key(kind, group, member)
     }
 
     /// The record's value; `None` for a tombstone.
     pub fn value(&self) -> Option<Bytes> {
         let mut to = BytesMut::with_capacity(128);
-        to.put_i16(VALUE);
+        to.put_i16(VALUE_VERSION);
         match self {
             StreamsRecord::Epoch(value) => write_epoch(&mut to, value.as_ref()?),
             StreamsRecord::Member(_, value) => write_member(&mut to, value.as_ref()?),
@@ -164,7 +168,7 @@ impl StreamsRecord {
                 put_varint(&mut to, 0);
             }
             StreamsRecord::Current(_, value) => write_current(&mut to, value.as_ref()?),
-            StreamsRecord::Topology(value) => value.as_ref()?.put(&mut to),
+            StreamsRecord::Topology(value) => value.as_ref()?.write_to(&mut to),
         }
         Some(to.freeze())
     }
@@ -175,31 +179,31 @@ impl StreamsRecord {
     /// If the bytes do not match their type and version.
     pub(in crate::engine::group) fn read(
         kind: i16,
-        key: &mut Reader,
+        key: &mut FieldReader,
         value: Option<&[u8]>,
-    ) -> Result<StreamsRecord, Malformed> {
+    ) -> Result<StreamsRecord, MalformedRecordError> {
         if kind == TOPOLOGY_KEY {
             let read = |bytes: &[u8]| {
-                let after_version = bytes.get(2..).ok_or(Malformed)?;
-                Topology::take(&mut Bytes::copy_from_slice(after_version)).map_err(|_| Malformed)
+                let after_version = bytes.get(2..).ok_or(MalformedRecordError)?;
+                Topology::read_from(&mut Bytes::copy_from_slice(after_version)).map_err(|_| MalformedRecordError)
             };
             return Ok(StreamsRecord::Topology(value.map(read).transpose()?));
         }
         let mut value = match value {
-            Some(bytes) => Some(Reader::of_value(bytes, 0)?.1),
+            Some(bytes) => Some(FieldReader::for_value(bytes, 0)?.1),
             None => None,
         };
         let from = value.as_mut();
         Ok(match kind {
             EPOCH_KEY => StreamsRecord::Epoch(from.map(read_epoch).transpose()?),
             MEMBER_KEY => StreamsRecord::Member(key.string()?, from.map(read_member).transpose()?),
-            TARGET_EPOCH_KEY => StreamsRecord::TargetEpoch(from.map(Reader::int32).transpose()?),
+            TARGET_EPOCH_KEY => StreamsRecord::TargetEpoch(from.map(FieldReader::int32).transpose()?),
             TARGET_KEY => {
-                let read = |from: &mut Reader| read_tasks(from, &mut LargeMap::new());
+                let read = |from: &mut FieldReader| read_tasks(from, &mut LargeMap::new());
                 StreamsRecord::Target(key.string()?, from.map(read).transpose()?)
             }
             CURRENT_KEY => StreamsRecord::Current(key.string()?, from.map(read_current).transpose()?),
-            _ => return Err(Malformed),
+            _ => return Err(MalformedRecordError),
         })
     }
 }
@@ -207,17 +211,17 @@ impl StreamsRecord {
 fn write_pairs(to: &mut BytesMut, pairs: &SortedMap<Arc<str>, Arc<str>>) {
     put_length(to, pairs.len());
     for (key, value) in pairs {
-        put_text(to, key);
-        put_text(to, value);
+        put_string(to, key);
+        put_string(to, value);
         put_varint(to, 0);
     }
 }
 
-fn read_pairs(from: &mut Reader) -> Result<SortedMap<Arc<str>, Arc<str>>, Malformed> {
+fn read_pairs(from: &mut FieldReader) -> Result<SortedMap<Arc<str>, Arc<str>>, MalformedRecordError> {
     let mut pairs = SortedMap::new();
-    for _ in 0..from.count()?.unwrap_or(0) {
+    for _ in 0..from.array_length()?.unwrap_or(0) {
         pairs.insert(from.string()?, from.string()?);
-        from.tags()?;
+        from.skip_tagged_fields()?;
     }
     Ok(pairs)
 }
@@ -238,13 +242,13 @@ fn write_epoch(to: &mut BytesMut, value: &StreamsEpoch) {
     to.put_slice(&configs);
 }
 
-fn read_epoch(from: &mut Reader) -> Result<StreamsEpoch, Malformed> {
+fn read_epoch(from: &mut FieldReader) -> Result<StreamsEpoch, MalformedRecordError> {
     let (epoch, metadata_hash) = (from.int32()?, from.int64()?);
     let (mut validated_topology_epoch, mut configs) = (NOT_VALIDATED, SortedMap::new());
-    for (tag, bytes) in from.tagged()? {
+    for (tag, bytes) in from.tagged_fields()? {
         match tag {
-            0 => validated_topology_epoch = Reader::of_flexible(bytes).int32()?,
-            1 => configs = read_pairs(&mut Reader::of_flexible(bytes))?,
+            0 => validated_topology_epoch = FieldReader::flexible(bytes).int32()?,
+            1 => configs = read_pairs(&mut FieldReader::flexible(bytes))?,
             _ => {}
         }
     }
@@ -254,16 +258,16 @@ fn read_epoch(from: &mut Reader) -> Result<StreamsEpoch, Malformed> {
 fn write_member(to: &mut BytesMut, member: &StreamsMember) {
     put_nullable(to, member.instance.as_ref());
     put_nullable(to, member.rack.as_ref());
-    put_text(to, &member.client_id);
-    put_text(to, &member.client_host);
+    put_string(to, &member.client_id);
+    put_string(to, &member.client_host);
     to.put_i32(member.rebalance_timeout_ms);
     to.put_i32(member.topology_epoch);
-    put_text(to, &member.process);
+    put_string(to, &member.process);
     match &member.endpoint {
         None => to.put_i8(-1),
         Some((host, port)) => {
             to.put_i8(1);
-            put_text(to, host);
+            put_string(to, host);
             to.put_u16(*port);
             put_varint(to, 0);
         }
@@ -272,10 +276,10 @@ fn write_member(to: &mut BytesMut, member: &StreamsMember) {
     put_varint(to, 0);
 }
 
-fn read_member(from: &mut Reader) -> Result<StreamsMember, Malformed> {
+fn read_member(from: &mut FieldReader) -> Result<StreamsMember, MalformedRecordError> {
     let mut member = StreamsMember {
-        instance: from.nullable()?,
-        rack: from.nullable()?,
+        instance: from.nullable_string()?,
+        rack: from.nullable_string()?,
         client_id: from.string()?,
         client_host: from.string()?,
         rebalance_timeout_ms: from.int32()?,
@@ -285,29 +289,29 @@ fn read_member(from: &mut Reader) -> Result<StreamsMember, Malformed> {
     };
     if from.int8()? >= 0 {
         member.endpoint = Some((from.string()?, from.int16()?.cast_unsigned()));
-        from.tags()?;
+        from.skip_tagged_fields()?;
     }
     member.tags = read_pairs(from)?;
-    from.tags()?;
+    from.skip_tagged_fields()?;
     Ok(member)
 }
 
 /// Writes the tasks of each role. Active ones have their assignment epochs if the record has them.
-fn write_tasks(to: &mut BytesMut, tasks: &TaskSet, given_in: Option<&LargeMap<(Arc<str>, i32), i32>>) {
+fn write_tasks(to: &mut BytesMut, tasks: &TaskSet, assignment_epochs: Option<&LargeMap<(Arc<str>, i32), i32>>) {
     for role in TaskRole::ALL {
-        put_length(to, tasks.of(role).len());
-        for (subtopology, numbers) in tasks.of(role) {
-            put_text(to, subtopology);
+        put_length(to, tasks.by_role(role).len());
+        for (subtopology, numbers) in tasks.by_role(role) {
+            put_string(to, subtopology);
             put_length(to, numbers.len());
             numbers.iter().for_each(|number| to.put_i32(*number));
-            let Some(given_in) = given_in.filter(|_| role == TaskRole::Active) else {
+            let Some(assignment_epochs) = assignment_epochs.filter(|_| role == TaskRole::Active) else {
                 put_varint(to, 0);
                 continue;
             };
             let mut epochs = BytesMut::new();
             put_length(&mut epochs, numbers.len());
             for number in numbers {
-                epochs.put_i32(given_in.get(&(Arc::clone(subtopology), *number)).copied().unwrap_or(0));
+                epochs.put_i32(assignment_epochs.get(&(Arc::clone(subtopology), *number)).copied().unwrap_or(0));
             }
             to.put_slice(&[1, 0]);
             put_varint(to, u32::try_from(epochs.len()).expect("a subtopology has fewer tasks"));
@@ -316,16 +320,19 @@ fn write_tasks(to: &mut BytesMut, tasks: &TaskSet, given_in: Option<&LargeMap<(A
     }
 }
 
-fn read_tasks(from: &mut Reader, given_in: &mut LargeMap<(Arc<str>, i32), i32>) -> Result<TaskSet, Malformed> {
+fn read_tasks(
+    from: &mut FieldReader,
+    assignment_epochs: &mut LargeMap<(Arc<str>, i32), i32>,
+) -> Result<TaskSet, MalformedRecordError> {
     let mut read = || {
         let mut tasks = Tasks::new();
-        for _ in 0..from.count()?.ok_or(Malformed)? {
+        for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
             let (subtopology, numbers) = (from.string()?, read_numbers(from)?);
-            for (tag, bytes) in from.tagged()? {
+            for (tag, bytes) in from.tagged_fields()? {
                 if tag == 0 {
-                    let epochs = read_numbers(&mut Reader::of_flexible(bytes))?;
-                    let places = numbers.iter().map(|number| (Arc::clone(&subtopology), *number));
-                    given_in.extend(places.zip(epochs));
+                    let epochs = read_numbers(&mut FieldReader::flexible(bytes))?;
+                    let task_ids = numbers.iter().map(|number| (Arc::clone(&subtopology), *number));
+                    assignment_epochs.extend(task_ids.zip(epochs));
                 }
             }
             if !numbers.is_empty() {
@@ -337,26 +344,26 @@ fn read_tasks(from: &mut Reader, given_in: &mut LargeMap<(Arc<str>, i32), i32>) 
     Ok(TaskSet { active: read()?, standby: read()?, warmup: read()? })
 }
 
-fn write_current(to: &mut BytesMut, value: &StreamsCurrent) {
+fn write_current(to: &mut BytesMut, value: &StreamsAssignment) {
     to.put_i32(value.epoch);
     to.put_i32(value.previous_epoch);
     to.put_u8(value.state.number());
-    write_tasks(to, &value.assigned, Some(&value.given_in));
-    write_tasks(to, &value.pending_revocation, Some(&value.given_in));
+    write_tasks(to, &value.assigned, Some(&value.assignment_epochs));
+    write_tasks(to, &value.pending_revocation, Some(&value.assignment_epochs));
     put_varint(to, 0);
 }
 
-fn read_current(from: &mut Reader) -> Result<StreamsCurrent, Malformed> {
-    let mut given_in = LargeMap::new();
-    let current = StreamsCurrent {
+fn read_current(from: &mut FieldReader) -> Result<StreamsAssignment, MalformedRecordError> {
+    let mut assignment_epochs = LargeMap::new();
+    let current = StreamsAssignment {
         epoch: from.int32()?,
         previous_epoch: from.int32()?,
         state: MemberState::from_number(from.int8()?.cast_unsigned()),
-        assigned: read_tasks(from, &mut given_in)?,
-        pending_revocation: read_tasks(from, &mut given_in)?,
-        given_in,
+        assigned: read_tasks(from, &mut assignment_epochs)?,
+        pending_revocation: read_tasks(from, &mut assignment_epochs)?,
+        assignment_epochs,
     };
-    from.tags()?;
+    from.skip_tagged_fields()?;
     Ok(current)
 }
 
@@ -371,7 +378,7 @@ pub(in crate::engine::group) mod tests {
     }
 
     #[test]
-    fn every_kind_reads_back_and_so_does_its_end() {
+    fn every_record_and_its_tombstone_round_trip() {
         let (group, member): (Arc<str>, Arc<str>) = (Arc::from("shop"), Arc::from("a"));
         let pair = || (Arc::from("num.standby.replicas"), Arc::from("1"));
         let set = TaskSet {
@@ -379,7 +386,7 @@ pub(in crate::engine::group) mod tests {
             standby: tasks(&[("1", &[0])]),
             ..TaskSet::default()
         };
-        let given_in =
+        let assignment_epochs =
             [("0", 0, 3), ("0", 2, 4), ("1", 1, 4)].map(|(id, number, epoch)| ((Arc::from(id), number), epoch));
         let described = StreamsMember {
             rack: Some(Arc::from("b")),
@@ -388,8 +395,12 @@ pub(in crate::engine::group) mod tests {
             tags: SortedMap::from([pair()]),
             ..StreamsMember::default()
         };
-        let current =
-            StreamsCurrent { epoch: 4, assigned: set.clone(), given_in: given_in.into(), ..StreamsCurrent::default() };
+        let current = StreamsAssignment {
+            epoch: 4,
+            assigned: set.clone(),
+            assignment_epochs: assignment_epochs.into(),
+            ..StreamsAssignment::default()
+        };
         let epoch = StreamsEpoch {
             epoch: 4,
             metadata_hash: 9,

@@ -11,7 +11,7 @@
 
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::topics::{is_internal, is_valid_name};
-use crate::engine::group::consumer::draft::Refusal;
+use crate::engine::group::consumer::update::GroupError;
 use crate::engine::group::image::metadata_hash;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::streams::{Subtopology, TopicInfo, Topology};
@@ -22,29 +22,29 @@ use std::sync::Arc;
 
 /// The reason why a topology cannot run (`StreamsGroupHeartbeatResponse.Status`).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Obstacle {
+pub enum TopologyStatus {
     /// Topics that it reads do not exist.
     MissingSources(String),
     /// Topics have the wrong numbers of partitions.
-    WronglyPartitioned(String),
+    IncorrectlyPartitioned(String),
     /// Topics of its own are still to be created.
     MissingInternal(String),
 }
 
-impl Obstacle {
+impl TopologyStatus {
     /// Its code in the protocol, and its message.
-    pub fn status(&self) -> (i8, &str) {
+    pub fn code_and_detail(&self) -> (i8, &str) {
         match self {
-            Obstacle::MissingSources(detail) => (1, detail),
-            Obstacle::WronglyPartitioned(detail) => (2, detail),
-            Obstacle::MissingInternal(detail) => (3, detail),
+            TopologyStatus::MissingSources(detail) => (1, detail),
+            TopologyStatus::IncorrectlyPartitioned(detail) => (2, detail),
+            TopologyStatus::MissingInternal(detail) => (3, detail),
         }
     }
 }
 
 /// A topology with numbers of partitions.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Configured {
+pub struct ConfiguredTopology {
     /// The number of tasks of each subtopology; empty while it is unknown.
     pub tasks: SortedMap<Arc<str>, i32>,
     /// Subtopologies whose tasks have state.
@@ -54,15 +54,15 @@ pub struct Configured {
     /// Topics that are still to be created.
     pub missing: Vec<CreatableTopic>,
     /// Why it cannot run yet.
-    pub obstacle: Option<Obstacle>,
+    pub status: Option<TopologyStatus>,
     /// A hash of all its topics and their partitions.
     pub metadata_hash: i64,
 }
 
-impl Configured {
+impl ConfiguredTopology {
     /// Whether its tasks can run.
     pub fn is_ready(&self) -> bool {
-        self.obstacle.is_none()
+        self.status.is_none()
     }
 }
 
@@ -79,7 +79,7 @@ pub fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
 ///
 /// # Errors
 /// `STREAMS_INVALID_TOPOLOGY` for one of Kafka's own topics, or for a name that no topic may have.
-pub fn check_topic_names(topology: &Topology) -> Result<(), Refusal> {
+pub fn check_topic_names(topology: &Topology) -> Result<(), GroupError> {
     let list = |is_listed: fn(&str) -> bool| {
         let mut seen = LargeSet::new();
         let names: Vec<&str> = topic_names(topology).filter(|name| is_listed(name) && seen.insert(*name)).collect();
@@ -90,19 +90,19 @@ pub fn check_topic_names(topology: &Topology) -> Result<(), Refusal> {
         (None, Some(names)) => format!("Topic names {names} are not valid topic names."),
         (None, None) => return Ok(()),
     };
-    Err(Refusal::new(ErrorCode::StreamsInvalidTopology, message))
+    Err(GroupError::new(ErrorCode::StreamsInvalidTopology, message))
 }
 
 /// Checks a topology's topics. The error means that no set of topics could make it run.
 ///
 /// # Errors
 /// The message of a `STREAMS_INVALID_TOPOLOGY`.
-pub fn configure(topology: &Topology, metadata: &MetadataImage) -> Result<Configured, String> {
+pub fn configure_topics(topology: &Topology, metadata: &MetadataImage) -> Result<ConfiguredTopology, String> {
     let existing = |topic: &str| {
         let found = metadata.topic_by_name(topic)?;
         i32::try_from(found.partitions.len()).ok()
     };
-    let metadata_hash = hash(topology, &existing);
+    let metadata_hash = hash_topics(topology, &existing);
     let all = &topology.subtopologies;
     let absent: SortedSet<&str> = all
         .iter()
@@ -112,19 +112,20 @@ pub fn configure(topology: &Topology, metadata: &MetadataImage) -> Result<Config
         .collect();
     if !absent.is_empty() {
         let names = absent.into_iter().collect::<Vec<_>>().join(", ");
-        let obstacle = Some(Obstacle::MissingSources(format!("Source topics {names} are missing.")));
-        return Ok(Configured { obstacle, metadata_hash, ..Configured::default() });
+        let status = Some(TopologyStatus::MissingSources(format!("Source topics {names} are missing.")));
+        return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
     let mut decided = repartition_counts(all, &existing)?;
     if let Err(detail) = enforce_copartitioning(all, &existing, &mut decided) {
-        let obstacle = Some(Obstacle::WronglyPartitioned(detail));
-        return Ok(Configured { obstacle, metadata_hash, ..Configured::default() });
+        let status = Some(TopologyStatus::IncorrectlyPartitioned(detail));
+        return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
-    let mut configured = Configured { metadata_hash, ..Configured::default() };
+    let mut configured = ConfiguredTopology { metadata_hash, ..ConfiguredTopology::default() };
     for one in all {
         let sources = one.source_topics.iter().filter_map(|name| existing(name.as_str()));
-        let between = one.repartition_source_topics.iter().filter_map(|info| decided.get(info.name.as_str()).copied());
-        let count = sources.chain(between).max().unwrap_or(0);
+        let repartition =
+            one.repartition_source_topics.iter().filter_map(|info| decided.get(info.name.as_str()).copied());
+        let count = sources.chain(repartition).max().unwrap_or(0);
         let id: Arc<str> = Arc::from(one.subtopology_id.as_str());
         if !one.state_changelog_topics.is_empty() {
             configured.stateful.insert(Arc::clone(&id));
@@ -139,26 +140,26 @@ pub fn configure(topology: &Topology, metadata: &MetadataImage) -> Result<Config
     }
     let internal = all.iter().flat_map(|one| one.repartition_source_topics.iter().chain(&one.state_changelog_topics));
     for info in internal {
-        let wanted = decided.get(info.name.as_str()).copied().unwrap_or(0);
+        let expected = decided.get(info.name.as_str()).copied().unwrap_or(0);
         match existing(&info.name) {
-            Some(found) if found == wanted => {}
+            Some(found) if found == expected => {}
             Some(found) => {
                 let detail = format!(
-                    "Existing topic {} has different number of partitions: expected {wanted}, found {found}",
+                    "Existing topic {} has different number of partitions: expected {expected}, found {found}",
                     info.name.as_str()
                 );
-                let obstacle = Some(Obstacle::WronglyPartitioned(detail));
-                return Ok(Configured { obstacle, metadata_hash, ..Configured::default() });
+                let status = Some(TopologyStatus::IncorrectlyPartitioned(detail));
+                return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
             }
             None if configured.missing.iter().any(|topic| topic.name.0 == info.name) => {}
-            None => configured.missing.push(creatable(info, wanted)),
+            None => configured.missing.push(creatable_topic(info, expected)),
         }
     }
     if !configured.missing.is_empty() {
         let mut names: Vec<&str> = configured.missing.iter().map(|topic| topic.name.as_str()).collect();
         names.order();
         let detail = format!("Internal topics are missing: [{}]", names.join(", "));
-        configured.obstacle = Some(Obstacle::MissingInternal(detail));
+        configured.status = Some(TopologyStatus::MissingInternal(detail));
     }
     let sources = all.iter().flat_map(|one| &one.source_topics);
     let sources = sources.filter_map(|name| Some((Arc::from(name.as_str()), existing(name.as_str())?)));
@@ -166,7 +167,7 @@ pub fn configure(topology: &Topology, metadata: &MetadataImage) -> Result<Config
     Ok(configured)
 }
 
-fn creatable(info: &TopicInfo, partitions: i32) -> CreatableTopic {
+fn creatable_topic(info: &TopicInfo, partitions: i32) -> CreatableTopic {
     let config = |pair: &crate::protocol::messages::streams::KeyValue| {
         CreatableTopicConfig::default().with_name(pair.key.clone()).with_value(Some(pair.value.clone()))
     };
@@ -183,16 +184,16 @@ fn repartition_counts(
     existing: &impl Fn(&str) -> Option<i32>,
 ) -> Result<SortedMap<Arc<str>, i32>, String> {
     let infos = || all.iter().flat_map(|one| &one.repartition_source_topics);
-    let said = infos().filter(|info| info.partitions != 0);
+    let explicit = infos().filter(|info| info.partitions != 0);
     let mut counts: SortedMap<Arc<str>, i32> =
-        said.map(|info| (Arc::from(info.name.as_str()), info.partitions)).collect();
+        explicit.map(|info| (Arc::from(info.name.as_str()), info.partitions)).collect();
     loop {
         let (mut has_moved, mut is_waiting) = (false, false);
         for one in all {
-            let between =
+            let repartition =
                 one.repartition_source_topics.iter().filter_map(|info| counts.get(info.name.as_str()).copied());
             let sources = one.source_topics.iter().filter_map(|name| existing(name.as_str()));
-            let count = between.chain(sources).max();
+            let count = repartition.chain(sources).max();
             for sink in &one.repartition_sink_topics {
                 match count {
                     _ if counts.contains_key(sink.as_str()) => {}
@@ -208,13 +209,13 @@ fn repartition_counts(
             break;
         }
         if !has_moved {
-            let why = "There may be loops in the topology that cannot be resolved.";
-            return Err(format!("Failed to compute number of partitions for all repartition topics. {why}"));
+            let reason = "There may be loops in the topology that cannot be resolved.";
+            return Err(format!("Failed to compute number of partitions for all repartition topics. {reason}"));
         }
     }
     if infos().any(|info| !counts.contains_key(info.name.as_str())) {
-        let why = "because a repartition source topic is never used as a sink topic.";
-        return Err(format!("Failed to compute number of partitions for all repartition topics, {why}"));
+        let reason = "because a repartition source topic is never used as a sink topic.";
+        return Err(format!("Failed to compute number of partitions for all repartition topics, {reason}"));
     }
     Ok(counts)
 }
@@ -225,26 +226,28 @@ fn enforce_copartitioning(
     existing: &impl Fn(&str) -> Option<i32>,
     decided: &mut SortedMap<Arc<str>, i32>,
 ) -> Result<(), String> {
-    let at = |place: &i16| usize::try_from(*place).unwrap_or(usize::MAX);
+    let at = |index: &i16| usize::try_from(*index).unwrap_or(usize::MAX);
     for one in all {
         for group in &one.copartition_groups {
-            let sources = group.source_topics.iter().filter_map(|place| one.source_topics.get(at(place)));
+            let sources = group.source_topics.iter().filter_map(|index| one.source_topics.get(at(index)));
             let sources: Vec<(&str, i32)> =
                 sources.filter_map(|name| Some((name.as_str(), existing(name.as_str())?))).collect();
-            let between = group.repartition_source_topics.iter();
-            let between: Vec<&TopicInfo> =
-                between.filter_map(|place| one.repartition_source_topics.get(at(place))).collect();
-            let fixed =
-                between.iter().filter(|info| info.partitions != 0).map(|info| (info.name.as_str(), info.partitions));
+            let repartition = group.repartition_source_topics.iter();
+            let repartition: Vec<&TopicInfo> =
+                repartition.filter_map(|index| one.repartition_source_topics.get(at(index))).collect();
+            let fixed = repartition
+                .iter()
+                .filter(|info| info.partitions != 0)
+                .map(|info| (info.name.as_str(), info.partitions));
             let bound: Vec<(&str, i32)> = sources.iter().copied().chain(fixed).collect();
-            let flexible = between.iter().filter_map(|info| decided.get(info.name.as_str()).copied()).max();
+            let flexible = repartition.iter().filter_map(|info| decided.get(info.name.as_str()).copied()).max();
             let Some(count) = bound.first().map(|(_, count)| *count).or(flexible) else { continue };
             if bound.iter().any(|(_, other)| *other != count) {
-                let told: Vec<String> = bound.iter().map(|(name, count)| format!("{name}={count}")).collect();
-                let told = told.join(", ");
-                return Err(format!("Following topics do not have the same number of partitions: [{{{told}}}]"));
+                let listed: Vec<String> = bound.iter().map(|(name, count)| format!("{name}={count}")).collect();
+                let listed = listed.join(", ");
+                return Err(format!("Following topics do not have the same number of partitions: [{{{listed}}}]"));
             }
-            for info in between {
+            for info in repartition {
                 decided.insert(Arc::from(info.name.as_str()), count);
             }
         }
@@ -253,7 +256,7 @@ fn enforce_copartitioning(
 }
 
 /// A hash of the topology's topics that exist, and their numbers of partitions; never 0.
-fn hash(topology: &Topology, existing: &impl Fn(&str) -> Option<i32>) -> i64 {
+fn hash_topics(topology: &Topology, existing: &impl Fn(&str) -> Option<i32>) -> i64 {
     let names = topology.subtopologies.iter().flat_map(|one| {
         let internal = one.repartition_source_topics.iter().chain(&one.state_changelog_topics);
         one.source_topics.iter().chain(internal.map(|info| &info.name))

@@ -2,7 +2,7 @@
 //! and responses.
 
 use super::{Cluster, GROUP, TOPIC, text};
-use crate::engine::group::consumer::image::ConsumerState;
+use crate::engine::group::consumer::image::ConsumerGroupState;
 use crate::engine::group::snapshot::GroupSnapshot;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
@@ -13,14 +13,14 @@ use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 
 /// A client's partitions by topic.
-pub(super) type Owned = SortedMap<TopicId, SortedSet<i32>>;
+pub(super) type OwnedPartitions = SortedMap<TopicId, SortedSet<i32>>;
 
 /// A client with the consumer protocol. It revokes partitions at once, and reports that with its next heartbeat.
 #[derive(Debug, Clone)]
 pub(super) struct Consumer {
     pub(super) id: String,
     pub(super) epoch: i32,
-    pub(super) owned: Owned,
+    pub(super) owned: OwnedPartitions,
     pub(super) instance: Option<String>,
     pub(super) topics: Vec<String>,
     pub(super) regex: Option<String>,
@@ -29,12 +29,12 @@ pub(super) struct Consumer {
 impl Consumer {
     pub(super) fn new(id: &str) -> Consumer {
         let topics = vec![TOPIC.to_owned()];
-        Consumer { id: id.to_owned(), epoch: 0, owned: Owned::new(), instance: None, topics, regex: None }
+        Consumer { id: id.to_owned(), epoch: 0, owned: OwnedPartitions::new(), instance: None, topics, regex: None }
     }
 
     pub(super) fn request(&self) -> m::ConsumerGroupHeartbeatRequest {
-        let owned = self.owned.iter().map(|(topic, numbers)| {
-            TopicPartitions::default().with_topic_id(topic.0).with_partitions(numbers.iter().copied().collect())
+        let owned = self.owned.iter().map(|(topic, partitions)| {
+            TopicPartitions::default().with_topic_id(topic.0).with_partitions(partitions.iter().copied().collect())
         });
         let topics = self.topics.iter().map(|topic| m::TopicName(text(topic))).collect();
         m::ConsumerGroupHeartbeatRequest::default()
@@ -48,7 +48,7 @@ impl Consumer {
             .with_topic_partitions(Some(owned.collect()))
     }
 
-    pub(super) fn hear(&mut self, response: &m::ConsumerGroupHeartbeatResponse) -> ErrorCode {
+    pub(super) fn on_response(&mut self, response: &m::ConsumerGroupHeartbeatResponse) -> ErrorCode {
         let error = ErrorCode::from_code(response.error_code);
         if !error.is_none() {
             return error;
@@ -63,28 +63,28 @@ impl Consumer {
         ErrorCode::None
     }
 
-    pub(super) fn beat(&mut self, cluster: &mut Cluster) -> ErrorCode {
-        let response = cluster.consumer_beat(self.request());
-        self.hear(&response)
+    pub(super) fn heartbeat(&mut self, cluster: &mut Cluster) -> ErrorCode {
+        let response = cluster.consumer_heartbeat(self.request());
+        self.on_response(&response)
     }
 
     pub(super) fn leave(&mut self, cluster: &mut Cluster, epoch: i32) -> ErrorCode {
-        let response = cluster.consumer_beat(self.request().with_member_epoch(epoch));
+        let response = cluster.consumer_heartbeat(self.request().with_member_epoch(epoch));
         assert!(response.error_code != 0 || response.member_epoch == epoch);
         ErrorCode::from_code(response.error_code)
     }
 
-    pub(super) fn numbers(&self) -> Vec<i32> {
+    pub(super) fn partitions(&self) -> Vec<i32> {
         self.owned.values().flatten().copied().collect()
     }
 }
 
 impl Cluster {
-    pub(super) fn consumer_beat(
+    pub(super) fn consumer_heartbeat(
         &mut self,
         request: m::ConsumerGroupHeartbeatRequest,
     ) -> m::ConsumerGroupHeartbeatResponse {
-        match self.ask(1, Request::ConsumerGroupHeartbeat(request)) {
+        match self.request(1, Request::ConsumerGroupHeartbeat(request)) {
             Response::ConsumerGroupHeartbeat(response) => response,
             other => panic!("{other:?}"),
         }
@@ -92,7 +92,7 @@ impl Cluster {
 
     pub(super) fn consumer_describe(&mut self) -> m::consumer_group_describe_response::DescribedGroup {
         let describe = m::ConsumerGroupDescribeRequest::default().with_group_ids(vec![super::group()]);
-        match self.ask(1, Request::ConsumerGroupDescribe(describe)) {
+        match self.request(1, Request::ConsumerGroupDescribe(describe)) {
             Response::ConsumerGroupDescribe(mut response) => response.groups.remove(0),
             other => panic!("{other:?}"),
         }
@@ -108,19 +108,19 @@ impl Cluster {
             .with_num_partitions(partitions)
             .with_replication_factor(1);
         let create = m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
-        self.ask(7, Request::CreateTopics(create));
+        self.request(7, Request::CreateTopics(create));
     }
 }
 
 /// All members send heartbeats until nothing changes.
 pub(super) fn settle(cluster: &mut Cluster, consumers: &mut [&mut Consumer]) {
     for _ in 0..20 {
-        let before: Vec<(i32, Owned)> =
+        let before: Vec<(i32, OwnedPartitions)> =
             consumers.iter().map(|consumer| (consumer.epoch, consumer.owned.clone())).collect();
         for consumer in consumers.iter_mut() {
-            assert_eq!(consumer.beat(cluster), ErrorCode::None, "{}", consumer.id);
+            assert_eq!(consumer.heartbeat(cluster), ErrorCode::None, "{}", consumer.id);
         }
-        let after: Vec<(i32, Owned)> =
+        let after: Vec<(i32, OwnedPartitions)> =
             consumers.iter().map(|consumer| (consumer.epoch, consumer.owned.clone())).collect();
         if before == after {
             return;
@@ -130,37 +130,40 @@ pub(super) fn settle(cluster: &mut Cluster, consumers: &mut [&mut Consumer]) {
 }
 
 #[test]
-fn the_second_member_waits_for_what_the_first_gives_back() {
+fn the_second_member_waits_for_partitions_that_the_first_revokes() {
     let mut cluster = Cluster::new();
     let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
-    assert_eq!((a.epoch, a.numbers()), (1, vec![0, 1]));
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!((a.epoch, a.partitions()), (1, vec![0, 1]));
     assert_eq!(cluster.consumer_state(), "Stable");
-    assert_eq!(b.beat(&mut cluster), ErrorCode::None);
-    assert_eq!((b.epoch, b.numbers()), (2, vec![]));
+    assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!((b.epoch, b.partitions()), (2, vec![]));
     assert_eq!(cluster.consumer_state(), "Reconciling");
     // The first member gets its new assignment, and keeps its epoch until it has revoked partitions.
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
-    assert_eq!((a.epoch, a.numbers()), (1, vec![0]));
-    assert_eq!(b.beat(&mut cluster), ErrorCode::None);
-    assert_eq!(b.numbers(), Vec::<i32>::new(), "it is not given back yet");
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
-    assert_eq!((a.epoch, a.numbers()), (2, vec![0]));
-    assert_eq!(b.beat(&mut cluster), ErrorCode::None);
-    assert_eq!((b.epoch, b.numbers()), (2, vec![1]));
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!((a.epoch, a.partitions()), (1, vec![0]));
+    assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!(b.partitions(), Vec::<i32>::new(), "it is not given back yet");
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!((a.epoch, a.partitions()), (2, vec![0]));
+    assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!((b.epoch, b.partitions()), (2, vec![1]));
     assert_eq!(cluster.consumer_state(), "Stable");
-    let told = cluster.consumer_describe();
-    assert_eq!((told.group_epoch, told.assignment_epoch, told.assignor_name.as_str()), (2, 2, "uniform"));
-    assert_eq!(told.members.len(), 2);
-    assert_eq!(told.members[0].assignment, told.members[0].target_assignment);
-    assert_eq!(told.members[0].assignment.topic_partitions[0].topic_name.as_str(), TOPIC);
-    assert_eq!(told.members[0].member_type, 1);
-    let shown = cluster.broker.groups().snapshot(cluster.broker.image(), &cluster.config.cluster).remove(0);
-    assert_eq!((consumer_state(&shown), shown.generation, shown.members.len()), (Some(ConsumerState::Stable), 2, 2));
-    assert_eq!((&shown.members[0].owns, shown.rebalances.len()), (&vec![(TOPIC.to_owned(), 0)], 2));
+    let reply = cluster.consumer_describe();
+    assert_eq!((reply.group_epoch, reply.assignment_epoch, reply.assignor_name.as_str()), (2, 2, "uniform"));
+    assert_eq!(reply.members.len(), 2);
+    assert_eq!(reply.members[0].assignment, reply.members[0].target_assignment);
+    assert_eq!(reply.members[0].assignment.topic_partitions[0].topic_name.as_str(), TOPIC);
+    assert_eq!(reply.members[0].member_type, 1);
+    let snapshot = cluster.broker.groups().snapshot(cluster.broker.image(), &cluster.config.cluster).remove(0);
+    assert_eq!(
+        (consumer_state(&snapshot), snapshot.generation, snapshot.members.len()),
+        (Some(ConsumerGroupState::Stable), 2, 2)
+    );
+    assert_eq!((&snapshot.members[0].owns, snapshot.rebalances.len()), (&vec![(TOPIC.to_owned(), 0)], 2));
     // Nothing has changed: a heartbeat without all fields gets no assignment.
     let quiet = a.request().with_rebalance_timeout_ms(-1).with_subscribed_topic_names(None).with_topic_partitions(None);
-    let response = cluster.consumer_beat(quiet);
+    let response = cluster.consumer_heartbeat(quiet);
     assert_eq!((response.error_code, response.member_epoch, response.assignment), (0, 2, None));
     assert!(response.heartbeat_interval_ms > 0);
     cluster.assert_replay_equals_live();
@@ -168,75 +171,75 @@ fn the_second_member_waits_for_what_the_first_gives_back() {
 
 /// A client may report that it owns nothing, because it does not know the name of its new topic yet (the Java client does that).
 #[test]
-fn what_a_member_has_not_taken_up_yet_it_has_not_given_back() {
+fn a_partition_that_a_member_does_not_own_yet_is_not_revoked() {
     let mut cluster = Cluster::new();
     let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
-    a.beat(&mut cluster);
-    b.beat(&mut cluster);
-    assert_eq!((a.numbers(), b.numbers()), (vec![0, 1], vec![]));
+    a.heartbeat(&mut cluster);
+    b.heartbeat(&mut cluster);
+    assert_eq!((a.partitions(), b.partitions()), (vec![0, 1], vec![]));
     let acknowledge = |a: &Consumer, owned: Option<Vec<TopicPartitions>>| {
         let request = a.request().with_rebalance_timeout_ms(-1).with_subscribed_topic_names(None);
         request.with_topic_partitions(owned)
     };
-    let told = cluster.consumer_beat(acknowledge(&a, Some(Vec::new())));
-    assert_eq!((told.error_code, told.member_epoch, &told.assignment), (0, 1, &None));
-    b.beat(&mut cluster);
-    assert_eq!(b.numbers(), Vec::<i32>::new(), "the first may take it up at any moment");
+    let response = cluster.consumer_heartbeat(acknowledge(&a, Some(Vec::new())));
+    assert_eq!((response.error_code, response.member_epoch, &response.assignment), (0, 1, &None));
+    b.heartbeat(&mut cluster);
+    assert_eq!(b.partitions(), Vec::<i32>::new(), "the first may take it up at any moment");
     // Now it gets the new assignment, and its later reports count.
-    let told = cluster.consumer_beat(acknowledge(&a, None));
-    assert_eq!(a.hear(&told), ErrorCode::None);
-    assert_eq!((a.epoch, a.numbers().len()), (1, 1));
-    b.beat(&mut cluster);
-    assert_eq!(b.numbers(), Vec::<i32>::new(), "it has not said that it has heard");
+    let response = cluster.consumer_heartbeat(acknowledge(&a, None));
+    assert_eq!(a.on_response(&response), ErrorCode::None);
+    assert_eq!((a.epoch, a.partitions().len()), (1, 1));
+    b.heartbeat(&mut cluster);
+    assert_eq!(b.partitions(), Vec::<i32>::new(), "it has not said that it has heard");
     let owned = a.request().topic_partitions;
-    let told = cluster.consumer_beat(acknowledge(&a, owned));
-    assert_eq!((a.hear(&told), a.epoch), (ErrorCode::None, 2));
-    b.beat(&mut cluster);
-    assert_eq!((b.epoch, b.numbers().len()), (2, 1));
+    let response = cluster.consumer_heartbeat(acknowledge(&a, owned));
+    assert_eq!((a.on_response(&response), a.epoch), (ErrorCode::None, 2));
+    b.heartbeat(&mut cluster);
+    assert_eq!((b.epoch, b.partitions().len()), (2, 1));
 }
 
 /// A client that missed a response never owns the partition; it must not block other members.
 #[test]
-fn who_says_again_that_it_lacks_a_partition_has_given_it_back() {
+fn a_partition_that_is_reported_as_not_owned_twice_is_revoked() {
     let mut cluster = Cluster::new();
     let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
-    a.beat(&mut cluster);
-    b.beat(&mut cluster);
+    a.heartbeat(&mut cluster);
+    b.heartbeat(&mut cluster);
     a.owned.clear();
     let request = a.request().with_rebalance_timeout_ms(-1).with_subscribed_topic_names(None);
-    assert_eq!(cluster.consumer_beat(request.clone()).member_epoch, 1);
-    assert_eq!(cluster.consumer_beat(request).member_epoch, 2);
-    b.beat(&mut cluster);
-    assert_eq!((b.epoch, b.numbers().len()), (2, 1));
+    assert_eq!(cluster.consumer_heartbeat(request.clone()).member_epoch, 1);
+    assert_eq!(cluster.consumer_heartbeat(request).member_epoch, 2);
+    b.heartbeat(&mut cluster);
+    assert_eq!((b.epoch, b.partitions().len()), (2, 1));
 }
 
 #[test]
-fn what_makes_no_sense_is_refused() {
+fn invalid_heartbeats_are_rejected() {
     let mut cluster = Cluster::new();
-    let mut refused = |change: &dyn Fn(&mut m::ConsumerGroupHeartbeatRequest)| {
+    let mut error_for = |change: &dyn Fn(&mut m::ConsumerGroupHeartbeatRequest)| {
         let mut request = Consumer::new("a").request();
         change(&mut request);
-        ErrorCode::from_code(cluster.consumer_beat(request).error_code)
+        ErrorCode::from_code(cluster.consumer_heartbeat(request).error_code)
     };
     let invalid = ErrorCode::InvalidRequest;
-    assert_eq!(refused(&|request| request.group_id = m::GroupId(text(" "))), invalid);
-    assert_eq!(refused(&|request| request.member_id = text("")), invalid);
-    assert_eq!(refused(&|request| request.instance_id = Some(text(""))), invalid);
-    assert_eq!(refused(&|request| request.rack_id = Some(text(""))), invalid);
-    assert_eq!(refused(&|request| request.rebalance_timeout_ms = -1), invalid);
-    assert_eq!(refused(&|request| request.topic_partitions = None), invalid);
-    assert_eq!(refused(&|request| request.subscribed_topic_names = None), invalid);
-    assert_eq!(refused(&|request| request.member_epoch = -3), invalid);
-    assert_eq!(refused(&|request| request.member_epoch = -2), invalid);
-    assert_eq!(refused(&|request| request.server_assignor = Some(text("x"))), ErrorCode::UnsupportedAssignor);
-    let expression = refused(&|request| request.subscribed_topic_regex = Some(text("(")));
+    assert_eq!(error_for(&|request| request.group_id = m::GroupId(text(" "))), invalid);
+    assert_eq!(error_for(&|request| request.member_id = text("")), invalid);
+    assert_eq!(error_for(&|request| request.instance_id = Some(text(""))), invalid);
+    assert_eq!(error_for(&|request| request.rack_id = Some(text(""))), invalid);
+    assert_eq!(error_for(&|request| request.rebalance_timeout_ms = -1), invalid);
+    assert_eq!(error_for(&|request| request.topic_partitions = None), invalid);
+    assert_eq!(error_for(&|request| request.subscribed_topic_names = None), invalid);
+    assert_eq!(error_for(&|request| request.member_epoch = -3), invalid);
+    assert_eq!(error_for(&|request| request.member_epoch = -2), invalid);
+    assert_eq!(error_for(&|request| request.server_assignor = Some(text("x"))), ErrorCode::UnsupportedAssignor);
+    let expression = error_for(&|request| request.subscribed_topic_regex = Some(text("(")));
     assert_eq!(expression, ErrorCode::InvalidRegularExpression);
-    assert_eq!(refused(&|request| request.member_epoch = 1), ErrorCode::GroupIdNotFound);
-    assert_eq!(refused(&|request| request.member_epoch = -1), ErrorCode::GroupIdNotFound);
+    assert_eq!(error_for(&|request| request.member_epoch = 1), ErrorCode::GroupIdNotFound);
+    assert_eq!(error_for(&|request| request.member_epoch = -1), ErrorCode::GroupIdNotFound);
     assert!(cluster.shards().all(|shard| shard.appended().group(GROUP).is_none()), "nothing came of it");
     let mut first = Consumer::new("").request();
     first.subscribed_topic_regex = None;
-    let Response::ConsumerGroupHeartbeat(old) = cluster.ask(0, Request::ConsumerGroupHeartbeat(first)) else {
+    let Response::ConsumerGroupHeartbeat(old) = cluster.request(0, Request::ConsumerGroupHeartbeat(first)) else {
         panic!("an answer")
     };
     assert_eq!(old.error_code, 0);
@@ -244,95 +247,95 @@ fn what_makes_no_sense_is_refused() {
 }
 
 #[test]
-fn who_speaks_with_another_epoch_is_fenced_unless_its_answer_was_lost() {
+fn a_member_with_another_epoch_is_fenced_unless_its_response_was_lost() {
     let mut cluster = Cluster::new();
     let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
     settle(&mut cluster, &mut [&mut a, &mut b]);
     let before = a.clone();
     assert_eq!(b.leave(&mut cluster, -1), ErrorCode::None);
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!((before.epoch, a.epoch), (2, 3));
     // The response with the new epoch was lost: the member may send the old one again.
     let mut lost = before.clone();
-    assert_eq!(lost.beat(&mut cluster), ErrorCode::None);
-    assert_eq!((lost.epoch, lost.numbers()), (3, vec![0, 1]));
+    assert_eq!(lost.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!((lost.epoch, lost.partitions()), (3, vec![0, 1]));
     let mut greedy = before.clone();
-    greedy.owned.values_mut().for_each(|numbers| numbers.extend([9]));
-    assert_eq!(greedy.beat(&mut cluster), ErrorCode::FencedMemberEpoch);
+    greedy.owned.values_mut().for_each(|partitions| partitions.extend([9]));
+    assert_eq!(greedy.heartbeat(&mut cluster), ErrorCode::FencedMemberEpoch);
     let mut older = Consumer { epoch: 1, ..before.clone() };
-    assert_eq!(older.beat(&mut cluster), ErrorCode::FencedMemberEpoch);
+    assert_eq!(older.heartbeat(&mut cluster), ErrorCode::FencedMemberEpoch);
     let mut newer = Consumer { epoch: 4, ..before };
-    assert_eq!(newer.beat(&mut cluster), ErrorCode::FencedMemberEpoch);
-    assert_eq!(b.beat(&mut cluster), ErrorCode::UnknownMemberId, "it has left");
+    assert_eq!(newer.heartbeat(&mut cluster), ErrorCode::FencedMemberEpoch);
+    assert_eq!(b.heartbeat(&mut cluster), ErrorCode::UnknownMemberId, "it has left");
     // A fenced member rejoins under the same id.
     a.epoch = 0;
     a.owned.clear();
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
-    assert_eq!((a.epoch, a.numbers()), (3, vec![0, 1]));
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!((a.epoch, a.partitions()), (3, vec![0, 1]));
 }
 
 #[test]
-fn the_silent_and_the_stubborn_are_out() {
+fn members_that_time_out_or_do_not_revoke_are_removed() {
     let mut cluster = Cluster::new();
     let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
     settle(&mut cluster, &mut [&mut a, &mut b]);
-    cluster.pass(9_000);
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
-    cluster.pass(2_000);
-    assert_eq!(b.beat(&mut cluster), ErrorCode::UnknownMemberId, "it was silent for ten seconds");
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
-    assert_eq!(a.numbers(), [0, 1]);
+    cluster.advance(9_000);
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
+    cluster.advance(2_000);
+    assert_eq!(b.heartbeat(&mut cluster), ErrorCode::UnknownMemberId, "it was silent for ten seconds");
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!(a.partitions(), [0, 1]);
     // The other member returns; the first one sends heartbeats but does not revoke.
     let mut b = Consumer::new("b");
-    assert_eq!(b.beat(&mut cluster), ErrorCode::None);
+    assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
     for _ in 0..3 {
-        cluster.pass(3_000);
-        let stubborn = cluster.consumer_beat(a.request());
+        cluster.advance(3_000);
+        let stubborn = cluster.consumer_heartbeat(a.request());
         assert_eq!(stubborn.error_code, 0);
-        assert_eq!(b.beat(&mut cluster), ErrorCode::None);
-        assert!(b.numbers().is_empty());
+        assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
+        assert!(b.partitions().is_empty());
     }
-    cluster.pass(4_000);
-    assert_eq!(a.beat(&mut cluster), ErrorCode::UnknownMemberId, "ten seconds to give back have passed");
+    cluster.advance(4_000);
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::UnknownMemberId, "ten seconds to give back have passed");
     settle(&mut cluster, &mut [&mut b]);
-    assert_eq!(b.numbers(), [0, 1]);
+    assert_eq!(b.partitions(), [0, 1]);
 }
 
 #[test]
-fn whoever_is_asked_again_to_give_back_has_all_the_time_again() {
+fn each_revocation_restarts_the_rebalance_timeout() {
     let mut cluster = Cluster::new();
     cluster.create_topic("more", 4);
-    let of = |id: &str| {
+    let new_consumer = |id: &str| {
         let mut consumer = Consumer::new(id);
         consumer.topics.push("more".to_owned());
         consumer
     };
-    let (mut a, mut b) = (of("a"), of("b"));
-    assert_eq!((a.beat(&mut cluster), b.beat(&mut cluster)), (ErrorCode::None, ErrorCode::None));
+    let (mut a, mut b) = (new_consumer("a"), new_consumer("b"));
+    assert_eq!((a.heartbeat(&mut cluster), b.heartbeat(&mut cluster)), (ErrorCode::None, ErrorCode::None));
     let mut others = vec![b];
     for id in ["c", "d"] {
         // It processes the records of a partition to revoke for most of its ten seconds, while another member joins.
         let before = a.owned.clone();
-        assert_eq!(a.beat(&mut cluster), ErrorCode::None);
+        assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
         let kept = std::mem::replace(&mut a.owned, before);
         assert!(kept != a.owned, "something is to be given back");
-        let mut next = of(id);
-        assert_eq!(next.beat(&mut cluster), ErrorCode::None);
+        let mut next = new_consumer(id);
+        assert_eq!(next.heartbeat(&mut cluster), ErrorCode::None);
         others.push(next);
         for _ in 0..2 {
-            cluster.pass(4_000);
-            assert_eq!(cluster.consumer_beat(a.request()).error_code, 0, "{id}");
+            cluster.advance(4_000);
+            assert_eq!(cluster.consumer_heartbeat(a.request()).error_code, 0, "{id}");
             for other in &mut others {
-                assert_eq!(other.beat(&mut cluster), ErrorCode::None);
+                assert_eq!(other.heartbeat(&mut cluster), ErrorCode::None);
             }
         }
         a.owned = kept;
     }
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
 }
 
 #[test]
-fn topics_and_partitions_that_come_and_go_are_seen() {
+fn assignments_follow_created_and_deleted_topics_and_partitions() {
     let mut cluster = Cluster::new();
     let mut a = Consumer::new("a");
     a.topics.push("later".to_owned());
@@ -340,73 +343,73 @@ fn topics_and_partitions_that_come_and_go_are_seen() {
     assert_eq!((a.epoch, a.owned.len()), (1, 1));
     cluster.create_topic("later", 3);
     settle(&mut cluster, &mut [&mut a]);
-    assert_eq!((a.epoch, a.owned.len(), a.numbers().len()), (2, 2, 5));
+    assert_eq!((a.epoch, a.owned.len(), a.partitions().len()), (2, 2, 5));
     let grow = m::create_partitions_request::CreatePartitionsTopic::default()
         .with_name(m::TopicName(text(TOPIC)))
         .with_count(4)
         .with_assignments(None);
-    cluster.ask(3, Request::CreatePartitions(m::CreatePartitionsRequest::default().with_topics(vec![grow])));
+    cluster.request(3, Request::CreatePartitions(m::CreatePartitionsRequest::default().with_topics(vec![grow])));
     settle(&mut cluster, &mut [&mut a]);
-    assert_eq!((a.epoch, a.numbers().len()), (3, 7));
+    assert_eq!((a.epoch, a.partitions().len()), (3, 7));
     let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text("later"))]);
-    cluster.ask(5, Request::DeleteTopics(delete));
+    cluster.request(5, Request::DeleteTopics(delete));
     settle(&mut cluster, &mut [&mut a]);
-    assert_eq!((a.epoch, a.owned.len(), a.numbers().len()), (4, 1, 4));
+    assert_eq!((a.epoch, a.owned.len(), a.partitions().len()), (4, 1, 4));
     cluster.assert_replay_equals_live();
 }
 
 #[test]
-fn an_expression_is_resolved_and_follows_the_topics() {
+fn a_regex_is_resolved_and_follows_the_topics() {
     let mut cluster = Cluster::new();
     let mut a = Consumer::new("a");
     a.topics.clear();
     a.regex = Some("order.*".to_owned());
     settle(&mut cluster, &mut [&mut a]);
-    assert_eq!(a.numbers(), [0, 1]);
+    assert_eq!(a.partitions(), [0, 1]);
     cluster.create_topic("orders-eu", 1);
     cluster.create_topic("bills", 1);
     settle(&mut cluster, &mut [&mut a]);
-    assert_eq!((a.owned.len(), a.numbers().len()), (2, 3));
+    assert_eq!((a.owned.len(), a.partitions().len()), (2, 3));
     assert_eq!(cluster.consumer_describe().members[0].subscribed_topic_regex.as_deref(), Some("order.*"));
     a.regex = Some(String::new());
     a.topics.push("bills".to_owned());
     settle(&mut cluster, &mut [&mut a]);
-    assert_eq!(a.numbers(), [0]);
+    assert_eq!(a.partitions(), [0]);
     let cluster = cluster.assert_replay_equals_live();
     let image = cluster.shards().find_map(|shard| shard.appended().group(GROUP)).expect("the group");
     assert_eq!(image.consumer.regexes().count(), 0, "nobody uses it any more");
 }
 
 #[test]
-fn a_static_member_keeps_its_place_while_it_is_away() {
+fn a_static_member_keeps_its_assignment_after_it_leaves() {
     let mut cluster = Cluster::new();
     let with_instance = |id: &str| Consumer { instance: Some("desk".to_owned()), ..Consumer::new(id) };
     let (mut a, mut b) = (with_instance("a"), Consumer::new("b"));
     settle(&mut cluster, &mut [&mut a, &mut b]);
-    let had = a.numbers();
+    let had = a.partitions();
     let mut thief = with_instance("thief");
-    assert_eq!(thief.beat(&mut cluster), ErrorCode::UnreleasedInstanceId);
+    assert_eq!(thief.heartbeat(&mut cluster), ErrorCode::UnreleasedInstanceId);
     assert_eq!(a.leave(&mut cluster, -2), ErrorCode::None);
     settle(&mut cluster, &mut [&mut b]);
-    assert_eq!(b.numbers().len(), 1, "nobody gets what it has");
+    assert_eq!(b.partitions().len(), 1, "nobody gets what it has");
     let mut back = with_instance("a2");
-    assert_eq!(back.beat(&mut cluster), ErrorCode::None);
-    assert_eq!((back.epoch, back.numbers()), (b.epoch, had));
-    assert_eq!(a.beat(&mut cluster), ErrorCode::FencedInstanceId);
+    assert_eq!(back.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!((back.epoch, back.partitions()), (b.epoch, had));
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::FencedInstanceId);
     assert_eq!(b.leave(&mut cluster, -2), ErrorCode::InvalidRequest, "it is not a static member");
     // It is away for longer than its session timeout.
     assert_eq!(back.leave(&mut cluster, -2), ErrorCode::None);
     for _ in 0..2 {
-        cluster.pass(6_000);
-        assert_eq!(b.beat(&mut cluster), ErrorCode::None);
+        cluster.advance(6_000);
+        assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
     }
     settle(&mut cluster, &mut [&mut b]);
-    assert_eq!(b.numbers(), [0, 1]);
+    assert_eq!(b.partitions(), [0, 1]);
     cluster.assert_replay_equals_live();
 }
 
 #[test]
-fn an_administrator_takes_members_out() {
+fn an_administrator_removes_members() {
     let mut cluster = Cluster::new();
     let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
     let mut desk = Consumer { instance: Some("desk".to_owned()), ..Consumer::new("c") };
@@ -417,48 +420,49 @@ fn an_administrator_takes_members_out() {
     };
     let members = vec![named("a", None), named("", Some("desk")), named("z", None), named("b", Some("desk"))];
     let leave = m::LeaveGroupRequest::default().with_group_id(super::group()).with_members(members);
-    let Response::LeaveGroup(told) = cluster.ask(5, Request::LeaveGroup(leave)) else { panic!("an answer") };
-    let errors: Vec<ErrorCode> = told.members.iter().map(|told| ErrorCode::from_code(told.error_code)).collect();
+    let Response::LeaveGroup(response) = cluster.request(5, Request::LeaveGroup(leave)) else { panic!("an answer") };
+    let errors: Vec<ErrorCode> =
+        response.members.iter().map(|response| ErrorCode::from_code(response.error_code)).collect();
     let unknown = ErrorCode::UnknownMemberId;
     assert_eq!(errors, [ErrorCode::None, ErrorCode::None, unknown, ErrorCode::FencedInstanceId]);
     settle(&mut cluster, &mut [&mut b]);
-    assert_eq!((b.numbers(), a.beat(&mut cluster)), (vec![0, 1], unknown));
+    assert_eq!((b.partitions(), a.heartbeat(&mut cluster)), (vec![0, 1], unknown));
     cluster.assert_replay_equals_live();
 }
 
 #[test]
-fn nothing_is_told_before_it_is_committed() {
+fn no_response_is_sent_before_its_records_are_committed() {
     let mut cluster = Cluster::new();
     let mut a = Consumer::new("a");
     cluster.is_disk_slow = true;
     let first = cluster.send(1, Request::ConsumerGroupHeartbeat(a.request()));
     // The client repeats the request: nothing changes, but its response has to wait for the commit too.
     let again = cluster.send(1, Request::ConsumerGroupHeartbeat(a.request()));
-    assert!(!cluster.answers.contains_key(&first) && !cluster.answers.contains_key(&again));
+    assert!(!cluster.responses.contains_key(&first) && !cluster.responses.contains_key(&again));
     assert_eq!(cluster.consumer_describe().error_code, ErrorCode::GroupIdNotFound.code());
     cluster.is_disk_slow = false;
-    cluster.run();
+    cluster.persist_writes();
     for token in [first, again] {
-        let Some(Response::ConsumerGroupHeartbeat(response)) = cluster.answers.remove(&token) else {
+        let Some(Response::ConsumerGroupHeartbeat(response)) = cluster.responses.remove(&token) else {
             panic!("an answer")
         };
-        assert_eq!(a.hear(&response), ErrorCode::None);
-        assert_eq!((a.epoch, a.numbers()), (1, vec![0, 1]));
+        assert_eq!(a.on_response(&response), ErrorCode::None);
+        assert_eq!((a.epoch, a.partitions()), (1, vec![0, 1]));
         a.epoch = 0;
     }
 }
 
 #[test]
-fn a_new_coordinator_knows_everybody_and_gives_them_a_session() {
+fn a_new_coordinator_loads_all_members_and_starts_their_sessions() {
     let mut cluster = Cluster::new();
     let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
-    assert_eq!(b.beat(&mut cluster), ErrorCode::None);
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
     let mut cluster = cluster.restart();
     settle(&mut cluster, &mut [&mut a, &mut b]);
-    assert_eq!((a.numbers(), b.numbers()), (vec![0], vec![1]));
-    cluster.pass(11_000);
-    assert_eq!(a.beat(&mut cluster), ErrorCode::UnknownMemberId);
+    assert_eq!((a.partitions(), b.partitions()), (vec![0], vec![1]));
+    cluster.advance(11_000);
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::UnknownMemberId);
     assert_eq!(cluster.consumer_state(), "Empty");
 }
 
@@ -475,20 +479,20 @@ fn commit(cluster: &mut Cluster, version: i16, member: &str, epoch: i32, number:
         .with_member_id(text(member))
         .with_generation_id_or_member_epoch(epoch)
         .with_topics(vec![topic]);
-    let Response::OffsetCommit(response) = cluster.ask(version, Request::OffsetCommit(commit)) else {
+    let Response::OffsetCommit(response) = cluster.request(version, Request::OffsetCommit(commit)) else {
         panic!("an answer")
     };
     ErrorCode::from_code(response.topics[0].partitions[0].error_code)
 }
 
 #[test]
-fn who_has_not_heard_of_its_epoch_commits_for_what_it_has_had_since_its_own() {
+fn a_member_with_a_stale_epoch_commits_for_partitions_owned_since_then() {
     let mut cluster = Cluster::new();
     let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
     settle(&mut cluster, &mut [&mut a]);
-    assert_eq!((a.epoch, a.numbers()), (1, vec![0, 1]));
+    assert_eq!((a.epoch, a.partitions()), (1, vec![0, 1]));
     settle(&mut cluster, &mut [&mut a, &mut b]);
-    assert_eq!((a.epoch, a.numbers(), b.numbers()), (2, vec![0], vec![1]));
+    assert_eq!((a.epoch, a.partitions(), b.partitions()), (2, vec![0], vec![1]));
     assert_eq!(commit(&mut cluster, 9, "a", 1, 0), ErrorCode::None, "it has had it since epoch 1");
     assert_eq!(commit(&mut cluster, 9, "a", 0, 0), ErrorCode::StaleMemberEpoch, "not since epoch 0");
     assert_eq!(commit(&mut cluster, 9, "a", 3, 0), ErrorCode::StaleMemberEpoch, "there is no such epoch yet");
@@ -500,8 +504,8 @@ fn who_has_not_heard_of_its_epoch_commits_for_what_it_has_had_since_its_own() {
     assert_eq!(commit(&mut cluster, 9, "b", 1, 1), ErrorCode::StaleMemberEpoch);
 }
 
-fn consumer_state(shown: &GroupSnapshot) -> Option<ConsumerState> {
-    shown.consumer.as_ref().map(|consumer| consumer.state)
+fn consumer_state(snapshot: &GroupSnapshot) -> Option<ConsumerGroupState> {
+    snapshot.consumer.as_ref().map(|consumer| consumer.state)
 }
 
 #[test]
@@ -509,17 +513,17 @@ fn a_rebalance_is_shown_with_the_state_that_it_leads_to() {
     let mut cluster = Cluster::new();
     let mut a = Consumer::new("a");
     settle(&mut cluster, &mut [&mut a]);
-    let shown = |cluster: &Cluster| {
-        let shown = cluster.broker.groups().snapshot(cluster.broker.image(), &cluster.config.cluster).remove(0);
-        (consumer_state(&shown), shown.rebalances.len())
+    let snapshot = |cluster: &Cluster| {
+        let snapshot = cluster.broker.groups().snapshot(cluster.broker.image(), &cluster.config.cluster).remove(0);
+        (consumer_state(&snapshot), snapshot.rebalances.len())
     };
-    assert_eq!(shown(&cluster), (Some(ConsumerState::Stable), 1));
+    assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Stable), 1));
     cluster.is_disk_slow = true;
     cluster.send(1, Request::ConsumerGroupHeartbeat(Consumer::new("b").request()));
-    assert_eq!(shown(&cluster), (Some(ConsumerState::Stable), 1), "it is decided, and committed nowhere");
+    assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Stable), 1), "it is decided, and committed nowhere");
     cluster.is_disk_slow = false;
-    cluster.run();
-    assert_eq!(shown(&cluster), (Some(ConsumerState::Reconciling), 2));
+    cluster.persist_writes();
+    assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Reconciling), 2));
 }
 
 #[test]
@@ -540,7 +544,7 @@ fn offsets_are_for_members_with_their_epochs() {
             .with_member_epoch(epoch)
             .with_topics(None);
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![group]);
-        let Response::OffsetFetch(mut response) = cluster.ask(9, Request::OffsetFetch(fetch)) else {
+        let Response::OffsetFetch(mut response) = cluster.request(9, Request::OffsetFetch(fetch)) else {
             panic!("an answer")
         };
         let group = response.groups.remove(0);
@@ -553,7 +557,7 @@ fn offsets_are_for_members_with_their_epochs() {
 }
 
 #[test]
-fn it_is_listed_described_and_deleted_as_what_it_is() {
+fn a_consumer_group_is_listed_described_and_deleted_by_its_type() {
     let mut cluster = Cluster::new();
     let mut a = Consumer::new("a");
     settle(&mut cluster, &mut [&mut a]);
@@ -561,7 +565,7 @@ fn it_is_listed_described_and_deleted_as_what_it_is() {
         let list = m::ListGroupsRequest::default()
             .with_types_filter(types.iter().map(|kind| text(kind)).collect())
             .with_states_filter(states.iter().map(|state| text(state)).collect());
-        let Response::ListGroups(response) = cluster.ask(5, Request::ListGroups(list)) else { panic!("an answer") };
+        let Response::ListGroups(response) = cluster.request(5, Request::ListGroups(list)) else { panic!("an answer") };
         response.groups.iter().map(|group| (group.group_type.to_string(), group.group_state.to_string())).collect()
     };
     let all: Vec<(String, String)> = list(&[], &[]);
@@ -570,12 +574,14 @@ fn it_is_listed_described_and_deleted_as_what_it_is() {
     assert_eq!(list(&["classic"], &[]), []);
     assert_eq!(list(&[], &["Empty"]), []);
     let describe = m::DescribeGroupsRequest::default().with_groups(vec![super::group()]);
-    let Response::DescribeGroups(told) = cluster.ask(6, Request::DescribeGroups(describe)) else { panic!("an answer") };
-    assert_eq!(told.groups[0].error_code, ErrorCode::GroupIdNotFound.code());
-    assert_eq!(told.groups[0].error_message.as_deref(), Some("Group billing is not a classic group."));
+    let Response::DescribeGroups(reply) = cluster.request(6, Request::DescribeGroups(describe)) else {
+        panic!("an answer")
+    };
+    assert_eq!(reply.groups[0].error_code, ErrorCode::GroupIdNotFound.code());
+    assert_eq!(reply.groups[0].error_message.as_deref(), Some("Group billing is not a classic group."));
     let mut delete = || {
         let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![super::group()]);
-        let Response::DeleteGroups(response) = cluster.ask(2, Request::DeleteGroups(delete)) else {
+        let Response::DeleteGroups(response) = cluster.request(2, Request::DeleteGroups(delete)) else {
             panic!("an answer")
         };
         ErrorCode::from_code(response.results[0].error_code)
@@ -584,7 +590,7 @@ fn it_is_listed_described_and_deleted_as_what_it_is() {
     assert_eq!(a.leave(&mut cluster, -1), ErrorCode::None);
     let mut delete = || {
         let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![super::group()]);
-        let Response::DeleteGroups(response) = cluster.ask(2, Request::DeleteGroups(delete)) else {
+        let Response::DeleteGroups(response) = cluster.request(2, Request::DeleteGroups(delete)) else {
             panic!("an answer")
         };
         ErrorCode::from_code(response.results[0].error_code)
@@ -596,11 +602,12 @@ fn it_is_listed_described_and_deleted_as_what_it_is() {
 }
 
 #[test]
-fn a_groups_own_times_hold_from_the_next_heartbeat_on() {
+fn a_groups_own_timeouts_apply_from_the_next_heartbeat_on() {
     let mut cluster = Cluster::new();
     let mut a = Consumer::new("a");
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
-    let interval_ms = |cluster: &mut Cluster, a: &Consumer| cluster.consumer_beat(a.request()).heartbeat_interval_ms;
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
+    let interval_ms =
+        |cluster: &mut Cluster, a: &Consumer| cluster.consumer_heartbeat(a.request()).heartbeat_interval_ms;
     assert_eq!(interval_ms(&mut cluster, &a), 500, "the brokers'");
     let configs = [("consumer.heartbeat.interval.ms", "300"), ("consumer.session.timeout.ms", "2000")];
     let configs = configs.map(|(name, value)| {
@@ -613,20 +620,21 @@ fn a_groups_own_times_hold_from_the_next_heartbeat_on() {
         .with_resource_name(text(GROUP))
         .with_configs(configs.to_vec());
     let request = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-    let Response::IncrementalAlterConfigs(response) = cluster.ask(1, Request::IncrementalAlterConfigs(request)) else {
+    let Response::IncrementalAlterConfigs(response) = cluster.request(1, Request::IncrementalAlterConfigs(request))
+    else {
         panic!("an answer")
     };
     assert_eq!(response.responses[0].error_code, 0, "{:?}", response.responses[0].error_message);
 
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!(interval_ms(&mut cluster, &a), 300);
-    cluster.pass(1_900);
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None, "within its session");
-    cluster.pass(2_100);
-    assert_eq!(a.beat(&mut cluster), ErrorCode::UnknownMemberId, "after it");
+    cluster.advance(1_900);
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None, "within its session");
+    cluster.advance(2_100);
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::UnknownMemberId, "after it");
 
     let request = m::ListConfigResourcesRequest::default().with_resource_types(vec![32]);
-    let Response::ListConfigResources(response) = cluster.ask(1, Request::ListConfigResources(request)) else {
+    let Response::ListConfigResources(response) = cluster.request(1, Request::ListConfigResources(request)) else {
         panic!("an answer")
     };
     let names: Vec<&str> = response.config_resources.iter().map(|one| one.resource_name.as_str()).collect();
@@ -634,12 +642,12 @@ fn a_groups_own_times_hold_from_the_next_heartbeat_on() {
 }
 
 #[test]
-fn a_full_group_takes_nobody_more() {
-    let mut cluster = Cluster::with(|config| config.group_consumer_max_size = 1);
+fn a_full_group_rejects_new_members() {
+    let mut cluster = Cluster::with_config(|config| config.group_consumer_max_size = 1);
     let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None);
-    assert_eq!(b.beat(&mut cluster), ErrorCode::GroupMaxSizeReached);
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
+    assert_eq!(b.heartbeat(&mut cluster), ErrorCode::GroupMaxSizeReached);
     a.epoch = 0;
     a.owned.clear();
-    assert_eq!(a.beat(&mut cluster), ErrorCode::None, "who is in may join again");
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None, "who is in may join again");
 }

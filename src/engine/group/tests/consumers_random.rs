@@ -2,10 +2,10 @@
 //! topics grow, and the coordinator dies. After every step no partition has two members with valid epochs, and the log
 //! matches the coordinator's state.
 
-use super::consumers::{Consumer, Owned};
+use super::consumers::{Consumer, OwnedPartitions};
 use super::{Cluster, GROUP, TOPIC, text};
 use crate::engine::config::MigrationPolicy;
-use crate::engine::group::consumer::image::ConsumerImage;
+use crate::engine::group::consumer::image::ConsumerGroupImage;
 use crate::engine::prng::Prng;
 use crate::protocol::codec::Request;
 use crate::protocol::consumer_protocol::decode_assignment;
@@ -14,12 +14,12 @@ use crate::protocol::ids::TopicId;
 use crate::sorted::{LargeMap, SortedSet};
 use kafka_protocol::messages as m;
 
-fn image(cluster: &Cluster) -> Option<ConsumerImage> {
+fn image(cluster: &Cluster) -> Option<ConsumerGroupImage> {
     cluster.shards().find_map(|shard| shard.appended().group(GROUP)).map(|group| group.consumer.clone())
 }
 
 /// Checks the coordinator's state against the partitions of clients with valid epochs.
-fn check(cluster: &Cluster, consumers: &[Consumer], eager: &Eager) {
+fn check_invariants(cluster: &Cluster, consumers: &[Consumer], eager: &EagerConsumer) {
     let Some(image) = image(cluster) else { return };
     let mut held: LargeMap<(TopicId, i32), &str> = LargeMap::new();
     for (id, _) in image.members() {
@@ -49,31 +49,31 @@ fn check(cluster: &Cluster, consumers: &[Consumer], eager: &Eager) {
 
 /// An eager client of the classic protocol: it gives up all partitions before it joins.
 #[derive(Debug, Clone, Default)]
-struct Eager {
+struct EagerConsumer {
     id: String,
     generation: i32,
     owned: Vec<i32>,
 }
 
-impl Eager {
+impl EagerConsumer {
     fn rejoin(&mut self, cluster: &mut Cluster) {
         self.owned.clear();
         let token = cluster.join(3, &self.id, |_| {});
-        let joined = cluster.joined(token);
+        let joined = cluster.join_response(token);
         if joined.error_code != 0 {
             self.id.clear();
             return;
         }
         (self.id, self.generation) = (joined.member_id.to_string(), joined.generation_id);
         let token = cluster.sync(3, &self.id, self.generation, &[]);
-        let (error, assignment) = cluster.synced(token);
+        let (error, assignment) = cluster.sync_response(token);
         if error.is_none() {
             let assigned = decode_assignment(assignment).expect("an assignment");
             self.owned = assigned.into_iter().map(|(_, number)| number).collect();
         }
     }
 
-    fn turn(&mut self, cluster: &mut Cluster) {
+    fn poll(&mut self, cluster: &mut Cluster) {
         if self.id.is_empty() {
             return self.rejoin(cluster);
         }
@@ -89,23 +89,23 @@ impl Eager {
     }
 }
 
-struct History {
+struct RandomRun {
     rng: Prng,
     cluster: Cluster,
     consumers: Vec<Consumer>,
-    eager: Eager,
+    eager: EagerConsumer,
     partitions: i32,
-    last: u32,
+    last_id: u32,
 }
 
-impl History {
-    fn one(&mut self) -> usize {
+impl RandomRun {
+    fn random_index(&mut self) -> usize {
         usize::try_from(self.rng.below(u64::try_from(self.consumers.len()).expect("few"))).expect("few")
     }
 
-    fn newcomer(&mut self) {
-        self.last += 1;
-        let mut consumer = Consumer::new(&format!("m{}", self.last));
+    fn add_consumer(&mut self) {
+        self.last_id += 1;
+        let mut consumer = Consumer::new(&format!("m{}", self.last_id));
         if self.rng.below(3) == 0 {
             consumer.instance = Some(format!("i{}", self.rng.below(2)));
         }
@@ -117,17 +117,17 @@ impl History {
     }
 
     /// Sends a heartbeat. A fenced or unknown member rejoins, as clients do.
-    fn beat(&mut self, index: usize, hears: bool) {
+    fn heartbeat(&mut self, index: usize, gets_response: bool) {
         let request = self.consumers[index].request();
-        let response = self.cluster.consumer_beat(request);
-        if !hears {
+        let response = self.cluster.consumer_heartbeat(request);
+        if !gets_response {
             return;
         }
         // Some members still process records of partitions to revoke, and continue to report these.
         let is_slow = self.rng.below(3) == 0;
         let consumer = &mut self.consumers[index];
         let before = consumer.owned.clone();
-        match consumer.hear(&response) {
+        match consumer.on_response(&response) {
             ErrorCode::None if is_slow => {
                 for (topic, numbers) in before {
                     consumer.owned.entry(topic).or_default().extend(numbers);
@@ -136,7 +136,7 @@ impl History {
             ErrorCode::None => {}
             ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => {
                 consumer.epoch = 0;
-                consumer.owned = Owned::new();
+                consumer.owned = OwnedPartitions::new();
             }
             ErrorCode::UnreleasedInstanceId | ErrorCode::FencedInstanceId => {
                 self.consumers.remove(index);
@@ -145,17 +145,17 @@ impl History {
         }
     }
 
-    fn step(mut self) -> History {
+    fn step(mut self) -> RandomRun {
         if self.consumers.is_empty() {
-            self.newcomer();
+            self.add_consumer();
         }
-        let index = self.one();
+        let index = self.random_index();
         // Without members of the consumer protocol it would be a classic group.
         let is_mixed = image(&self.cluster).is_some_and(|image| image.size() > 0);
         match self.rng.below(24) {
-            0..=10 => self.beat(index, true),
-            11 => self.beat(index, false),
-            12 | 13 if self.consumers.len() < 5 => self.newcomer(),
+            0..=10 => self.heartbeat(index, true),
+            11 => self.heartbeat(index, false),
+            12 | 13 if self.consumers.len() < 5 => self.add_consumer(),
             14 => {
                 let mut consumer = self.consumers.remove(index);
                 let is_static = consumer.instance.is_some() && self.rng.below(2) == 0;
@@ -164,7 +164,7 @@ impl History {
             15 => {
                 self.consumers.remove(index);
             }
-            16 => self.cluster.pass(1_000 + 1_000 * self.rng.below(4)),
+            16 => self.cluster.advance(1_000 + 1_000 * self.rng.below(4)),
             17 if self.partitions < 8 => {
                 self.partitions += 1;
                 let grow = m::create_partitions_request::CreatePartitionsTopic::default()
@@ -172,14 +172,14 @@ impl History {
                     .with_count(self.partitions)
                     .with_assignments(None);
                 let grow = m::CreatePartitionsRequest::default().with_topics(vec![grow]);
-                self.cluster.ask(3, Request::CreatePartitions(grow));
+                self.cluster.request(3, Request::CreatePartitions(grow));
             }
             18 => self.cluster = self.cluster.assert_replay_equals_live(),
-            20..=22 if is_mixed => self.eager.turn(&mut self.cluster),
-            23 => self.eager = Eager::default(),
-            _ => self.beat(index, true),
+            20..=22 if is_mixed => self.eager.poll(&mut self.cluster),
+            23 => self.eager = EagerConsumer::default(),
+            _ => self.heartbeat(index, true),
         }
-        check(&self.cluster, &self.consumers, &self.eager);
+        check_invariants(&self.cluster, &self.consumers, &self.eager);
         self
     }
 }
@@ -188,23 +188,23 @@ impl History {
 fn no_partition_has_two_members_and_replay_equals_live() {
     for seed in 0..24 {
         let rng = Prng::new(seed);
-        let cluster = Cluster::with(|config| config.group_consumer_migration_policy = MigrationPolicy::Upgrade);
-        let (consumers, eager) = (Vec::new(), Eager::default());
-        let mut history = History { rng, cluster, consumers, eager, partitions: 2, last: 0 };
+        let cluster = Cluster::with_config(|config| config.group_consumer_migration_policy = MigrationPolicy::Upgrade);
+        let (consumers, eager) = (Vec::new(), EagerConsumer::default());
+        let mut run = RandomRun { rng, cluster, consumers, eager, partitions: 2, last_id: 0 };
         for _ in 0..120 {
-            history = history.step();
+            run = run.step();
         }
         // In the end nothing changes any more, and every partition has an owner.
-        history.cluster.pass(11_000);
-        history.eager = Eager::default();
-        history.consumers = vec![Consumer::new("last-1"), Consumer::new("last-2")];
+        run.cluster.advance(11_000);
+        run.eager = EagerConsumer::default();
+        run.consumers = vec![Consumer::new("last-1"), Consumer::new("last-2")];
         for _ in 0..30 {
             for index in 0..2 {
-                history.beat(index, true);
-                check(&history.cluster, &history.consumers, &history.eager);
+                run.heartbeat(index, true);
+                check_invariants(&run.cluster, &run.consumers, &run.eager);
             }
         }
-        let all: SortedSet<i32> = history.consumers.iter().flat_map(Consumer::numbers).collect();
-        assert_eq!(all, (0..history.partitions).collect(), "seed {seed}");
+        let all: SortedSet<i32> = run.consumers.iter().flat_map(Consumer::partitions).collect();
+        assert_eq!(all, (0..run.partitions).collect(), "seed {seed}");
     }
 }

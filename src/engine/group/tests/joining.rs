@@ -7,11 +7,11 @@ use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 
-fn code(response: &m::JoinGroupResponse) -> ErrorCode {
+fn error_code(response: &m::JoinGroupResponse) -> ErrorCode {
     ErrorCode::from_code(response.error_code)
 }
 
-fn instance(name: &'static str) -> impl Fn(&mut m::JoinGroupRequest) {
+fn with_instance_id(name: &'static str) -> impl Fn(&mut m::JoinGroupRequest) {
     move |join| join.group_instance_id = Some(text(name))
 }
 
@@ -22,7 +22,7 @@ fn leave(cluster: &mut Cluster, version: i16, member: &str) -> m::LeaveGroupResp
     } else {
         leave.member_id = text(member);
     }
-    match cluster.ask(version, Request::LeaveGroup(leave)) {
+    match cluster.request(version, Request::LeaveGroup(leave)) {
         Response::LeaveGroup(response) => response,
         other => panic!("{other:?}"),
     }
@@ -33,20 +33,20 @@ fn every_version_joins_and_new_ones_are_given_an_id_first() {
     for version in 0..=9 {
         let mut cluster = Cluster::new();
         let token = cluster.join(version, "", |_| {});
-        cluster.pass(10);
-        let mut joined = cluster.joined(token);
+        cluster.advance(10);
+        let mut joined = cluster.join_response(token);
         if version >= 4 {
-            assert_eq!(code(&joined), ErrorCode::MemberIdRequired, "version {version}");
+            assert_eq!(error_code(&joined), ErrorCode::MemberIdRequired, "version {version}");
             let token = cluster.join(version, &joined.member_id, |_| {});
-            cluster.pass(10);
-            joined = cluster.joined(token);
+            cluster.advance(10);
+            joined = cluster.join_response(token);
         }
-        assert_eq!((code(&joined), joined.generation_id), (ErrorCode::None, 1), "version {version}");
+        assert_eq!((error_code(&joined), joined.generation_id), (ErrorCode::None, 1), "version {version}");
         assert!(joined.member_id.starts_with("client-"));
         assert_eq!(joined.protocol_name.as_deref(), Some("range"));
         let sync_version = version.min(5);
         let token = cluster.sync(sync_version, &joined.member_id, 1, &[(&joined.member_id, b"all")]);
-        assert_eq!(cluster.synced(token), (ErrorCode::None, Bytes::from_static(b"all")), "version {version}");
+        assert_eq!(cluster.sync_response(token), (ErrorCode::None, Bytes::from_static(b"all")), "version {version}");
         assert_eq!(cluster.heartbeat(&joined.member_id, 1), ErrorCode::None);
         let left = leave(&mut cluster, version.min(5), &joined.member_id);
         assert_eq!(left.error_code, 0);
@@ -56,42 +56,42 @@ fn every_version_joins_and_new_ones_are_given_an_id_first() {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused() {
+fn invalid_requests_are_rejected() {
     let mut cluster = Cluster::new();
-    let mut refused = |member: &str, more: &dyn Fn(&mut m::JoinGroupRequest)| {
+    let mut error_for = |member: &str, more: &dyn Fn(&mut m::JoinGroupRequest)| {
         let token = cluster.join(3, member, more);
-        code(&cluster.joined(token))
+        error_code(&cluster.join_response(token))
     };
-    assert_eq!(refused("", &|join| join.group_id = m::GroupId(text(""))), ErrorCode::InvalidGroupId);
-    assert_eq!(refused("", &|join| join.session_timeout_ms = 999), ErrorCode::InvalidSessionTimeout);
-    assert_eq!(refused("", &|join| join.session_timeout_ms = -1), ErrorCode::InvalidSessionTimeout);
-    assert_eq!(refused("nobody", &|_| {}), ErrorCode::UnknownMemberId);
-    assert_eq!(refused("", &|join| join.protocols.clear()), ErrorCode::InconsistentGroupProtocol);
-    let (a, _) = cluster.two_members();
-    let mut refused = |member: &str, more: &dyn Fn(&mut m::JoinGroupRequest)| {
+    assert_eq!(error_for("", &|join| join.group_id = m::GroupId(text(""))), ErrorCode::InvalidGroupId);
+    assert_eq!(error_for("", &|join| join.session_timeout_ms = 999), ErrorCode::InvalidSessionTimeout);
+    assert_eq!(error_for("", &|join| join.session_timeout_ms = -1), ErrorCode::InvalidSessionTimeout);
+    assert_eq!(error_for("nobody", &|_| {}), ErrorCode::UnknownMemberId);
+    assert_eq!(error_for("", &|join| join.protocols.clear()), ErrorCode::InconsistentGroupProtocol);
+    let (a, _) = cluster.join_two_members();
+    let mut error_for = |member: &str, more: &dyn Fn(&mut m::JoinGroupRequest)| {
         let token = cluster.join(3, member, more);
-        code(&cluster.joined(token))
+        error_code(&cluster.join_response(token))
     };
-    assert_eq!(refused("", &|join| join.protocol_type = text("connect")), ErrorCode::InconsistentGroupProtocol);
+    assert_eq!(error_for("", &|join| join.protocol_type = text("connect")), ErrorCode::InconsistentGroupProtocol);
     let other = |join: &mut m::JoinGroupRequest| {
         join.protocols.truncate(1);
         join.protocols[0].name = text("sticky");
     };
-    assert_eq!(refused("", &other), ErrorCode::InconsistentGroupProtocol);
+    assert_eq!(error_for("", &other), ErrorCode::InconsistentGroupProtocol);
     assert_eq!(cluster.heartbeat(&a, 2), ErrorCode::IllegalGeneration);
     assert_eq!(cluster.heartbeat("nobody", 1), ErrorCode::UnknownMemberId);
     let token = cluster.sync(0, &a, 0, &[]);
-    assert_eq!(cluster.synced(token).0, ErrorCode::IllegalGeneration);
+    assert_eq!(cluster.sync_response(token).0, ErrorCode::IllegalGeneration);
 }
 
 /// A member's names have to fit into the group's records.
 #[test]
-fn a_name_that_no_record_can_hold_is_refused() {
+fn a_name_that_is_too_long_for_a_record_is_rejected() {
     let mut cluster = Cluster::new();
     let mut join = |length: usize| {
         let token = cluster.join(5, "", |join| join.group_instance_id = Some(text(&"i".repeat(length))));
-        cluster.pass(10);
-        code(&cluster.joined(token))
+        cluster.advance(10);
+        error_code(&cluster.join_response(token))
     };
     assert_eq!(join(32_731), ErrorCode::InvalidRequest);
     assert_eq!(join(32_730), ErrorCode::None);
@@ -99,148 +99,148 @@ fn a_name_that_no_record_can_hold_is_refused() {
 
 #[test]
 fn a_group_is_no_larger_than_allowed() {
-    let mut cluster = Cluster::with(|config| config.group_max_size = 2);
-    let (a, _) = cluster.two_members();
+    let mut cluster = Cluster::with_config(|config| config.group_max_size = 2);
+    let (a, _) = cluster.join_two_members();
     let token = cluster.join(3, "", |_| {});
-    assert_eq!(code(&cluster.joined(token)), ErrorCode::GroupMaxSizeReached);
+    assert_eq!(error_code(&cluster.join_response(token)), ErrorCode::GroupMaxSizeReached);
     assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
 }
 
 #[test]
 fn a_new_group_waits_for_more_members_and_longer_while_they_come() {
-    let mut cluster = Cluster::with(|config| config.group_initial_rebalance_delay_ms = 500);
+    let mut cluster = Cluster::with_config(|config| config.group_initial_rebalance_delay_ms = 500);
     let first = cluster.join(3, "", |_| {});
-    cluster.pass(400);
+    cluster.advance(400);
     let second = cluster.join(3, "", |_| {});
-    cluster.pass(400);
-    assert!(cluster.answers.is_empty(), "the delay began anew");
-    cluster.pass(300);
-    let (first, second) = (cluster.joined(first), cluster.joined(second));
+    cluster.advance(400);
+    assert!(cluster.responses.is_empty(), "the delay began anew");
+    cluster.advance(300);
+    let (first, second) = (cluster.join_response(first), cluster.join_response(second));
     assert_eq!((first.generation_id, second.generation_id, first.members.len()), (1, 1, 2));
 }
 
 #[test]
-fn whoever_comes_or_leaves_makes_all_join_again() {
+fn a_member_that_joins_or_leaves_starts_a_rebalance() {
     let mut cluster = Cluster::new();
-    let (a, b) = cluster.two_members();
+    let (a, b) = cluster.join_two_members();
     let third = cluster.join(3, "", |_| {});
     assert_eq!(cluster.describe().group_state.as_str(), "PreparingRebalance");
     assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::RebalanceInProgress);
     let a_joins = cluster.join(3, &a, |_| {});
-    assert!(cluster.answers.is_empty(), "b has not joined yet");
+    assert!(cluster.responses.is_empty(), "b has not joined yet");
     let b_joins = cluster.join(3, &b, |_| {});
-    let (third, a_joined) = (cluster.joined(third), cluster.joined(a_joins));
+    let (third, a_joined) = (cluster.join_response(third), cluster.join_response(a_joins));
     assert_eq!((a_joined.generation_id, a_joined.members.len(), third.members.len()), (2, 3, 0));
-    assert_eq!(cluster.joined(b_joins).leader, a_joined.leader);
+    assert_eq!(cluster.join_response(b_joins).leader, a_joined.leader);
     assert_eq!(cluster.describe().group_state.as_str(), "CompletingRebalance");
     // A member leaves before the leader has sent the assignment: members that wait for it have to rejoin.
     let b_syncs = cluster.sync(0, &b, 2, &[]);
     assert_eq!(leave(&mut cluster, 5, &third.member_id).members[0].error_code, 0);
-    assert_eq!(cluster.synced(b_syncs).0, ErrorCode::RebalanceInProgress);
+    assert_eq!(cluster.sync_response(b_syncs).0, ErrorCode::RebalanceInProgress);
     let (a_joins, b_joins) = (cluster.join(3, &a, |_| {}), cluster.join(3, &b, |_| {}));
-    assert_eq!((cluster.joined(a_joins).generation_id, cluster.joined(b_joins).generation_id), (3, 3));
+    assert_eq!((cluster.join_response(a_joins).generation_id, cluster.join_response(b_joins).generation_id), (3, 3));
 }
 
 #[test]
-fn who_is_silent_is_out_and_who_does_not_rejoin_in_time_too() {
+fn members_that_time_out_or_do_not_rejoin_in_time_are_removed() {
     let mut cluster = Cluster::new();
-    let (a, b) = cluster.two_members();
+    let (a, b) = cluster.join_two_members();
     for _ in 0..3 {
-        cluster.pass(1_400);
+        cluster.advance(1_400);
         let state = cluster.heartbeat(&a, 1);
         assert!(matches!(state, ErrorCode::None | ErrorCode::RebalanceInProgress));
     }
     assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::RebalanceInProgress);
     assert_eq!(cluster.heartbeat(&b, 1), ErrorCode::UnknownMemberId);
     let alone = cluster.join(3, &a, |_| {});
-    assert_eq!(cluster.joined(alone).generation_id, 2);
+    assert_eq!(cluster.join_response(alone).generation_id, 2);
     // Another member joins. This time the first one sends heartbeats, but does not rejoin.
     let next = cluster.join(3, "", |_| {});
     for _ in 0..11 {
-        cluster.pass(1_000);
+        cluster.advance(1_000);
         cluster.heartbeat(&a, 2);
     }
-    let next = cluster.joined(next);
+    let next = cluster.join_response(next);
     assert_eq!((next.generation_id, next.members.len()), (3, 1));
     assert_eq!(cluster.heartbeat(&a, 3), ErrorCode::UnknownMemberId);
 }
 
 #[test]
-fn a_static_member_that_allows_itself_no_time_to_join_holds_nobody_up() {
+fn a_static_member_with_a_rebalance_timeout_of_zero_blocks_no_other() {
     let mut cluster = Cluster::new();
     let (first, second) = (
         cluster.join(5, "", |_| {}),
         cluster.join(5, "", |join| {
-            instance("i")(join);
+            with_instance_id("i")(join);
             join.rebalance_timeout_ms = 0;
         }),
     );
-    let first = cluster.joined(first);
-    assert_eq!(code(&first), ErrorCode::MemberIdRequired);
+    let first = cluster.join_response(first);
+    assert_eq!(error_code(&first), ErrorCode::MemberIdRequired);
     let a = cluster.join(5, &first.member_id, |_| {});
-    cluster.pass(10);
-    let (a, i) = (cluster.joined(a), cluster.joined(second));
+    cluster.advance(10);
+    let (a, i) = (cluster.join_response(a), cluster.join_response(second));
     assert_eq!((a.generation_id, i.generation_id), (1, 1));
     let leader = if a.members.is_empty() { &i.member_id } else { &a.member_id };
     cluster.sync(3, leader, 1, &[]);
     leave(&mut cluster, 5, &a.member_id);
     // Longer than the last member's session, so it is removed too.
-    cluster.pass(6_000);
+    cluster.advance(6_000);
     assert_eq!(cluster.heartbeat(&i.member_id, 1), ErrorCode::UnknownMemberId);
 }
 
 #[test]
-fn who_joins_and_never_asks_for_its_assignment_is_out() {
+fn a_member_that_joins_and_never_syncs_is_removed() {
     let mut cluster = Cluster::new();
     let (first, second) = (cluster.join(3, "", |_| {}), cluster.join(3, "", |_| {}));
-    cluster.pass(10);
-    let (a, b) = (cluster.joined(first).member_id, cluster.joined(second).member_id);
+    cluster.advance(10);
+    let (a, b) = (cluster.join_response(first).member_id, cluster.join_response(second).member_id);
     let b_syncs = cluster.sync(0, &b, 1, &[]);
     for _ in 0..10 {
-        cluster.pass(1_001);
+        cluster.advance(1_001);
         cluster.heartbeat(&a, 1);
     }
-    assert_eq!(cluster.synced(b_syncs).0, ErrorCode::RebalanceInProgress);
+    assert_eq!(cluster.sync_response(b_syncs).0, ErrorCode::RebalanceInProgress);
     assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::UnknownMemberId);
 }
 
 #[test]
-fn an_assignment_is_told_when_it_is_committed_and_not_before() {
+fn an_assignment_is_returned_only_when_it_is_committed() {
     let mut cluster = Cluster::new();
     let token = cluster.join(3, "", |_| {});
-    cluster.pass(10);
-    let member = cluster.joined(token).member_id;
+    cluster.advance(10);
+    let member = cluster.join_response(token).member_id;
     cluster.is_disk_slow = true;
     let syncs = cluster.sync(0, &member, 1, &[(&member, b"all")]);
-    cluster.pass(1_000);
-    assert!(cluster.answers.is_empty());
+    cluster.advance(1_000);
+    assert!(cluster.responses.is_empty());
     assert_eq!(cluster.describe().group_state.as_str(), "CompletingRebalance");
     cluster.is_disk_slow = false;
-    cluster.run();
-    assert_eq!(cluster.synced(syncs), (ErrorCode::None, Bytes::from_static(b"all")));
+    cluster.persist_writes();
+    assert_eq!(cluster.sync_response(syncs), (ErrorCode::None, Bytes::from_static(b"all")));
     // A member that takes too long causes a rebalance.
     let again = cluster.join(3, &member, |_| {});
-    let generation = cluster.joined(again).generation_id;
+    let generation = cluster.join_response(again).generation_id;
     cluster.is_disk_slow = true;
     let syncs = cluster.sync(0, &member, generation, &[(&member, b"more")]);
-    cluster.pass(5_100);
-    assert_eq!(cluster.synced(syncs).0, ErrorCode::CoordinatorNotAvailable);
+    cluster.advance(5_100);
+    assert_eq!(cluster.sync_response(syncs).0, ErrorCode::CoordinatorNotAvailable);
     assert_eq!(cluster.heartbeat(&member, generation), ErrorCode::RebalanceInProgress);
 }
 
 #[test]
-fn a_static_member_comes_back_without_a_rebalance_and_its_old_self_is_fenced() {
+fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
     for version in [5, 9] {
         let mut cluster = Cluster::new();
-        let token = cluster.join(version, "", instance("i"));
-        cluster.pass(10);
-        let old = cluster.joined(token);
+        let token = cluster.join(version, "", with_instance_id("i"));
+        cluster.advance(10);
+        let old = cluster.join_response(token);
         assert!(old.member_id.starts_with("i-"), "a static member needs no id first");
         let syncs = cluster.sync(3, &old.member_id, 1, &[(&old.member_id, b"all")]);
-        cluster.synced(syncs);
-        let token = cluster.join(version, "", instance("i"));
-        let new = cluster.joined(token);
-        assert_eq!((code(&new), new.generation_id), (ErrorCode::None, 1));
+        cluster.sync_response(syncs);
+        let token = cluster.join(version, "", with_instance_id("i"));
+        let new = cluster.join_response(token);
+        assert_eq!((error_code(&new), new.generation_id), (ErrorCode::None, 1));
         assert_ne!(new.member_id, old.member_id);
         if version >= 9 {
             assert!(new.skip_assignment && new.leader == new.member_id && new.members.len() == 1);
@@ -248,13 +248,13 @@ fn a_static_member_comes_back_without_a_rebalance_and_its_old_self_is_fenced() {
             assert!(new.leader == old.member_id && new.members.is_empty(), "or it would assign anew");
         }
         let syncs = cluster.sync(3, &new.member_id, 1, &[]);
-        assert_eq!(cluster.synced(syncs), (ErrorCode::None, Bytes::from_static(b"all")));
+        assert_eq!(cluster.sync_response(syncs), (ErrorCode::None, Bytes::from_static(b"all")));
         let beat = m::HeartbeatRequest::default()
             .with_group_id(super::group())
             .with_member_id(old.member_id)
             .with_generation_id(1)
             .with_group_instance_id(Some(text("i")));
-        let Response::Heartbeat(fenced) = cluster.ask(4, Request::Heartbeat(beat)) else { panic!("an answer") };
+        let Response::Heartbeat(fenced) = cluster.request(4, Request::Heartbeat(beat)) else { panic!("an answer") };
         assert_eq!(fenced.error_code, ErrorCode::FencedInstanceId.code());
         let cluster = cluster.assert_replay_equals_live();
         assert_eq!(cluster.shards().flat_map(|shard| shard.groups()).count(), 1);
@@ -262,19 +262,19 @@ fn a_static_member_comes_back_without_a_rebalance_and_its_old_self_is_fenced() {
 }
 
 #[test]
-fn the_next_coordinator_takes_the_last_generation_for_alive() {
+fn the_next_coordinator_continues_the_last_generation() {
     let mut cluster = Cluster::new();
-    let (a, b) = cluster.two_members();
-    let told = &cluster.broker.groups().snapshot(cluster.broker.image(), &cluster.config.cluster)[0];
-    assert_eq!((told.members.len(), told.generation, told.leader.as_deref()), (2, 1, Some(&*a)));
-    assert!(told.rebalances[0].cause.ends_with("joined"), "{:?}", told.rebalances);
+    let (a, b) = cluster.join_two_members();
+    let snapshot = &cluster.broker.groups().snapshot(cluster.broker.image(), &cluster.config.cluster)[0];
+    assert_eq!((snapshot.members.len(), snapshot.generation, snapshot.leader.as_deref()), (2, 1, Some(&*a)));
+    assert!(snapshot.rebalances[0].cause.ends_with("joined"), "{:?}", snapshot.rebalances);
     let mut cluster = cluster.assert_replay_equals_live();
     assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
     let described = cluster.describe();
     assert_eq!((described.group_state.as_str(), described.members.len()), ("Stable", 2));
     assert_eq!(described.protocol_data.as_str(), "range");
     for _ in 0..4 {
-        cluster.pass(1_000);
+        cluster.advance(1_000);
         cluster.heartbeat(&a, 1);
     }
     assert_eq!(cluster.heartbeat(&b, 1), ErrorCode::UnknownMemberId, "it has to show itself there too");
@@ -282,9 +282,9 @@ fn the_next_coordinator_takes_the_last_generation_for_alive() {
 }
 
 #[test]
-fn a_member_may_show_itself_to_a_coordinator_that_still_loads() {
-    let mut cluster = Cluster::with(|config| config.offset_metadata_max_bytes = 1_000_000);
-    let (a, _) = cluster.two_members();
+fn a_loading_coordinator_accepts_heartbeats() {
+    let mut cluster = Cluster::with_config(|config| config.offset_metadata_max_bytes = 1_000_000);
+    let (a, _) = cluster.join_two_members();
     for _ in 0..6 {
         let partition = m::offset_commit_request::OffsetCommitRequestPartition::default()
             .with_committed_metadata(Some(text(&"m".repeat(900_000))));
@@ -296,15 +296,15 @@ fn a_member_may_show_itself_to_a_coordinator_that_still_loads() {
             .with_member_id(text(&a))
             .with_generation_id_or_member_epoch(1)
             .with_topics(vec![topic]);
-        cluster.ask(8, Request::OffsetCommit(commit));
+        cluster.request(8, Request::OffsetCommit(commit));
     }
-    let (config, harness) = cluster.die();
-    let mut cluster = Cluster::begin(config, harness);
+    let (config, harness) = cluster.crash();
+    let mut cluster = Cluster::start(config, harness);
     for _ in 0..1_000 {
         if cluster.shards().any(|shard| !shard.is_active()) {
             assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
             assert!(cluster.shards().any(|shard| !shard.is_active()), "it still loads");
-            cluster.pass(1_000);
+            cluster.advance(1_000);
             return assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
         }
         cluster.wake();
@@ -315,37 +315,37 @@ fn a_member_may_show_itself_to_a_coordinator_that_still_loads() {
 #[test]
 fn a_static_member_that_starts_again_while_all_join_stays() {
     let mut cluster = Cluster::new();
-    let (a, _) = cluster.two_members();
-    cluster.join(5, "", instance("i"));
-    let again = cluster.join(5, "", instance("i"));
+    let (a, _) = cluster.join_two_members();
+    cluster.join(5, "", with_instance_id("i"));
+    let again = cluster.join(5, "", with_instance_id("i"));
     // Longer than its session timeout, but shorter than the others' rebalance timeout.
     for _ in 0..4 {
-        cluster.pass(1_000);
+        cluster.advance(1_000);
         assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::RebalanceInProgress);
     }
-    assert!(!cluster.answers.contains_key(&again), "it waits for the others");
+    assert!(!cluster.responses.contains_key(&again), "it waits for the others");
     let a_joins = cluster.join(5, &a, |_| {});
-    cluster.pass(10_000);
-    assert_eq!(code(&cluster.joined(again)), ErrorCode::None);
-    assert_eq!(cluster.joined(a_joins).generation_id, 2);
+    cluster.advance(10_000);
+    assert_eq!(error_code(&cluster.join_response(again)), ErrorCode::None);
+    assert_eq!(cluster.join_response(a_joins).generation_id, 2);
 }
 
 #[test]
-fn who_leaves_a_group_that_does_not_exist_is_told_so_one_by_one() {
+fn leaving_an_unknown_group_returns_an_error_for_each_member() {
     let mut cluster = Cluster::new();
-    let told = leave(&mut cluster, 5, "m");
-    assert_eq!((told.error_code, told.members[0].error_code), (0, ErrorCode::UnknownMemberId.code()));
+    let response = leave(&mut cluster, 5, "m");
+    assert_eq!((response.error_code, response.members[0].error_code), (0, ErrorCode::UnknownMemberId.code()));
     assert_eq!(leave(&mut cluster, 2, "m").error_code, ErrorCode::UnknownMemberId.code());
 }
 
 #[test]
 fn a_sync_has_to_name_the_protocol_from_version_5_on() {
     let mut cluster = Cluster::new();
-    let (a, _) = cluster.two_members();
+    let (a, _) = cluster.join_two_members();
     let sync =
         m::SyncGroupRequest::default().with_group_id(super::group()).with_member_id(text(&a)).with_generation_id(1);
     for (version, expected) in [(4, ErrorCode::None), (5, ErrorCode::InconsistentGroupProtocol)] {
         let token = cluster.send(version, Request::SyncGroup(sync.clone()));
-        assert_eq!(cluster.synced(token).0, expected, "version {version}");
+        assert_eq!(cluster.sync_response(token).0, expected, "version {version}");
     }
 }

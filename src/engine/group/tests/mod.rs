@@ -12,7 +12,7 @@ mod streams;
 use crate::engine::broker::Broker;
 use crate::engine::config::{BrokerConfig, ClusterConfig, Timing};
 use crate::engine::group::OFFSETS_TOPIC;
-use crate::engine::group::shard::Shard;
+use crate::engine::group::shard::GroupShard;
 use crate::engine::io::{Ctx, Effect, Input, RequestToken};
 use crate::engine::observe::EventKind;
 use crate::engine::testing::Harness;
@@ -45,10 +45,10 @@ pub(in crate::engine) struct Cluster {
     pub broker: Broker,
     harness: Harness,
     config: BrokerConfig,
-    unsafe_writes: VecDeque<u64>,
+    unpersisted_writes: VecDeque<u64>,
     /// The disk does not respond, so nothing is committed.
     pub is_disk_slow: bool,
-    pub answers: LargeMap<u64, Response>,
+    pub responses: LargeMap<u64, Response>,
     headers: LargeMap<u64, RequestHeader>,
     last_token: u64,
     /// The connection of the requests.
@@ -65,10 +65,10 @@ pub(in crate::engine) struct Cluster {
 impl Cluster {
     /// A cluster with the topic and a coordinator.
     pub fn new() -> Cluster {
-        Cluster::with(|_| {})
+        Cluster::with_config(|_| {})
     }
 
-    pub fn with(change: impl FnOnce(&mut ClusterConfig)) -> Cluster {
+    pub fn with_config(change: impl FnOnce(&mut ClusterConfig)) -> Cluster {
         let mut cluster = ClusterConfig::preset(Timing::Lab, "test", 1);
         cluster.offsets_topic_num_partitions = 2;
         change(&mut cluster);
@@ -90,20 +90,20 @@ impl Cluster {
             .with_num_partitions(2)
             .with_replication_factor(1);
         let create = m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
-        cluster.ask(7, Request::CreateTopics(create));
+        cluster.request(7, Request::CreateTopics(create));
         cluster.find_coordinator();
         cluster
     }
 
     fn recover(config: BrokerConfig, harness: Harness) -> Cluster {
-        let mut cluster = Cluster::begin(config, harness);
-        cluster.pass(2_000);
+        let mut cluster = Cluster::start(config, harness);
+        cluster.advance(2_000);
         assert!(cluster.broker.is_active_controller() && !cluster.broker.is_fenced(), "a cluster that works");
         cluster
     }
 
     /// Starts a broker's process.
-    fn begin(config: BrokerConfig, mut harness: Harness) -> Cluster {
+    fn start(config: BrokerConfig, mut harness: Harness) -> Cluster {
         let mut out = Vec::new();
         let cx = Ctx::new(
             ME,
@@ -120,9 +120,9 @@ impl Cluster {
             broker,
             harness,
             config,
-            unsafe_writes: VecDeque::new(),
+            unpersisted_writes: VecDeque::new(),
             is_disk_slow: false,
-            answers: LargeMap::new(),
+            responses: LargeMap::new(),
             headers: LargeMap::new(),
             last_token: 0,
             connection: ConnectionId(1),
@@ -131,12 +131,12 @@ impl Cluster {
             throttled: Vec::new(),
             failed_logins: Vec::new(),
         };
-        cluster.carry_out(out);
+        cluster.execute_effects(out);
         cluster
     }
 
     /// Crashes the process. Returns what the next one starts with.
-    fn die(self) -> (BrokerConfig, Harness) {
+    fn crash(self) -> (BrokerConfig, Harness) {
         let Cluster { config, mut harness, .. } = self;
         harness.effects.clear();
         (BrokerConfig { incarnation: uuid::Uuid::from_u128(u128::from(harness.now.0)), ..config }, harness)
@@ -144,7 +144,7 @@ impl Cluster {
 
     /// Crashes the process, and starts another one on the same store.
     pub fn restart(self) -> Cluster {
-        let (config, harness) = self.die();
+        let (config, harness) = self.crash();
         let mut cluster = Cluster::recover(config, harness);
         cluster.find_coordinator();
         cluster
@@ -153,7 +153,7 @@ impl Cluster {
     fn find_coordinator(&mut self) {
         for _ in 0..10 {
             let find = m::FindCoordinatorRequest::default().with_key(text(GROUP));
-            match self.ask(0, Request::FindCoordinator(find)) {
+            match self.request(0, Request::FindCoordinator(find)) {
                 Response::FindCoordinator(found) if found.error_code == 0 => {
                     assert_eq!((found.node_id.0, found.port), (1, 9092));
                     return;
@@ -163,7 +163,7 @@ impl Cluster {
                 }
                 other => panic!("{other:?}"),
             }
-            self.pass(200);
+            self.advance(200);
         }
         panic!("no coordinator");
     }
@@ -181,19 +181,19 @@ impl Cluster {
             &mut out,
         );
         self.broker.step(cx, input);
-        self.carry_out(out);
+        self.execute_effects(out);
     }
 
-    fn carry_out(&mut self, effects: Vec<Effect>) {
+    fn execute_effects(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
-                Effect::Persist { seq, .. } => self.unsafe_writes.push_back(seq),
+                Effect::Persist { seq, .. } => self.unpersisted_writes.push_back(seq),
                 Effect::Respond { token, response } => {
                     // Every response is encoded in its version.
                     let header = &self.headers[&token.0];
                     let frame = encode_response(header, &response).expect("encodes").to_bytes();
                     let (_, read) = decode_response(header.api, header.version, frame.slice(4..)).expect("readable");
-                    assert!(self.answers.insert(token.0, read).is_none(), "one answer a request");
+                    assert!(self.responses.insert(token.0, read).is_none(), "one answer a request");
                 }
                 Effect::CloseConnection(connection) => self.closed.push(connection),
                 Effect::Mute { milliseconds, .. } => self.muted.push(milliseconds),
@@ -209,17 +209,17 @@ impl Cluster {
     }
 
     /// Continues everything that only waits for the disk.
-    fn run(&mut self) {
+    fn persist_writes(&mut self) {
         while !self.is_disk_slow
-            && let Some(seq) = self.unsafe_writes.pop_front()
+            && let Some(seq) = self.unpersisted_writes.pop_front()
         {
             self.step(Input::Persisted { seq });
         }
     }
 
-    pub fn pass(&mut self, milliseconds: u64) {
+    pub fn advance(&mut self, milliseconds: u64) {
         let until = self.harness.now.plus_millis(milliseconds);
-        self.run();
+        self.persist_writes();
         while self.broker.next_wake().is_some_and(|wake| wake.at <= until) {
             self.wake();
         }
@@ -233,7 +233,7 @@ impl Cluster {
         let later = wake.at.since(self.harness.now).as_nanos();
         self.harness.advance(u64::try_from(later.div_ceil(1_000_000)).expect("short"));
         self.step(Input::Wake);
-        self.run();
+        self.persist_writes();
     }
 
     /// Sends a request, and returns the number of its response.
@@ -249,12 +249,12 @@ impl Cluster {
         };
         self.headers.insert(token, header.clone());
         self.step(Input::Request { token: RequestToken(token), connection: self.connection, header, request });
-        self.run();
+        self.persist_writes();
         token
     }
 
     /// The number of writes to the store: to any log, and to its other data.
-    pub fn writes(&self) -> usize {
+    pub fn write_count(&self) -> usize {
         self.harness.store.ops().len()
     }
 
@@ -263,12 +263,12 @@ impl Cluster {
         self.harness.now
     }
 
-    pub fn ask(&mut self, version: i16, request: Request) -> Response {
+    pub fn request(&mut self, version: i16, request: Request) -> Response {
         let token = self.send(version, request);
-        self.answers.remove(&token).expect("an answer at once")
+        self.responses.remove(&token).expect("an answer at once")
     }
 
-    fn shards(&self) -> impl Iterator<Item = &Shard> {
+    fn shards(&self) -> impl Iterator<Item = &GroupShard> {
         self.broker.groups().shards()
     }
 
@@ -300,32 +300,32 @@ impl Cluster {
     }
 
     /// The response to a JoinGroup, which has to be there.
-    fn joined(&mut self, token: u64) -> m::JoinGroupResponse {
-        match self.answers.remove(&token) {
+    fn join_response(&mut self, token: u64) -> m::JoinGroupResponse {
+        match self.responses.remove(&token) {
             Some(Response::JoinGroup(response)) => response,
             other => panic!("{other:?}"),
         }
     }
 
-    fn sync(&mut self, version: i16, member: &str, generation: i32, given: &[(&str, &'static [u8])]) -> u64 {
-        let given = given.iter().map(|(member, assignment)| {
+    fn sync(&mut self, version: i16, member: &str, generation: i32, assignments: &[(&str, &'static [u8])]) -> u64 {
+        let assignments = assignments.iter().map(|(member, assignment)| {
             SyncGroupRequestAssignment::default()
                 .with_member_id(text(member))
                 .with_assignment(Bytes::from_static(assignment))
         });
-        let says = |what| (version >= 5).then(|| text(what));
+        let if_supported = |what| (version >= 5).then(|| text(what));
         let sync = m::SyncGroupRequest::default()
             .with_group_id(group())
             .with_member_id(text(member))
             .with_generation_id(generation)
-            .with_protocol_type(says("consumer"))
-            .with_protocol_name(says("range"))
-            .with_assignments(given.collect());
+            .with_protocol_type(if_supported("consumer"))
+            .with_protocol_name(if_supported("range"))
+            .with_assignments(assignments.collect());
         self.send(version, Request::SyncGroup(sync))
     }
 
-    fn synced(&mut self, token: u64) -> (ErrorCode, Bytes) {
-        match self.answers.remove(&token) {
+    fn sync_response(&mut self, token: u64) -> (ErrorCode, Bytes) {
+        match self.responses.remove(&token) {
             Some(Response::SyncGroup(response)) => (ErrorCode::from_code(response.error_code), response.assignment),
             other => panic!("{other:?}"),
         }
@@ -336,7 +336,7 @@ impl Cluster {
             .with_group_id(group())
             .with_member_id(text(member))
             .with_generation_id(generation);
-        match self.ask(4, Request::Heartbeat(beat)) {
+        match self.request(4, Request::Heartbeat(beat)) {
             Response::Heartbeat(response) => ErrorCode::from_code(response.error_code),
             other => panic!("{other:?}"),
         }
@@ -344,24 +344,24 @@ impl Cluster {
 
     fn describe(&mut self) -> m::describe_groups_response::DescribedGroup {
         let describe = m::DescribeGroupsRequest::default().with_groups(vec![group()]);
-        match self.ask(5, Request::DescribeGroups(describe)) {
+        match self.request(5, Request::DescribeGroups(describe)) {
             Response::DescribeGroups(mut response) => response.groups.remove(0),
             other => panic!("{other:?}"),
         }
     }
 
     /// Two members in a stable group: their ids, the leader first.
-    fn two_members(&mut self) -> (String, String) {
+    fn join_two_members(&mut self) -> (String, String) {
         let (first, second) = (self.join(3, "", |_| {}), self.join(3, "", |_| {}));
-        self.pass(10);
-        let (first, second) = (self.joined(first), self.joined(second));
+        self.advance(10);
+        let (first, second) = (self.join_response(first), self.join_response(second));
         assert_eq!((first.generation_id, second.generation_id), (1, 1));
         let (a, b) = (first.member_id.to_string(), second.member_id.to_string());
         assert_eq!((&*first.leader, &*second.leader, first.members.len()), (&*a, &*a, 2));
         let b_syncs = self.sync(0, &b, 1, &[]);
         let a_syncs = self.sync(0, &a, 1, &[(&a, b"first"), (&b, b"second")]);
-        assert_eq!(self.synced(a_syncs), (ErrorCode::None, Bytes::from_static(b"first")));
-        assert_eq!(self.synced(b_syncs), (ErrorCode::None, Bytes::from_static(b"second")));
+        assert_eq!(self.sync_response(a_syncs), (ErrorCode::None, Bytes::from_static(b"first")));
+        assert_eq!(self.sync_response(b_syncs), (ErrorCode::None, Bytes::from_static(b"second")));
         (a, b)
     }
 }
@@ -379,7 +379,7 @@ fn subscription(topics: &[&str]) -> Bytes {
 }
 
 #[test]
-fn a_groups_partition_is_javas() {
+fn a_groups_partition_matches_javas_hash_code() {
     assert_eq!(super::partition_for("", 50), 0);
     assert_eq!(super::partition_for("a", 50), 97 % 50);
     assert_eq!(super::partition_for("ab", 50), (97 * 31 + 98) % 50);
@@ -401,7 +401,7 @@ fn clients_can_only_delete_the_internal_topic() {
         .with_name(m::TopicName(text(OFFSETS_TOPIC)))
         .with_count(9);
     let grow = m::CreatePartitionsRequest::default().with_topics(vec![grow]);
-    let Response::CreatePartitions(grown) = cluster.ask(3, Request::CreatePartitions(grow)) else {
+    let Response::CreatePartitions(grown) = cluster.request(3, Request::CreatePartitions(grow)) else {
         panic!("an answer")
     };
     assert_eq!(grown.results[0].error_code, ErrorCode::InvalidTopicException.code());
@@ -411,11 +411,13 @@ fn clients_can_only_delete_the_internal_topic() {
         .with_name(m::TopicName(text(OFFSETS_TOPIC)))
         .with_partition_data(vec![data]);
     let produce = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![data]);
-    let Response::Produce(produced) = cluster.ask(9, Request::Produce(produce)) else { panic!("an answer") };
+    let Response::Produce(produced) = cluster.request(9, Request::Produce(produce)) else { panic!("an answer") };
     let error = produced.responses[0].partition_responses[0].error_code;
     assert_eq!(error, ErrorCode::InvalidTopicException.code());
     let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text(OFFSETS_TOPIC))]);
-    let Response::DeleteTopics(deleted) = cluster.ask(5, Request::DeleteTopics(delete)) else { panic!("an answer") };
+    let Response::DeleteTopics(deleted) = cluster.request(5, Request::DeleteTopics(delete)) else {
+        panic!("an answer")
+    };
     assert_eq!(deleted.responses[0].error_code, 0);
     assert!(cluster.broker.image().topic_by_name(OFFSETS_TOPIC).is_none());
     cluster.find_coordinator();

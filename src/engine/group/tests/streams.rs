@@ -13,7 +13,7 @@ const COUNTS: &str = "shop-counts-changelog";
 const BY_CITY: &str = "shop-city-repartition";
 
 fn cluster() -> Cluster {
-    Cluster::with(|config| config.streams.is_on = true)
+    Cluster::with_config(|config| config.streams.is_on = true)
 }
 
 /// Reads orders, repartitions them by city, and counts them: two subtopologies with a topic between.
@@ -39,7 +39,7 @@ fn topology() -> Topology {
 }
 
 /// A member that takes over its assignment at once.
-struct Worker {
+struct StreamsMember {
     id: &'static str,
     epoch: i32,
     active: Vec<TaskIds>,
@@ -47,9 +47,9 @@ struct Worker {
     topology: Topology,
 }
 
-impl Worker {
-    fn new(id: &'static str) -> Worker {
-        Worker { id, epoch: 0, active: Vec::new(), standby: Vec::new(), topology: topology() }
+impl StreamsMember {
+    fn new(id: &'static str) -> StreamsMember {
+        StreamsMember { id, epoch: 0, active: Vec::new(), standby: Vec::new(), topology: topology() }
     }
 
     fn request(&self) -> StreamsGroupHeartbeatRequest {
@@ -68,64 +68,64 @@ impl Worker {
         }
     }
 
-    fn beat(&mut self, cluster: &mut Cluster) -> StreamsGroupHeartbeatResponse {
-        let told = ask(cluster, self.request());
-        if told.error_code == 0 {
-            self.epoch = told.member_epoch;
-            self.active = told.active_tasks.clone().unwrap_or(std::mem::take(&mut self.active));
-            self.standby = told.standby_tasks.clone().unwrap_or(std::mem::take(&mut self.standby));
+    fn heartbeat(&mut self, cluster: &mut Cluster) -> StreamsGroupHeartbeatResponse {
+        let response = send_heartbeat(cluster, self.request());
+        if response.error_code == 0 {
+            self.epoch = response.member_epoch;
+            self.active = response.active_tasks.clone().unwrap_or(std::mem::take(&mut self.active));
+            self.standby = response.standby_tasks.clone().unwrap_or(std::mem::take(&mut self.standby));
         }
-        told
+        response
     }
 
     /// Its active tasks, in the format of Kafka Streams.
     fn tasks(&self) -> Vec<String> {
-        names(&self.active)
+        task_names(&self.active)
     }
 }
 
-fn names(tasks: &[TaskIds]) -> Vec<String> {
-    let of = |ids: &TaskIds| {
+fn task_names(tasks: &[TaskIds]) -> Vec<String> {
+    let format_ids = |ids: &TaskIds| {
         ids.partitions.iter().map(|number| format!("{}_{number}", ids.subtopology_id.as_str())).collect()
     };
-    tasks.iter().flat_map(|ids| -> Vec<String> { of(ids) }).collect()
+    tasks.iter().flat_map(|ids| -> Vec<String> { format_ids(ids) }).collect()
 }
 
-fn ask(cluster: &mut Cluster, request: StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse {
-    match cluster.ask(0, Request::StreamsGroupHeartbeat(request)) {
+fn send_heartbeat(cluster: &mut Cluster, request: StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse {
+    match cluster.request(0, Request::StreamsGroupHeartbeat(request)) {
         Response::StreamsGroupHeartbeat(response) => response,
         other => panic!("{other:?}"),
     }
 }
 
-fn error(told: &StreamsGroupHeartbeatResponse) -> ErrorCode {
-    ErrorCode::from_code(told.error_code)
+fn error(response: &StreamsGroupHeartbeatResponse) -> ErrorCode {
+    ErrorCode::from_code(response.error_code)
 }
 
 fn state(cluster: &mut Cluster) -> String {
     let describe = StreamsGroupDescribeRequest { group_ids: vec![text(GROUP)], include_authorized_operations: false };
-    match cluster.ask(0, Request::StreamsGroupDescribe(describe)) {
+    match cluster.request(0, Request::StreamsGroupDescribe(describe)) {
         Response::StreamsGroupDescribe(response) => response.groups[0].group_state.to_string(),
         other => panic!("{other:?}"),
     }
 }
 
 /// A member that has all tasks.
-fn working(cluster: &mut Cluster) -> Worker {
-    let mut first = Worker::new("a");
-    let told = first.beat(cluster);
-    assert_eq!(told.status.as_ref().map(|status| status[0].status_code), Some(3), "internal topics are missing");
+fn start_member(cluster: &mut Cluster) -> StreamsMember {
+    let mut first = StreamsMember::new("a");
+    let response = first.heartbeat(cluster);
+    assert_eq!(response.status.as_ref().map(|status| status[0].status_code), Some(3), "internal topics are missing");
     assert_eq!((first.tasks().len(), state(cluster).as_str()), (0, "NotReady"));
-    cluster.pass(100);
-    assert_eq!(first.beat(cluster).status, None);
+    cluster.advance(100);
+    assert_eq!(first.heartbeat(cluster).status, None);
     assert_eq!(first.tasks(), ["0_0", "0_1", "1_0", "1_1"]);
     first
 }
 
 #[test]
-fn the_topics_between_its_parts_are_created_and_then_it_gets_its_tasks() {
+fn internal_topics_are_created_before_tasks_are_assigned() {
     let mut cluster = cluster();
-    working(&mut cluster);
+    start_member(&mut cluster);
     assert_eq!(state(&mut cluster), "Stable");
     let image = cluster.broker.image();
     for (name, policy) in [(COUNTS, "compact"), (BY_CITY, "delete")] {
@@ -138,87 +138,87 @@ fn the_topics_between_its_parts_are_created_and_then_it_gets_its_tasks() {
 }
 
 #[test]
-fn tasks_move_to_a_newcomer_when_they_are_given_back() {
+fn tasks_move_to_a_new_member_when_they_are_revoked() {
     let mut cluster = cluster();
-    let mut first = working(&mut cluster);
-    let mut second = Worker::new("b");
-    second.beat(&mut cluster);
+    let mut first = start_member(&mut cluster);
+    let mut second = StreamsMember::new("b");
+    second.heartbeat(&mut cluster);
     assert_eq!((second.tasks().len(), state(&mut cluster).as_str()), (0, "Reconciling"));
     for _ in 0..3 {
-        first.beat(&mut cluster);
-        second.beat(&mut cluster);
+        first.heartbeat(&mut cluster);
+        second.heartbeat(&mut cluster);
     }
     assert_eq!((first.tasks().len(), second.tasks().len(), state(&mut cluster).as_str()), (2, 2, "Stable"));
     assert_eq!(first.epoch, second.epoch);
     let stale = StreamsGroupHeartbeatRequest { member_epoch: first.epoch - 2, ..first.request() };
-    assert_eq!(error(&ask(&mut cluster, stale)), ErrorCode::FencedMemberEpoch);
-    let left = ask(&mut cluster, StreamsGroupHeartbeatRequest { member_epoch: -1, ..second.request() });
+    assert_eq!(error(&send_heartbeat(&mut cluster, stale)), ErrorCode::FencedMemberEpoch);
+    let left = send_heartbeat(&mut cluster, StreamsGroupHeartbeatRequest { member_epoch: -1, ..second.request() });
     assert_eq!((error(&left), left.member_epoch), (ErrorCode::None, -1));
-    first.beat(&mut cluster);
+    first.heartbeat(&mut cluster);
     assert_eq!(first.tasks().len(), 4);
-    cluster.pass(11_000);
+    cluster.advance(11_000);
     assert_eq!(state(&mut cluster), "Empty", "it was silent for too long");
-    assert_eq!(error(&first.beat(&mut cluster)), ErrorCode::UnknownMemberId);
+    assert_eq!(error(&first.heartbeat(&mut cluster)), ErrorCode::UnknownMemberId);
 }
 
 #[test]
-fn standbys_are_as_many_as_the_group_is_to_have() {
-    let mut cluster = Cluster::with(|config| {
+fn the_number_of_standby_tasks_follows_the_config() {
+    let mut cluster = Cluster::with_config(|config| {
         (config.streams.is_on, config.streams.num_standby_replicas) = (true, 1);
     });
-    let (mut first, mut second) = (working(&mut cluster), Worker::new("b"));
+    let (mut first, mut second) = (start_member(&mut cluster), StreamsMember::new("b"));
     for _ in 0..4 {
-        second.beat(&mut cluster);
-        first.beat(&mut cluster);
+        second.heartbeat(&mut cluster);
+        first.heartbeat(&mut cluster);
     }
-    let standbys = [names(&first.standby), names(&second.standby)].concat();
+    let standbys = [task_names(&first.standby), task_names(&second.standby)].concat();
     assert_eq!(standbys.len(), 2, "only the counts have state: {standbys:?}");
-    assert!(first.tasks().iter().all(|task| !names(&first.standby).contains(task)));
+    assert!(first.tasks().iter().all(|task| !task_names(&first.standby).contains(task)));
 }
 
 /// Only the first assignment is delayed, so that not every new member moves tasks.
 #[test]
 fn a_new_group_waits_for_more_members() {
-    let mut cluster = Cluster::with(|config| {
+    let mut cluster = Cluster::with_config(|config| {
         (config.streams.is_on, config.streams.initial_rebalance_delay_ms) = (true, 500);
     });
-    let (mut first, mut second) = (Worker::new("a"), Worker::new("b"));
-    let codes = |told: &StreamsGroupHeartbeatResponse| -> Vec<i8> {
-        told.status.iter().flatten().map(|status| status.status_code).collect()
+    let (mut first, mut second) = (StreamsMember::new("a"), StreamsMember::new("b"));
+    let codes = |response: &StreamsGroupHeartbeatResponse| -> Vec<i8> {
+        response.status.iter().flatten().map(|status| status.status_code).collect()
     };
-    assert_eq!(codes(&first.beat(&mut cluster)), [5, 3], "it waits, and topics are missing");
-    cluster.pass(300);
-    assert_eq!(codes(&second.beat(&mut cluster)), [5]);
+    assert_eq!(codes(&first.heartbeat(&mut cluster)), [5, 3], "it waits, and topics are missing");
+    cluster.advance(300);
+    assert_eq!(codes(&second.heartbeat(&mut cluster)), [5]);
     assert_eq!((first.tasks().len(), second.tasks().len(), state(&mut cluster).as_str()), (0, 0, "Assigning"));
-    cluster.pass(200);
-    assert_eq!(codes(&first.beat(&mut cluster)), [0_i8; 0]);
-    second.beat(&mut cluster);
+    cluster.advance(200);
+    assert_eq!(codes(&first.heartbeat(&mut cluster)), [0_i8; 0]);
+    second.heartbeat(&mut cluster);
     assert_eq!((first.tasks().len(), second.tasks().len(), state(&mut cluster).as_str()), (2, 2, "Stable"));
-    let mut third = Worker::new("c");
-    assert_eq!(codes(&third.beat(&mut cluster)), [0_i8; 0], "it has members");
+    let mut third = StreamsMember::new("c");
+    assert_eq!(codes(&third.heartbeat(&mut cluster)), [0_i8; 0], "it has members");
 }
 
 /// An application that fails shuts down all of its instances, even if the member that requests it leaves at once.
 #[test]
 fn a_member_that_leaves_can_shut_the_others_down() {
     let mut cluster = cluster();
-    let (mut first, mut second) = (working(&mut cluster), Worker::new("b"));
-    second.beat(&mut cluster);
+    let (mut first, mut second) = (start_member(&mut cluster), StreamsMember::new("b"));
+    second.heartbeat(&mut cluster);
     let last = StreamsGroupHeartbeatRequest { member_epoch: -1, shutdown_application: true, ..second.request() };
-    assert_eq!(error(&ask(&mut cluster, last)), ErrorCode::None);
-    let told = first.beat(&mut cluster);
-    let status = &told.status.expect("it is to shut down")[0];
+    assert_eq!(error(&send_heartbeat(&mut cluster, last)), ErrorCode::None);
+    let response = first.heartbeat(&mut cluster);
+    let status = &response.status.expect("it is to shut down")[0];
     assert_eq!(status.status_code, 4);
     assert!(status.status_detail.starts_with("Streams group member b "), "{}", status.status_detail.as_str());
 }
 
 #[test]
-fn what_makes_no_sense_is_refused_and_what_is_missing_is_told() {
+fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
     let mut cluster = cluster();
     let invalid = |change: &dyn Fn(&mut StreamsGroupHeartbeatRequest), cluster: &mut Cluster| {
-        let mut request = Worker::new("a").request();
+        let mut request = StreamsMember::new("a").request();
         change(&mut request);
-        error(&ask(cluster, request))
+        error(&send_heartbeat(cluster, request))
     };
     assert_eq!(invalid(&|request| request.topology = None, &mut cluster), ErrorCode::InvalidRequest);
     assert_eq!(invalid(&|request| request.standby_tasks = None, &mut cluster), ErrorCode::InvalidRequest);
@@ -229,21 +229,21 @@ fn what_makes_no_sense_is_refused_and_what_is_missing_is_told() {
         request.topology.as_mut().expect("it joins").subtopologies[1].state_changelog_topics[0].partitions = 2;
     };
     assert_eq!(invalid(&fixed, &mut cluster), ErrorCode::StreamsInvalidTopology);
-    let mut lost = Worker::new("a");
+    let mut lost = StreamsMember::new("a");
     lost.topology.subtopologies[0].source_topics = vec![text("nothing")];
-    let told = lost.beat(&mut cluster);
-    let status = &told.status.expect("something is wrong")[0];
+    let response = lost.heartbeat(&mut cluster);
+    let status = &response.status.expect("something is wrong")[0];
     assert_eq!((status.status_code, status.status_detail.as_str()), (1, "Source topics nothing are missing."));
-    let mut other = Worker::new("b");
-    assert_eq!(error(&other.beat(&mut cluster)), ErrorCode::InvalidRequest, "another topology of the same epoch");
+    let mut other = StreamsMember::new("b");
+    assert_eq!(error(&other.heartbeat(&mut cluster)), ErrorCode::InvalidRequest, "another topology of the same epoch");
     let mut off = Cluster::new();
-    assert_eq!(error(&Worker::new("a").beat(&mut off)), ErrorCode::UnsupportedVersion);
+    assert_eq!(error(&StreamsMember::new("a").heartbeat(&mut off)), ErrorCode::UnsupportedVersion);
 }
 
 #[test]
 fn only_members_commit_and_the_group_is_listed_by_its_type() {
     let mut cluster = cluster();
-    let first = working(&mut cluster);
+    let first = start_member(&mut cluster);
     let commit = |member: &str, epoch: i32, cluster: &mut Cluster| {
         let partition = m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(5);
         let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
@@ -254,7 +254,7 @@ fn only_members_commit_and_the_group_is_listed_by_its_type() {
             .with_member_id(text(member))
             .with_generation_id_or_member_epoch(epoch)
             .with_topics(vec![topic]);
-        match cluster.ask(9, Request::OffsetCommit(commit)) {
+        match cluster.request(9, Request::OffsetCommit(commit)) {
             Response::OffsetCommit(response) => ErrorCode::from_code(response.topics[0].partitions[0].error_code),
             other => panic!("{other:?}"),
         }
@@ -263,33 +263,35 @@ fn only_members_commit_and_the_group_is_listed_by_its_type() {
     assert_eq!(commit("a", first.epoch - 1, &mut cluster), ErrorCode::StaleMemberEpoch);
     assert_eq!(commit("b", first.epoch, &mut cluster), ErrorCode::UnknownMemberId);
     let list = m::ListGroupsRequest::default().with_types_filter(vec![text("streams")]);
-    let Response::ListGroups(listed) = cluster.ask(5, Request::ListGroups(list)) else { panic!("an answer") };
+    let Response::ListGroups(listed) = cluster.request(5, Request::ListGroups(list)) else { panic!("an answer") };
     assert_eq!((listed.groups.len(), listed.groups[0].group_state.as_str()), (1, "Stable"));
     let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![super::group()]);
-    let Response::DeleteGroups(deleted) = cluster.ask(2, Request::DeleteGroups(delete)) else { panic!("an answer") };
+    let Response::DeleteGroups(deleted) = cluster.request(2, Request::DeleteGroups(delete)) else {
+        panic!("an answer")
+    };
     assert_eq!(deleted.results[0].error_code, ErrorCode::NonEmptyGroup.code());
 }
 
 /// A name belongs to one type of group.
 #[test]
-fn members_of_other_kinds_are_kept_out() {
+fn members_of_other_group_types_are_rejected() {
     let mut cluster = cluster();
-    let mut first = working(&mut cluster);
+    let mut first = start_member(&mut cluster);
     let join = |cluster: &mut Cluster, group: &str| {
         let beat = m::ShareGroupHeartbeatRequest::default()
             .with_group_id(m::GroupId(text(group)))
             .with_member_id(text("s"))
             .with_subscribed_topic_names(Some(vec![m::TopicName(text(TOPIC))]));
-        match cluster.ask(1, Request::ShareGroupHeartbeat(beat)) {
+        match cluster.request(1, Request::ShareGroupHeartbeat(beat)) {
             Response::ShareGroupHeartbeat(response) => ErrorCode::from_code(response.error_code),
             other => panic!("{other:?}"),
         }
     };
     assert_eq!(join(&mut cluster, GROUP), ErrorCode::GroupIdNotFound);
-    assert_eq!(error(&first.beat(&mut cluster)), ErrorCode::None);
+    assert_eq!(error(&first.heartbeat(&mut cluster)), ErrorCode::None);
     assert_eq!(join(&mut cluster, "shared"), ErrorCode::None);
-    let streams = StreamsGroupHeartbeatRequest { group_id: text("shared"), ..Worker::new("a").request() };
-    assert_eq!(error(&ask(&mut cluster, streams)), ErrorCode::GroupIdNotFound);
+    let streams = StreamsGroupHeartbeatRequest { group_id: text("shared"), ..StreamsMember::new("a").request() };
+    assert_eq!(error(&send_heartbeat(&mut cluster, streams)), ErrorCode::GroupIdNotFound);
     let partition = m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(5);
     let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
         .with_name(m::TopicName(text(TOPIC)))
@@ -298,17 +300,17 @@ fn members_of_other_kinds_are_kept_out() {
         .with_group_id(m::GroupId(text("shared")))
         .with_generation_id_or_member_epoch(-1)
         .with_topics(vec![topic]);
-    let Response::OffsetCommit(committed) = cluster.ask(9, Request::OffsetCommit(commit)) else { panic!() };
+    let Response::OffsetCommit(committed) = cluster.request(9, Request::OffsetCommit(commit)) else { panic!() };
     assert_eq!(committed.topics[0].partitions[0].error_code, ErrorCode::GroupIdNotFound.code());
     let fetch = |cluster: &mut Cluster, group: &str, member: Option<&str>, epoch| {
-        let asked = m::offset_fetch_request::OffsetFetchRequestGroup::default()
+        let requested = m::offset_fetch_request::OffsetFetchRequestGroup::default()
             .with_group_id(m::GroupId(text(group)))
             .with_member_id(member.map(text))
             .with_member_epoch(epoch)
             .with_topics(None);
-        let request = m::OffsetFetchRequest::default().with_groups(vec![asked]);
-        match cluster.ask(9, Request::OffsetFetch(request)) {
-            Response::OffsetFetch(told) => ErrorCode::from_code(told.groups[0].error_code),
+        let request = m::OffsetFetchRequest::default().with_groups(vec![requested]);
+        match cluster.request(9, Request::OffsetFetch(request)) {
+            Response::OffsetFetch(reply) => ErrorCode::from_code(reply.groups[0].error_code),
             other => panic!("{other:?}"),
         }
     };

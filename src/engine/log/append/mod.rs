@@ -8,8 +8,8 @@
 
 use crate::engine::config::{TimestampType, TopicConfig};
 use crate::engine::io::{Ctx, StorageOp};
-use crate::engine::log::partition_log::{Anchor, PartitionLog};
-use crate::engine::log::producer_state::{Marker, Refusal, SeenMarker};
+use crate::engine::log::partition_log::{BatchFingerprint, PartitionLog};
+use crate::engine::log::producer_state::{EndTxnMarker, ProducerStateError, UnresolvedMarker};
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::EventKind;
 use crate::protocol::batch::{Batch, BatchHeader};
@@ -20,7 +20,7 @@ mod validation;
 
 /// The result of a leader's append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Appended {
+pub struct LogAppendInfo {
     /// The offset of the first record.
     pub first_offset: i64,
     /// The offset of the last record.
@@ -28,7 +28,7 @@ pub struct Appended {
     /// The append time of the records, in milliseconds, if the topic uses LogAppendTime.
     pub log_append_time_ms: Option<i64>,
     /// Whether the log already had the records. They may not be replicated yet, so acks=all still waits.
-    pub duplicate: bool,
+    pub is_duplicate: bool,
 }
 
 /// An invalid record (KIP-467).
@@ -58,9 +58,9 @@ impl AppendError {
     }
 }
 
-impl From<Refusal> for AppendError {
-    fn from(refusal: Refusal) -> AppendError {
-        AppendError::new(refusal.code, refusal.message)
+impl From<ProducerStateError> for AppendError {
+    fn from(error: ProducerStateError) -> AppendError {
+        AppendError::new(error.code, error.message)
     }
 }
 
@@ -81,7 +81,7 @@ impl PartitionLog {
         leader_epoch: i32,
         config: &TopicConfig,
         from_client: bool,
-    ) -> Result<Appended, AppendError> {
+    ) -> Result<LogAppendInfo, AppendError> {
         assert!(
             self.last_epoch().is_none_or(|last| last <= leader_epoch),
             "an append in epoch {leader_epoch} after {:?}",
@@ -93,7 +93,7 @@ impl PartitionLog {
                 validation::check_base_offset(&batch.header)?;
             }
             self.check_size(batch, config)?;
-            crc_must_be(batch.check_crc())?;
+            require_valid_crc(batch.check_crc())?;
             validation::check_layout(&batch.header)?;
             if from_client {
                 validation::validate(batch, cx.wall, config)?;
@@ -102,19 +102,20 @@ impl PartitionLog {
             }
         }
         let stamps_time = config.message_timestamp_type == TimestampType::LogAppendTime;
-        let trusts_client = cx.has(Mutant::SequenceNotCheckedAfterFailover) && self.is_new_here(&batches[0].header);
+        let trusts_client =
+            cx.has_mutant(Mutant::SequenceNotCheckedAfterFailover) && self.is_first_in_epoch(&batches[0].header);
         if from_client
             && !trusts_client
-            && let Some(kept) = self.producers.duplicate_of(&batches[0].header)
+            && let Some(original) = self.producers.find_duplicate(&batches[0].header)
         {
-            return Ok(Appended {
-                first_offset: kept.first_offset(),
-                last_offset: kept.last_offset,
-                log_append_time_ms: stamps_time.then_some(kept.timestamp),
-                duplicate: true,
+            return Ok(LogAppendInfo {
+                first_offset: original.first_offset(),
+                last_offset: original.last_offset,
+                log_append_time_ms: stamps_time.then_some(original.timestamp),
+                is_duplicate: true,
             });
         }
-        let trusts_epoch = cx.has(Mutant::FencedEpochAccepted) && from_client;
+        let trusts_epoch = cx.has_mutant(Mutant::FencedEpochAccepted) && from_client;
         if !trusts_epoch {
             self.check_producers(&batches, from_client && !trusts_client)?;
         }
@@ -122,9 +123,9 @@ impl PartitionLog {
         let first_offset = self.end_offset;
         for batch in batches {
             let batch = if stamps_time { batch.with_log_append_time(cx.wall.0) } else { batch };
-            let batch = batch.stamped(self.end_offset, leader_epoch);
+            let batch = batch.with_offset_and_epoch(self.end_offset, leader_epoch);
             let header = batch.header;
-            self.store(cx, batch);
+            self.write_batch(cx, batch);
             cx.emit(EventKind::Appended {
                 partition: self.partition,
                 leader_epoch,
@@ -136,12 +137,12 @@ impl PartitionLog {
                 crc: header.crc,
             });
         }
-        self.await_persistence(cx);
-        Ok(Appended {
+        self.track_pending_write(cx);
+        Ok(LogAppendInfo {
             first_offset,
             last_offset: self.end_offset - 1,
             log_append_time_ms: stamps_time.then_some(cx.wall.0),
-            duplicate: false,
+            is_duplicate: false,
         })
     }
 
@@ -169,7 +170,7 @@ impl PartitionLog {
                 let message = format!("a batch of epoch {} after one of epoch {epoch:?}", header.leader_epoch);
                 return Err(AppendError::new(ErrorCode::CorruptMessage, message));
             }
-            crc_must_be(batch.crc_is_valid())?;
+            require_valid_crc(batch.crc_is_valid())?;
             end_offset = header.next_offset();
             epoch = Some(header.leader_epoch);
         }
@@ -178,17 +179,17 @@ impl PartitionLog {
             self.clear(cx, first.header.base_offset);
         }
         for batch in batches {
-            self.store(cx, batch.clone());
+            self.write_batch(cx, batch.clone());
         }
-        self.await_persistence(cx);
+        self.track_pending_write(cx);
         if starts_within {
-            self.move_start(cx, start_offset);
+            self.set_start_offset(cx, start_offset);
         }
         Ok(())
     }
 
     /// Whether a producer has not written in the current leader epoch yet.
-    fn is_new_here(&self, header: &BatchHeader) -> bool {
+    fn is_first_in_epoch(&self, header: &BatchHeader) -> bool {
         let last = self.producers.last_offset_of(header.producer_id);
         last.is_none_or(|offset| self.epochs.epoch_at(offset) != self.last_epoch())
     }
@@ -215,8 +216,8 @@ impl PartitionLog {
 
     fn check_producers(&self, batches: &[Batch], from_client: bool) -> Result<(), AppendError> {
         for batch in batches.iter().filter(|batch| batch.header.has_producer()) {
-            if Marker::is_in(&batch.header) {
-                let marker = Marker::of(batch)
+            if EndTxnMarker::is_marker_batch(&batch.header) {
+                let marker = EndTxnMarker::from_batch(batch)
                     .ok_or_else(|| AppendError::new(ErrorCode::InvalidRecord, "the control record is no marker"))?;
                 self.producers.check_marker(&batch.header, marker)?;
             }
@@ -233,7 +234,7 @@ impl PartitionLog {
     }
 
     /// Writes a batch at the end of the log.
-    fn store(&mut self, cx: &mut Ctx<'_>, batch: Batch) {
+    fn write_batch(&mut self, cx: &mut Ctx<'_>, batch: Batch) {
         let header = batch.header;
         if self.segments.needs_roll(&header) {
             self.segments.roll(self.end_offset);
@@ -243,26 +244,26 @@ impl PartitionLog {
         // Records that another replica wrote there in an earlier epoch must not count as committed.
         let is_new = self.epochs.assign(header.leader_epoch, self.end_offset);
         self.write_epochs(cx, is_new);
-        let marker = Marker::of(&batch);
+        let marker = EndTxnMarker::from_batch(&batch);
         self.write(cx, StorageOp::Append { log: self.id, batch });
-        if let (Some(seen), Some(marker)) = (self.absorb(&header, cx.wall.0), marker) {
-            self.producers.resolve(seen, marker);
+        if let (Some(unresolved), Some(marker)) = (self.apply_batch_header(&header, cx.wall.0), marker) {
+            self.producers.resolve_marker(unresolved, marker);
         }
         self.checkpoint_if_due(cx);
     }
 
     /// Updates the log's state for a batch at its end. A marker's content has to be resolved later.
-    pub(super) fn absorb(&mut self, header: &BatchHeader, wall_ms: i64) -> Option<SeenMarker> {
+    pub(super) fn apply_batch_header(&mut self, header: &BatchHeader, wall_ms: i64) -> Option<UnresolvedMarker> {
         self.segments.append(header, wall_ms);
         self.time_index.append(header);
         self.bytes_since_checkpoint += u64::try_from(header.size()).expect("a batch's size fits 64 bits");
-        self.last_batch = Some(Anchor::of(header));
+        self.last_batch = Some(BatchFingerprint::from_header(header));
         self.end_offset = header.next_offset();
         self.producers.apply(header)
     }
 }
 
-fn crc_must_be(valid: bool) -> Result<(), AppendError> {
+fn require_valid_crc(valid: bool) -> Result<(), AppendError> {
     match valid {
         true => Ok(()),
         false => Err(AppendError::new(ErrorCode::CorruptMessage, "the batch's CRC is wrong")),

@@ -2,18 +2,20 @@
 
 use super::*;
 use crate::engine::io::Effect;
-use crate::engine::log::testing::{LOG, NOW_MS, OneLog, at_times, idempotent, marker, plain, transactional};
+use crate::engine::log::testing::{
+    LOG, NOW_MS, TestLog, batch_at_times, idempotent_batch, marker, plain_batch, transactional_batch,
+};
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::records::BatchBuilder;
 
 /// A batch with a header that no builder makes, sealed so that its CRC is right.
-fn edited(batch: Batch, edit: impl FnOnce(&mut BatchHeader)) -> Batch {
+fn edit_header(batch: Batch, edit: impl FnOnce(&mut BatchHeader)) -> Batch {
     let mut header = batch.header;
     edit(&mut header);
-    Batch::seal(header, batch.body().clone())
+    Batch::from_parts(header, batch.body().clone())
 }
 
-fn refused(one: &mut OneLog, batch: Batch) -> ErrorCode {
+fn append_error(one: &mut TestLog, batch: Batch) -> ErrorCode {
     let ops = one.harness.store.ops().len();
     let error = one.append(0, batch).expect_err("a refusal");
     assert_eq!(one.harness.store.ops().len(), ops, "nothing is written");
@@ -22,47 +24,47 @@ fn refused(one: &mut OneLog, batch: Batch) -> ErrorCode {
 
 #[test]
 fn a_leader_assigns_offsets_stamps_its_epoch_and_copies_nothing() {
-    let mut one = OneLog::new();
+    let mut one = TestLog::new();
     one.fill(2, 3);
-    let sent = plain(2);
+    let sent = plain_batch(2);
     let appended = one.append(5, sent.clone()).expect("appended");
-    let expected = Appended { first_offset: 3, last_offset: 4, log_append_time_ms: None, duplicate: false };
+    let expected = LogAppendInfo { first_offset: 3, last_offset: 4, log_append_time_ms: None, is_duplicate: false };
     assert_eq!(appended, expected);
     let stored = &one.batches()[1];
     assert_eq!((stored.header.base_offset, stored.header.leader_epoch, stored.crc_is_valid()), (3, 5, true));
     assert_eq!(stored.body().as_ptr(), sent.body().as_ptr());
     assert_eq!((one.log.last_epoch(), one.log.epoch_at(2), one.log.epoch_at(3)), (Some(5), Some(2), Some(5)));
-    let told = one.harness.take_effects().into_iter().rev().find_map(|effect| match effect {
+    let reported = one.harness.take_effects().into_iter().rev().find_map(|effect| match effect {
         Effect::Emit(event) => Some(event.kind),
         _ => None,
     });
-    assert!(matches!(told, Some(EventKind::Appended { leader_epoch: 5, first: 3, last: 4, .. })), "{told:?}");
+    assert!(matches!(reported, Some(EventKind::Appended { leader_epoch: 5, first: 3, last: 4, .. })), "{reported:?}");
 }
 
 #[test]
-fn what_no_client_may_send_is_refused_with_kafkas_code() {
-    let mut one = OneLog::with(TopicConfig { max_message_bytes: 200, ..TopicConfig::default() });
-    let cut = plain(1).to_bytes();
+fn invalid_client_batches_are_rejected_with_kafkas_error_code() {
+    let mut one = TestLog::with_config(TopicConfig { max_message_bytes: 200, ..TopicConfig::default() });
+    let cut = plain_batch(1).to_bytes();
     let mut bytes = cut.to_vec();
     *bytes.last_mut().expect("bytes") ^= 1;
     let corrupt = Batch::parse(&bytes.into(), 0).expect("well formed");
     let cases = [
         (corrupt, ErrorCode::CorruptMessage),
-        (plain(30), ErrorCode::MessageTooLarge),
-        (edited(plain(2), |header| header.record_count = 1), ErrorCode::InvalidRecord),
-        (edited(plain(1), |header| header.record_count = 0), ErrorCode::InvalidRecord),
-        (edited(plain(1), |header| header.last_offset_delta = i32::MAX), ErrorCode::InvalidRecord),
-        (edited(plain(1), |header| header.attributes |= 5), ErrorCode::UnsupportedCompressionType),
-        (edited(plain(1), |header| header.attributes |= 0x10), ErrorCode::InvalidRecord),
-        (plain(1).stamped(4, -1), ErrorCode::InvalidRecord),
+        (plain_batch(30), ErrorCode::MessageTooLarge),
+        (edit_header(plain_batch(2), |header| header.record_count = 1), ErrorCode::InvalidRecord),
+        (edit_header(plain_batch(1), |header| header.record_count = 0), ErrorCode::InvalidRecord),
+        (edit_header(plain_batch(1), |header| header.last_offset_delta = i32::MAX), ErrorCode::InvalidRecord),
+        (edit_header(plain_batch(1), |header| header.attributes |= 5), ErrorCode::UnsupportedCompressionType),
+        (edit_header(plain_batch(1), |header| header.attributes |= 0x10), ErrorCode::InvalidRecord),
+        (plain_batch(1).with_offset_and_epoch(4, -1), ErrorCode::InvalidRecord),
         (marker(1, 0, true), ErrorCode::InvalidRecord),
-        (idempotent(1, 0, -1, 1), ErrorCode::InvalidRecord),
-        (idempotent(1, -1, 0, 1), ErrorCode::InvalidRecord),
+        (idempotent_batch(1, 0, -1, 1), ErrorCode::InvalidRecord),
+        (idempotent_batch(1, -1, 0, 1), ErrorCode::InvalidRecord),
     ];
-    for (place, (batch, code)) in cases.into_iter().enumerate() {
-        assert_eq!(refused(&mut one, batch), code, "case {place}");
+    for (index, (batch, code)) in cases.into_iter().enumerate() {
+        assert_eq!(append_error(&mut one, batch), code, "case {index}");
     }
-    for batches in [Vec::new(), vec![plain(1), plain(1)]] {
+    for batches in [Vec::new(), vec![plain_batch(1), plain_batch(1)]] {
         let (log, config) = (&mut one.log, &one.config);
         let error = one.harness.step(|cx| log.append_as_leader(cx, batches, 0, config, true));
         assert_eq!(error.expect_err("a refusal").code, ErrorCode::InvalidRecord);
@@ -73,9 +75,9 @@ fn what_no_client_may_send_is_refused_with_kafkas_code() {
 #[test]
 fn timestamps_too_far_from_the_brokers_time_are_refused() {
     let config = TopicConfig { timestamp_before_max_ms: 1_000, timestamp_after_max_ms: 500, ..TopicConfig::default() };
-    let mut one = OneLog::with(config);
+    let mut one = TestLog::with_config(config);
     for (timestamp, fine) in [(-1_001, false), (-1_000, true), (500, true), (501, false)] {
-        let result = one.append(0, at_times(&[NOW_MS + timestamp]));
+        let result = one.append(0, batch_at_times(&[NOW_MS + timestamp]));
         match result {
             Ok(_) => assert!(fine, "{timestamp}"),
             Err(error) => {
@@ -84,71 +86,71 @@ fn timestamps_too_far_from_the_brokers_time_are_refused() {
             }
         }
     }
-    one.append(0, at_times(&[-1])).expect("no timestamp is no fault");
-    let times = at_times(&[NOW_MS, NOW_MS + 501, NOW_MS, NOW_MS - 1_001]);
+    one.append(0, batch_at_times(&[-1])).expect("no timestamp is no fault");
+    let times = batch_at_times(&[NOW_MS, NOW_MS + 501, NOW_MS, NOW_MS - 1_001]);
     let one_of_them = one.append(0, times).expect_err("each counts");
     let blamed: Vec<i32> = one_of_them.record_errors.iter().map(|error| error.batch_index).collect();
     assert_eq!((one_of_them.code, blamed), (ErrorCode::InvalidTimestamp, vec![1, 3]));
-    one.append_internal(0, vec![at_times(&[5])]).expect("coordinators write what they want");
+    one.append_internal(0, vec![batch_at_times(&[5])]).expect("coordinators write what they want");
 }
 
 #[test]
-fn log_append_time_stamps_and_a_duplicate_tells_the_first_stamp() {
+fn log_append_time_is_set_and_a_duplicate_returns_the_first_timestamp() {
     let config = TopicConfig { message_timestamp_type: TimestampType::LogAppendTime, ..TopicConfig::default() };
-    let mut one = OneLog::with(config);
-    let batch = edited(idempotent(1, 0, 0, 2), |header| header.max_timestamp = 3);
+    let mut one = TestLog::with_config(config);
+    let batch = edit_header(idempotent_batch(1, 0, 0, 2), |header| header.max_timestamp = 3);
     assert_eq!(one.append(0, batch.clone()).expect("appended").log_append_time_ms, Some(NOW_MS));
     let stored = &one.batches()[0];
     assert!(stored.crc_is_valid() && stored.header.is_log_append_time());
     assert_eq!(stored.header.max_timestamp, NOW_MS);
     one.harness.advance(50);
     let again = one.append(0, batch).expect("a duplicate");
-    assert_eq!((again.duplicate, again.log_append_time_ms), (true, Some(NOW_MS)));
+    assert_eq!((again.is_duplicate, again.log_append_time_ms), (true, Some(NOW_MS)));
 }
 
 #[test]
 fn a_duplicate_writes_nothing_and_a_gap_is_refused() {
-    let mut one = OneLog::new();
+    let mut one = TestLog::new();
     for sequence in 0..3 {
-        one.append(0, idempotent(4, 0, sequence * 2, 2)).expect("in order");
+        one.append(0, idempotent_batch(4, 0, sequence * 2, 2)).expect("in order");
     }
     let ops = one.harness.store.ops().len();
-    let again = one.append(1, idempotent(4, 0, 2, 2)).expect("a duplicate");
-    assert_eq!((again.first_offset, again.last_offset, again.duplicate), (2, 3, true));
+    let again = one.append(1, idempotent_batch(4, 0, 2, 2)).expect("a duplicate");
+    assert_eq!((again.first_offset, again.last_offset, again.is_duplicate), (2, 3, true));
     assert_eq!(one.harness.store.ops().len(), ops);
-    assert_eq!(refused(&mut one, idempotent(4, 0, 7, 1)), ErrorCode::OutOfOrderSequenceNumber);
-    assert_eq!(refused(&mut one, idempotent(4, 0, 5, 1)), ErrorCode::OutOfOrderSequenceNumber);
-    one.append(0, idempotent(4, 1, 0, 1)).expect("a new epoch");
-    assert_eq!(refused(&mut one, idempotent(4, 0, 6, 1)), ErrorCode::InvalidProducerEpoch);
+    assert_eq!(append_error(&mut one, idempotent_batch(4, 0, 7, 1)), ErrorCode::OutOfOrderSequenceNumber);
+    assert_eq!(append_error(&mut one, idempotent_batch(4, 0, 5, 1)), ErrorCode::OutOfOrderSequenceNumber);
+    one.append(0, idempotent_batch(4, 1, 0, 1)).expect("a new epoch");
+    assert_eq!(append_error(&mut one, idempotent_batch(4, 0, 6, 1)), ErrorCode::InvalidProducerEpoch);
 }
 
 #[test]
-fn a_follower_takes_what_the_leader_has_and_answers_duplicates_alike() {
-    let mut leader = OneLog::new();
+fn a_follower_appends_the_leaders_batches_and_detects_the_same_duplicates() {
+    let mut leader = TestLog::new();
     leader.fill(1, 2);
-    leader.append(1, idempotent(4, 0, 0, 2)).expect("appended");
-    leader.append(3, transactional(5, 0, 0, 1)).expect("appended");
+    leader.append(1, idempotent_batch(4, 0, 0, 2)).expect("appended");
+    leader.append(3, transactional_batch(5, 0, 0, 1)).expect("appended");
     leader.append_internal(3, vec![marker(5, 0, false)]).expect("appended");
-    let mut follower = OneLog::new();
+    let mut follower = TestLog::new();
     let (log, batches) = (&mut follower.log, leader.batches());
     follower.harness.step(|cx| log.append_as_follower(cx, batches)).expect("appended");
     assert_eq!(follower.batches(), leader.batches());
     assert_eq!(follower.log.epochs, leader.log.epochs);
     assert_eq!(follower.log.producers, leader.log.producers);
     assert_eq!(follower.log.aborted_transactions(0, 100).len(), 1);
-    let again = follower.append(4, idempotent(4, 0, 0, 2)).expect("a duplicate");
-    assert_eq!((again.first_offset, again.duplicate), (2, true));
+    let again = follower.append(4, idempotent_batch(4, 0, 0, 2)).expect("a duplicate");
+    assert_eq!((again.first_offset, again.is_duplicate), (2, true));
 }
 
 #[test]
 fn a_follower_refuses_offsets_and_epochs_that_go_back() {
-    let mut one = OneLog::new();
+    let mut one = TestLog::new();
     one.fill(3, 4);
     let mut follow = |batches: &[Batch]| {
         let log = &mut one.log;
         one.harness.step(|cx| log.append_as_follower(cx, batches)).map_err(|error| error.code)
     };
-    let at = |offset, epoch| plain(1).stamped(offset, epoch);
+    let at = |offset, epoch| plain_batch(1).with_offset_and_epoch(offset, epoch);
     assert_eq!(follow(&[at(3, 3)]), Err(ErrorCode::OffsetOutOfRange));
     assert_eq!(follow(&[at(4, 3), at(4, 3)]), Err(ErrorCode::OffsetOutOfRange));
     assert_eq!(follow(&[at(4, 2)]), Err(ErrorCode::CorruptMessage));
@@ -159,12 +161,12 @@ fn a_follower_refuses_offsets_and_epochs_that_go_back() {
 }
 
 #[test]
-fn a_replica_that_begins_within_a_batch_takes_it_whole() {
-    let mut leader = OneLog::new();
+fn a_replica_that_starts_within_a_batch_appends_all_of_it() {
+    let mut leader = TestLog::new();
     leader.fill(1, 10);
     leader.fill(1, 2);
     leader.trim(4);
-    let mut follower = OneLog::new();
+    let mut follower = TestLog::new();
     let (log, batches) = (&mut follower.log, leader.batches());
     follower
         .harness
@@ -182,9 +184,9 @@ fn a_replica_that_begins_within_a_batch_takes_it_whole() {
 
 #[test]
 fn coordinators_write_markers_and_an_older_coordinator_is_fenced() {
-    let mut one = OneLog::new();
-    one.append(0, transactional(5, 0, 0, 2)).expect("appended");
-    assert_eq!(refused(&mut one, idempotent(5, 0, 2, 1)), ErrorCode::InvalidTxnState);
+    let mut one = TestLog::new();
+    one.append(0, transactional_batch(5, 0, 0, 2)).expect("appended");
+    assert_eq!(append_error(&mut one, idempotent_batch(5, 0, 2, 1)), ErrorCode::InvalidTxnState);
     let mut newer = BatchBuilder::new().producer(5, 1, -1).transactional().control();
     newer.push(NOW_MS, Some(&[0, 0, 0, 1]), Some(&[0, 0, 0, 0, 0, 8]), &[]);
     one.append_internal(0, vec![newer.build().expect("a batch")]).expect("a marker");
@@ -199,14 +201,14 @@ fn coordinators_write_markers_and_an_older_coordinator_is_fenced() {
 
 #[test]
 fn the_metadata_log_is_synced_and_has_no_limit_of_size() {
-    let mut one = OneLog::with(TopicConfig { max_message_bytes: 10, ..TopicConfig::default() });
+    let mut one = TestLog::with_config(TopicConfig { max_message_bytes: 10, ..TopicConfig::default() });
     one.log = one
         .harness
         .step(|cx| PartitionLog::create(cx, crate::protocol::ids::LogId::METADATA, PartitionId::METADATA, "m"));
     one.harness.take_effects();
-    one.append_internal(1, vec![plain(3)]).expect("appended");
+    one.append_internal(1, vec![plain_batch(3)]).expect("appended");
     assert!(matches!(one.harness.take_effects()[0], Effect::Persist { sync: true, .. }));
-    let mut other = OneLog::new();
+    let mut other = TestLog::new();
     other.harness.take_effects();
     other.fill(1, 1);
     assert!(matches!(other.harness.take_effects()[0], Effect::Persist { sync: false, .. }));

@@ -14,14 +14,14 @@
 use crate::engine::config::TopicConfig;
 use crate::engine::io::{Ctx, ReadError, StorageOp};
 use crate::engine::log::partition_log::PartitionLog;
-use crate::engine::log::producer_state::Marker;
+use crate::engine::log::producer_state::EndTxnMarker;
 use crate::engine::log::transactions::AbortedTransaction;
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::EventKind;
 use crate::engine::time::WallTime;
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::LogId;
-use crate::protocol::records::{self, Filtered};
+use crate::protocol::records::{self, FilterResult};
 use crate::sorted::{LargeMap, LargeSet};
 use bytes::{Buf, Bytes};
 
@@ -29,7 +29,7 @@ use bytes::{Buf, Bytes};
 const SLICE_BYTES: usize = 128 * 1024;
 /// The memory for the keys of a pass, in bytes (`log.cleaner.dedupe.buffer.size` is 128 MiB in Kafka). With more keys,
 /// a pass ends earlier in the log, and the next one continues.
-const KEYS_BYTES: usize = 32 * 1024 * 1024;
+const DEDUPE_BUFFER_BYTES: usize = 32 * 1024 * 1024;
 /// The overhead of a key, in bytes.
 const KEY_OVERHEAD: usize = 48;
 const MILLION: u64 = 1_000_000;
@@ -45,7 +45,7 @@ pub struct LogToClean {
 
 /// The result of a pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Cleaned {
+pub struct CleanerStats {
     /// The number of records before the pass, up to its end offset.
     pub records_before: u64,
     /// The number of records after the pass.
@@ -57,31 +57,31 @@ pub struct Cleaned {
 
 /// The progress of a pass after a slice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Progress {
+pub enum CleaningProgress {
     /// The pass is not complete.
-    Goes,
-    Done(Cleaned),
-    /// There was nothing to do, or the log was truncated meanwhile, so that the noted keys are invalid.
-    GivenUp,
+    InProgress,
+    Done(CleanerStats),
+    /// There was nothing to do, or the log was truncated meanwhile, so that the offset map is invalid.
+    Aborted,
 }
 
-/// A pass over a log.
+/// One compaction pass over a log.
 #[derive(Debug, Clone)]
-pub struct Cleaning {
+pub struct CleaningPass {
     /// The log: a partition that is removed and added again gets another one.
     log: LogId,
     /// The log's number of truncations when the pass started.
-    cuts: u64,
+    truncations: u64,
     first_dirty: i64,
     /// The end offset of the pass.
     end: i64,
     /// The high watermark when the pass started: records from there on can still be truncated.
-    committed: i64,
-    at: i64,
+    high_watermark: i64,
+    position: i64,
     is_rewriting: bool,
     /// The last offset of each key in the dirty part.
-    keys: LargeMap<Box<[u8]>, i64>,
-    keys_bytes: usize,
+    offset_map: LargeMap<Box<[u8]>, i64>,
+    offset_map_bytes: usize,
     aborted: Vec<AbortedTransaction>,
     /// Producers with batches of a transaction whose marker was not reached yet.
     in_transaction: LargeSet<i64>,
@@ -90,18 +90,18 @@ pub struct Cleaning {
     empty_markers: LargeSet<i64>,
     /// The remaining size of each segment in bytes, by its base offset.
     segments: LargeMap<i64, u64>,
-    done: Cleaned,
+    stats: CleanerStats,
     /// For a planted bug: keys with the same last byte are treated as equal.
-    takes_last_byte: bool,
+    keys_collide: bool,
     /// For a planted bug: the last marker of each producer.
     last_markers: Option<LargeMap<i64, i64>>,
 }
 
 /// What the pass does with a batch.
 enum BatchRetention {
-    Stays,
-    Becomes(Batch),
-    Goes,
+    Retain,
+    Replace(Batch),
+    Delete,
 }
 
 impl PartitionLog {
@@ -119,7 +119,7 @@ impl PartitionLog {
         let is_young = |timestamp: i64| timestamp > wall.0.saturating_sub(lag_ms);
         let young = closed.iter().find(|segment| {
             lag_ms > 0
-                && self.segments.end_of(segment) > self.clean_end
+                && self.segments.end_offset_of(segment) > self.clean_end
                 && segment.retention_timestamp().is_some_and(is_young)
         });
         let end = young.map_or(active.base_offset, |segment| segment.base_offset);
@@ -127,7 +127,7 @@ impl PartitionLog {
     }
 
     /// The priority of the log for compaction; `None` if there is nothing to do, or too little.
-    pub fn to_clean(&self, wall: WallTime, high_watermark: i64, config: &TopicConfig) -> Option<LogToClean> {
+    pub fn cleaning_priority(&self, wall: WallTime, high_watermark: i64, config: &TopicConfig) -> Option<LogToClean> {
         let end = self.cleanable_end(wall, self.last_stable_offset(high_watermark), config);
         let first_dirty = self.clean_end();
         if !config.cleanup_compact || end <= first_dirty {
@@ -135,11 +135,11 @@ impl PartitionLog {
         }
         let (mut clean, mut dirty, mut oldest) = (0, 0, None);
         for segment in self.segments.list().iter().filter(|segment| segment.base_offset < end) {
-            if self.segments.end_of(segment) <= first_dirty {
+            if self.segments.end_offset_of(segment) <= first_dirty {
                 clean += segment.size_bytes;
             } else {
                 dirty += segment.size_bytes;
-                oldest = oldest.or(segment.first_written());
+                oldest = oldest.or(segment.first_record_time_ms());
             }
         }
         if dirty == 0 {
@@ -153,44 +153,44 @@ impl PartitionLog {
         is_enough.then_some(LogToClean { is_due, ratio_millionths })
     }
 
-    /// When the result of [`PartitionLog::to_clean`] may change without a write, in milliseconds of wall time.
-    pub fn cleaning_changes_at(&self, wall: WallTime, config: &TopicConfig) -> Option<i64> {
+    /// When the result of [`PartitionLog::cleaning_priority`] may change without a write, in milliseconds of wall time.
+    pub fn next_cleaning_check_ms(&self, wall: WallTime, config: &TopicConfig) -> Option<i64> {
         let (_, closed) = self.segments.list().split_last().expect("a log has a segment");
         let (least, most) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
         let after = |at: i64, lag_ms: u64| at.saturating_add(i64::try_from(lag_ms).unwrap_or(i64::MAX));
-        let dirty = closed.iter().filter(|segment| self.segments.end_of(segment) > self.clean_end());
+        let dirty = closed.iter().filter(|segment| self.segments.end_offset_of(segment) > self.clean_end());
         let moments = dirty.flat_map(|segment| {
             let old_enough = segment.retention_timestamp().filter(|_| least > 0).map(|at| after(at, least));
-            let overdue = segment.first_written().map(|at| after(at, most).saturating_add(1));
+            let overdue = segment.first_record_time_ms().map(|at| after(at, most).saturating_add(1));
             old_enough.into_iter().chain(overdue)
         });
         moments.filter(|at| *at > wall.0 && *at < i64::MAX).min()
     }
 
     /// Starts a pass over the part of the log that can be compacted now.
-    pub fn begin_cleaning(&self, cx: &Ctx<'_>, high_watermark: i64, config: &TopicConfig) -> Cleaning {
-        let stable_end = match cx.has(Mutant::CompactionBeyondHighWatermark) {
+    pub fn begin_cleaning(&self, cx: &Ctx<'_>, high_watermark: i64, config: &TopicConfig) -> CleaningPass {
+        let stable_end = match cx.has_mutant(Mutant::CompactionBeyondHighWatermark) {
             false => self.last_stable_offset(high_watermark),
             true => self.end_offset,
         };
         let end = self.cleanable_end(cx.wall, stable_end, config);
-        Cleaning {
-            takes_last_byte: cx.has(Mutant::CompactionKeysCollide),
-            last_markers: cx.has(Mutant::MarkersCompacted).then(LargeMap::new),
+        CleaningPass {
+            keys_collide: cx.has_mutant(Mutant::CompactionKeysCollide),
+            last_markers: cx.has_mutant(Mutant::MarkersCompacted).then(LargeMap::new),
             log: self.id,
-            cuts: self.cuts,
+            truncations: self.truncations,
             first_dirty: self.clean_end(),
             end,
-            committed: high_watermark,
-            at: self.clean_end(),
+            high_watermark: high_watermark,
+            position: self.clean_end(),
             is_rewriting: false,
-            keys: LargeMap::new(),
-            keys_bytes: 0,
+            offset_map: LargeMap::new(),
+            offset_map_bytes: 0,
             aborted: self.aborted_transactions(self.start_offset, end),
             in_transaction: LargeSet::new(),
             empty_markers: LargeSet::new(),
             segments: LargeMap::new(),
-            done: Cleaned::default(),
+            stats: CleanerStats::default(),
         }
     }
 
@@ -201,69 +201,69 @@ impl PartitionLog {
     pub fn clean(
         &mut self,
         cx: &mut Ctx<'_>,
-        cleaning: &mut Cleaning,
+        cleaning: &mut CleaningPass,
         config: &TopicConfig,
-    ) -> Result<Progress, ReadError> {
-        if (cleaning.log, cleaning.cuts) != (self.id, self.cuts) {
-            return Ok(Progress::GivenUp);
+    ) -> Result<CleaningProgress, ReadError> {
+        if (cleaning.log, cleaning.truncations) != (self.id, self.truncations) {
+            return Ok(CleaningProgress::Aborted);
         }
-        cleaning.at = cleaning.at.max(self.start_offset);
-        let mut batches = match cleaning.at < cleaning.end {
-            true => cx.log().read(self.id, cleaning.at, SLICE_BYTES)?,
+        cleaning.position = cleaning.position.max(self.start_offset);
+        let mut batches = match cleaning.position < cleaning.end {
+            true => cx.log().read(self.id, cleaning.position, SLICE_BYTES)?,
             false => Vec::new(),
         };
         batches.truncate(batches.partition_point(|batch| batch.header.next_offset() <= cleaning.end));
         if let Some(last) = batches.last() {
-            cleaning.at = last.header.next_offset();
+            cleaning.position = last.header.next_offset();
         }
         if !cleaning.is_rewriting {
-            let is_over = batches.is_empty() || !batches.iter().all(|batch| cleaning.note_keys(batch));
+            let is_over = batches.is_empty() || !batches.iter().all(|batch| cleaning.add_to_offset_map(batch));
             if is_over {
                 cleaning.begin_rewriting(self.start_offset);
                 if cleaning.end <= cleaning.first_dirty {
-                    return Ok(Progress::GivenUp);
+                    return Ok(CleaningProgress::Aborted);
                 }
                 // The state of producers must not depend on batches that change now.
                 self.write_checkpoint(cx);
             }
-            return Ok(Progress::Goes);
+            return Ok(CleaningProgress::InProgress);
         }
         if batches.is_empty() {
-            return Ok(Progress::Done(self.end_cleaning(cx, cleaning)));
+            return Ok(CleaningProgress::Done(self.end_cleaning(cx, cleaning)));
         }
         self.rewrite(cx, cleaning, config, &batches);
-        Ok(Progress::Goes)
+        Ok(CleaningProgress::InProgress)
     }
 
-    fn rewrite(&mut self, cx: &mut Ctx<'_>, cleaning: &mut Cleaning, config: &TopicConfig, batches: &[Batch]) {
+    fn rewrite(&mut self, cx: &mut Ctx<'_>, cleaning: &mut CleaningPass, config: &TopicConfig, batches: &[Batch]) {
         let mut left: Vec<Batch> = Vec::with_capacity(batches.len());
         // The changed range: indexes in the original batches, and in the remaining ones.
         let mut changed: Option<((usize, usize), (usize, usize))> = None;
-        for (place, batch) in batches.iter().enumerate() {
-            let fate = self.fate(cx, cleaning, config, batch);
+        for (index, batch) in batches.iter().enumerate() {
+            let retention = self.batch_retention(cx, cleaning, config, batch);
             let before = left.len();
-            match fate {
-                BatchRetention::Stays => left.push(batch.clone()),
-                BatchRetention::Becomes(other) => left.push(other),
-                BatchRetention::Goes if Marker::is_in(&batch.header) => {
+            match retention {
+                BatchRetention::Retain => left.push(batch.clone()),
+                BatchRetention::Replace(other) => left.push(other),
+                BatchRetention::Delete if EndTxnMarker::is_marker_batch(&batch.header) => {
                     cleaning.empty_markers.insert(batch.header.last_offset());
                 }
-                BatchRetention::Goes => {}
+                BatchRetention::Delete => {}
             }
             let is_same = left.get(before).is_some_and(|left| left.header == batch.header);
             if !is_same {
-                let from = changed.map_or((place, before), |(from, _)| from);
-                changed = Some((from, (place + 1, left.len())));
+                let from = changed.map_or((index, before), |(from, _)| from);
+                changed = Some((from, (index + 1, left.len())));
             }
-            let segment = self.segments.base_of(batch.header.base_offset);
-            let bytes = left.get(before).map_or(0, |left| count(left.size()));
+            let segment = self.segments.base_offset_of(batch.header.base_offset);
+            let bytes = left.get(before).map_or(0, |left| to_u64(left.size()));
             *cleaning.segments.entry(segment).or_default() += bytes;
-            let done = &mut cleaning.done;
-            done.records_before += u64::try_from(batch.header.record_count).unwrap_or(0);
-            done.records_after +=
+            let stats = &mut cleaning.stats;
+            stats.records_before += u64::try_from(batch.header.record_count).unwrap_or(0);
+            stats.records_after +=
                 left.get(before).map_or(0, |left| u64::try_from(left.header.record_count).unwrap_or(0));
-            done.bytes_before += count(batch.size());
-            done.bytes_after += bytes;
+            stats.bytes_before += to_u64(batch.size());
+            stats.bytes_after += bytes;
         }
         let Some(((from, left_from), (to, left_to))) = changed else { return };
         let op = StorageOp::Rewrite {
@@ -276,34 +276,45 @@ impl PartitionLog {
     }
 
     /// Decides what happens to a batch. One that cannot be read stays unchanged.
-    fn fate(&mut self, cx: &Ctx<'_>, cleaning: &mut Cleaning, config: &TopicConfig, batch: &Batch) -> BatchRetention {
+    fn batch_retention(
+        &mut self,
+        cx: &Ctx<'_>,
+        cleaning: &mut CleaningPass,
+        config: &TopicConfig,
+        batch: &Batch,
+    ) -> BatchRetention {
         let header = &batch.header;
         let horizon = header.delete_horizon_ms();
         let is_past = horizon.is_some_and(|horizon| horizon <= cx.wall.0);
         let retention_ms = i64::try_from(config.delete_retention_ms).unwrap_or(i64::MAX);
         let new_horizon = cx.wall.0.saturating_add(retention_ms);
-        let is_marker = Marker::is_in(header);
-        let is_unneeded = cleaning.is_unneeded(header);
+        let is_marker = EndTxnMarker::is_marker_batch(header);
+        let can_discard = cleaning.can_discard(header);
         if is_marker && cleaning.is_replaced_marker(header) {
-            return BatchRetention::Goes;
+            return BatchRetention::Delete;
         }
-        if is_marker && is_unneeded {
+        if is_marker && can_discard {
             cleaning.empty_markers.insert(header.last_offset());
         }
-        let is_told = || cleaning.aborted.iter().any(|aborted| aborted.last_offset == header.last_offset());
-        let filtered = if is_marker && is_unneeded && is_past && horizon.is_some() && !is_told() {
-            Ok(Filtered::Nothing)
-        } else if is_marker && is_unneeded && horizon.is_none() && header.record_count > 0 {
+        let is_listed_as_aborted =
+            || cleaning.aborted.iter().any(|aborted| aborted.last_offset == header.last_offset());
+        let filtered = if is_marker && can_discard && is_past && horizon.is_some() && !is_listed_as_aborted() {
+            Ok(FilterResult::Empty)
+        } else if is_marker && can_discard && horizon.is_none() && header.record_count > 0 {
             records::filter(batch, Some(new_horizon), |_| true)
         } else if header.is_control() {
-            return if header.record_count > 0 { BatchRetention::Stays } else { self.emptied(cleaning, batch) };
-        } else if is_unneeded {
-            Ok(Filtered::Nothing)
+            return if header.record_count > 0 {
+                BatchRetention::Retain
+            } else {
+                self.empty_batch_retention(cleaning, batch)
+            };
+        } else if can_discard {
+            Ok(FilterResult::Empty)
         } else {
             let has_tombstones = |batch: &Batch| {
                 let mut found = false;
                 let kept = records::filter(batch, None, |record| {
-                    let stays = cleaning.keeps(record, is_past);
+                    let stays = cleaning.should_retain_record(record, is_past);
                     found |= stays && record.value.is_none();
                     stays
                 });
@@ -311,41 +322,41 @@ impl PartitionLog {
             };
             match has_tombstones(batch) {
                 Ok((_, true)) if horizon.is_none() => {
-                    records::filter(batch, Some(new_horizon), |record| cleaning.keeps(record, is_past))
+                    records::filter(batch, Some(new_horizon), |record| cleaning.should_retain_record(record, is_past))
                 }
                 other => other.map(|(kept, _)| kept),
             }
         };
         match filtered {
-            Ok(Filtered::Some(other)) => BatchRetention::Becomes(other),
-            Ok(Filtered::Nothing) => self.emptied(cleaning, batch),
-            Ok(Filtered::Same) | Err(_) => BatchRetention::Stays,
+            Ok(FilterResult::Partial(other)) => BatchRetention::Replace(other),
+            Ok(FilterResult::Empty) => self.empty_batch_retention(cleaning, batch),
+            Ok(FilterResult::Unchanged) | Err(_) => BatchRetention::Retain,
         }
     }
 
     /// A batch without records stays if it has its producer's last sequence number, or its epoch in a last marker, or
     /// if the log would end in a gap without it.
-    fn emptied(&self, cleaning: &Cleaning, batch: &Batch) -> BatchRetention {
+    fn empty_batch_retention(&self, cleaning: &CleaningPass, batch: &Batch) -> BatchRetention {
         let header = &batch.header;
-        let tells_producer = self.producers.is_last_of(header, cleaning.committed);
-        match tells_producer || header.next_offset() == cleaning.end {
-            true if header.record_count == 0 => BatchRetention::Stays,
-            true => BatchRetention::Becomes(batch.emptied()),
-            false => BatchRetention::Goes,
+        let is_last_of_producer = self.producers.is_last_batch_of_producer(header, cleaning.high_watermark);
+        match is_last_of_producer || header.next_offset() == cleaning.end {
+            true if header.record_count == 0 => BatchRetention::Retain,
+            true => BatchRetention::Replace(batch.without_records()),
+            false => BatchRetention::Delete,
         }
     }
 
-    fn end_cleaning(&mut self, cx: &mut Ctx<'_>, cleaning: &Cleaning) -> Cleaned {
-        self.segments.cleaned(&cleaning.segments, cleaning.end);
-        self.producers.transactions.forget_aborted(&cleaning.empty_markers);
+    fn end_cleaning(&mut self, cx: &mut Ctx<'_>, cleaning: &CleaningPass) -> CleanerStats {
+        self.segments.apply_compaction(&cleaning.segments, cleaning.end);
+        self.producers.transactions.remove_aborted(&cleaning.empty_markers);
         self.clean_end = cleaning.end.max(self.start_offset);
         self.write_clean_end(cx);
         self.write_checkpoint(cx);
-        let done = cleaning.done;
-        if done.bytes_after != done.bytes_before {
-            cx.emit(EventKind::LogCleaned { partition: self.partition, end: cleaning.end, done });
+        let stats = cleaning.stats;
+        if stats.bytes_after != stats.bytes_before {
+            cx.emit(EventKind::LogCleaned { partition: self.partition, end: cleaning.end, stats });
         }
-        done
+        stats
     }
 
     fn clean_end_key(&self) -> String {
@@ -359,19 +370,19 @@ impl PartitionLog {
 
     /// Restores the end offset of the last pass after a restart.
     pub(super) fn recover_clean_end(&mut self, value: Option<Bytes>) {
-        let noted = value.and_then(|mut value| value.try_get_i64().ok()).unwrap_or(0);
-        self.clean_end = noted.clamp(self.start_offset, self.end_offset);
+        let stored = value.and_then(|mut value| value.try_get_i64().ok()).unwrap_or(0);
+        self.clean_end = stored.clamp(self.start_offset, self.end_offset);
     }
 
     /// The name under which [`PartitionLog::recover_clean_end`] finds it.
-    pub(super) fn clean_end_name(&self) -> String {
+    pub(super) fn clean_end_meta_key(&self) -> String {
         self.clean_end_key()
     }
 
     /// The log was truncated: ends a current pass, and lowers the end offset of the last one.
-    pub(super) fn note_cut(&mut self, cx: &mut Ctx<'_>) {
-        self.cuts += 1;
-        self.cut = Some(self.cut.map_or(self.end_offset, |cut| cut.min(self.end_offset)));
+    pub(super) fn on_truncated(&mut self, cx: &mut Ctx<'_>) {
+        self.truncations += 1;
+        self.changed_from = Some(self.changed_from.map_or(self.end_offset, |cut| cut.min(self.end_offset)));
         if self.clean_end > self.end_offset {
             self.clean_end = self.end_offset;
             self.write_clean_end(cx);
@@ -379,59 +390,59 @@ impl PartitionLog {
     }
 }
 
-impl Cleaning {
-    /// Notes the keys of a batch. False if the memory is full: then the pass ends after this batch.
-    fn note_keys(&mut self, batch: &Batch) -> bool {
+impl CleaningPass {
+    /// Adds the keys of a batch to the offset map. False if the map is full: then the pass ends after this batch.
+    fn add_to_offset_map(&mut self, batch: &Batch) -> bool {
         let header = &batch.header;
-        if let Some(last) = self.last_markers.as_mut().filter(|_| Marker::is_in(header)) {
+        if let Some(last) = self.last_markers.as_mut().filter(|_| EndTxnMarker::is_marker_batch(header)) {
             last.insert(header.producer_id, header.base_offset);
         }
         if !header.is_control() && !self.is_aborted(header) {
             for record in records::iterate(batch).into_iter().flatten().map_while(Result::ok) {
                 let Some(key) = record.key.filter(|_| record.offset >= self.first_dirty) else { continue };
-                let key = self.noted(&key);
-                match self.keys.get_mut(key) {
+                let key = self.map_key(&key);
+                match self.offset_map.get_mut(key) {
                     Some(last) => *last = record.offset,
                     None => {
-                        self.keys_bytes += key.len() + KEY_OVERHEAD;
-                        self.keys.insert(Box::from(key), record.offset);
+                        self.offset_map_bytes += key.len() + KEY_OVERHEAD;
+                        self.offset_map.insert(Box::from(key), record.offset);
                     }
                 }
             }
         }
-        if self.keys_bytes < KEYS_BYTES {
+        if self.offset_map_bytes < DEDUPE_BUFFER_BYTES {
             return true;
         }
-        self.at = header.next_offset();
+        self.position = header.next_offset();
         false
     }
 
-    /// All keys are noted: continues at the log start offset.
+    /// The offset map is complete: continues at the log start offset.
     fn begin_rewriting(&mut self, start_offset: i64) {
-        self.end = self.at;
-        self.at = start_offset;
+        self.end = self.position;
+        self.position = start_offset;
         self.is_rewriting = true;
     }
 
-    /// The part of a key that is noted: all of it, without the planted bug.
-    fn noted<'a>(&self, key: &'a [u8]) -> &'a [u8] {
-        match self.takes_last_byte {
+    /// The part of a key that the offset map uses: all of it, without the planted bug.
+    fn map_key<'a>(&self, key: &'a [u8]) -> &'a [u8] {
+        match self.keys_collide {
             false => key,
             true => &key[key.len().saturating_sub(1)..],
         }
     }
 
     /// Whether a record stays (`Cleaner.shouldRetainRecord`).
-    fn keeps(&self, record: &records::Record, tombstones_go: bool) -> bool {
+    fn should_retain_record(&self, record: &records::Record, drops_tombstones: bool) -> bool {
         let Some(key) = &record.key else { return false };
-        let is_latest = self.keys.get(self.noted(key)).is_none_or(|last| record.offset >= *last);
-        is_latest && (record.value.is_some() || !tombstones_go)
+        let is_latest = self.offset_map.get(self.map_key(key)).is_none_or(|last| record.offset >= *last);
+        is_latest && (record.value.is_some() || !drops_tombstones)
     }
 
     /// Whether a batch has records of an aborted transaction, or the marker of a transaction without remaining records
     /// (`CleanedTransactionMetadata`).
-    fn is_unneeded(&mut self, header: &BatchHeader) -> bool {
-        if Marker::is_in(header) {
+    fn can_discard(&mut self, header: &BatchHeader) -> bool {
+        if EndTxnMarker::is_marker_batch(header) {
             return !self.in_transaction.remove(&header.producer_id);
         }
         if header.is_transactional() {
@@ -454,7 +465,7 @@ impl Cleaning {
     }
 }
 
-fn count(bytes: usize) -> u64 {
+fn to_u64(bytes: usize) -> u64 {
     u64::try_from(bytes).expect("a size fits 64 bits")
 }
 

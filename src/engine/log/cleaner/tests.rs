@@ -3,14 +3,14 @@
 
 use super::*;
 use crate::engine::log::ProducerSummary;
-use crate::engine::log::testing::{LOG, NOW_MS, OneLog, marker};
+use crate::engine::log::testing::{LOG, NOW_MS, TestLog, marker};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::records::{BatchBuilder, Compression, Record};
 use crate::sorted::LargeMap;
 use proptest::prelude::*;
 
 /// A topic in which every batch has its own segment.
-fn compacted() -> TopicConfig {
+fn compacted_config() -> TopicConfig {
     TopicConfig {
         segment_bytes: 14,
         cleanup_compact: true,
@@ -21,7 +21,7 @@ fn compacted() -> TopicConfig {
     }
 }
 
-fn keyed(records: &[(&str, Option<&str>)]) -> BatchBuilder {
+fn keyed_batch(records: &[(&str, Option<&str>)]) -> BatchBuilder {
     let mut builder = BatchBuilder::new();
     for (key, value) in records {
         builder.push(NOW_MS, Some(key.as_bytes()), value.map(str::as_bytes), &[]);
@@ -29,60 +29,63 @@ fn keyed(records: &[(&str, Option<&str>)]) -> BatchBuilder {
     builder
 }
 
-fn put(one: &mut OneLog, records: &[(&str, Option<&str>)]) {
-    one.append(1, keyed(records).build().expect("a batch")).expect("appended");
+fn put(one: &mut TestLog, records: &[(&str, Option<&str>)]) {
+    one.append(1, keyed_batch(records).build().expect("a batch")).expect("appended");
 }
 
 /// Runs a pass to its end, if there is anything to do; every offset is committed.
-fn clean(one: &mut OneLog) -> Option<Cleaned> {
+fn clean(one: &mut TestLog) -> Option<CleanerStats> {
     clean_up_to(one, one.log.end_offset())
 }
 
-fn clean_up_to(one: &mut OneLog, high_watermark: i64) -> Option<Cleaned> {
+fn clean_up_to(one: &mut TestLog, high_watermark: i64) -> Option<CleanerStats> {
     let (log, config) = (&mut one.log, &one.config);
-    log.to_clean(one.harness.wall, high_watermark, config)?;
+    log.cleaning_priority(one.harness.wall, high_watermark, config)?;
     let mut cleaning = one.harness.step(|cx| log.begin_cleaning(cx, high_watermark, config));
     loop {
         match one.harness.step(|cx| log.clean(cx, &mut cleaning, config)).expect("readable") {
-            Progress::Goes => {}
-            Progress::Done(done) => return Some(done),
-            Progress::GivenUp => return None,
+            CleaningProgress::InProgress => {}
+            CleaningProgress::Done(done) => return Some(done),
+            CleaningProgress::Aborted => return None,
         }
     }
 }
 
-fn batches(one: &OneLog) -> Vec<Batch> {
+fn batches(one: &TestLog) -> Vec<Batch> {
     use crate::engine::io::LogRead;
     one.harness.store.read(LOG, one.log.start_offset(), usize::MAX).expect("readable")
 }
 
-fn left(one: &OneLog) -> Vec<Record> {
+fn remaining_records(one: &TestLog) -> Vec<Record> {
     batches(one).iter().flat_map(|batch| records::decode(batch).expect("records")).collect()
 }
 
-fn told(one: &OneLog) -> Vec<(i64, String)> {
+fn formatted_records(one: &TestLog) -> Vec<(i64, String)> {
     let text = |bytes: &Option<Bytes>| match bytes {
         Some(bytes) => String::from_utf8_lossy(bytes).into_owned(),
         None => "-".to_owned(),
     };
-    left(one).iter().map(|record| (record.offset, format!("{}={}", text(&record.key), text(&record.value)))).collect()
+    remaining_records(one)
+        .iter()
+        .map(|record| (record.offset, format!("{}={}", text(&record.key), text(&record.value))))
+        .collect()
 }
 
-fn is(one: &OneLog, expected: &[(i64, &str)]) {
+fn assert_records(one: &TestLog, expected: &[(i64, &str)]) {
     let expected: Vec<(i64, String)> = expected.iter().map(|(offset, text)| (*offset, (*text).to_owned())).collect();
-    assert_eq!(told(one), expected);
+    assert_eq!(formatted_records(one), expected);
 }
 
 #[test]
-fn the_last_record_of_a_key_stays_where_it_was() {
-    let mut one = OneLog::with(compacted());
+fn the_last_record_of_a_key_keeps_its_offset() {
+    let mut one = TestLog::with_config(compacted_config());
     put(&mut one, &[("a", Some("1")), ("b", Some("1"))]);
     put(&mut one, &[("a", Some("2"))]);
     put(&mut one, &[("c", Some("1")), ("a", Some("3"))]);
     put(&mut one, &[("b", Some("2"))]);
     let cleaned = clean(&mut one).expect("dirty");
     assert_eq!((cleaned.records_before, cleaned.records_after), (5, 3));
-    is(&one, &[(1, "b=1"), (3, "c=1"), (4, "a=3"), (5, "b=2")]);
+    assert_records(&one, &[(1, "b=1"), (3, "c=1"), (4, "a=3"), (5, "b=2")]);
     assert_eq!((one.log.clean_end(), one.log.end_offset()), (5, 6), "the active segment is not looked at");
     assert_eq!(clean(&mut one), None);
     // A batch without remaining records is removed; a read returns the next one.
@@ -91,42 +94,43 @@ fn the_last_record_of_a_key_stays_where_it_was() {
     assert_eq!(read[0].header.base_offset, 3);
     put(&mut one, &[("d", Some("1"))]);
     clean(&mut one).expect("dirty");
-    is(&one, &[(3, "c=1"), (4, "a=3"), (5, "b=2"), (6, "d=1")]);
+    assert_records(&one, &[(3, "c=1"), (4, "a=3"), (5, "b=2"), (6, "d=1")]);
     one.restart();
     assert_eq!(one.log.clean_end(), 6);
 }
 
 #[test]
 fn a_tombstone_stays_until_its_horizon_and_takes_its_key_along() {
-    let mut one = OneLog::with(compacted());
+    let mut one = TestLog::with_config(compacted_config());
     put(&mut one, &[("a", Some("1"))]);
     put(&mut one, &[("a", None), ("b", Some("1"))]);
     put(&mut one, &[("c", Some("1"))]);
     clean(&mut one).expect("dirty");
-    is(&one, &[(1, "a=-"), (2, "b=1"), (3, "c=1")]);
+    assert_records(&one, &[(1, "a=-"), (2, "b=1"), (3, "c=1")]);
     assert_eq!(batches(&one)[0].header.delete_horizon_ms(), Some(one.harness.wall.0 + 1_000));
-    assert_eq!(left(&one)[0].timestamp, NOW_MS);
+    assert_eq!(remaining_records(&one)[0].timestamp, NOW_MS);
     one.harness.advance(999);
     put(&mut one, &[("c", Some("2"))]);
     clean(&mut one).expect("dirty");
-    is(&one, &[(1, "a=-"), (2, "b=1"), (3, "c=1"), (4, "c=2")]);
+    assert_records(&one, &[(1, "a=-"), (2, "b=1"), (3, "c=1"), (4, "c=2")]);
     one.harness.advance(1);
     put(&mut one, &[("c", Some("3"))]);
     clean(&mut one).expect("dirty");
-    is(&one, &[(2, "b=1"), (4, "c=2"), (5, "c=3")]);
+    assert_records(&one, &[(2, "b=1"), (4, "c=2"), (5, "c=3")]);
 }
 
 #[test]
 fn an_open_transaction_is_not_touched_and_an_aborted_one_goes() {
-    let mut one = OneLog::with(compacted());
-    let of = |key: &str, sequence| keyed(&[(key, Some("t"))]).producer(7, 0, sequence).transactional().build();
+    let mut one = TestLog::with_config(compacted_config());
+    let batch_for =
+        |key: &str, sequence| keyed_batch(&[(key, Some("t"))]).producer(7, 0, sequence).transactional().build();
     put(&mut one, &[("a", Some("1"))]);
     put(&mut one, &[("a", Some("2"))]);
-    one.append(1, of("a", 0).expect("a batch")).expect("appended");
+    one.append(1, batch_for("a", 0).expect("a batch")).expect("appended");
     put(&mut one, &[("a", Some("3"))]);
     put(&mut one, &[("x", Some("1"))]);
     clean(&mut one).expect("dirty");
-    is(&one, &[(1, "a=2"), (2, "a=t"), (3, "a=3"), (4, "x=1")]);
+    assert_records(&one, &[(1, "a=2"), (2, "a=t"), (3, "a=3"), (4, "x=1")]);
     let config = one.config.clone();
     let log = &mut one.log;
     one.harness.step(|cx| log.append_as_leader(cx, vec![marker(7, 0, false)], 1, &config, false)).expect("appended");
@@ -140,7 +144,7 @@ fn an_open_transaction_is_not_touched_and_an_aborted_one_goes() {
     one.restart();
     assert_eq!(one.log.last_stable_offset(7), 7, "what is empty begins no transaction");
     // It is removed when the producer has written another batch, and the marker some time later.
-    one.append(1, of("b", 1).expect("a batch")).expect("appended");
+    one.append(1, batch_for("b", 1).expect("a batch")).expect("appended");
     let log = &mut one.log;
     one.harness.step(|cx| log.append_as_leader(cx, vec![marker(7, 0, true)], 1, &config, false)).expect("appended");
     for round in 0..3 {
@@ -153,10 +157,10 @@ fn an_open_transaction_is_not_touched_and_an_aborted_one_goes() {
 }
 
 /// A producer has aborted a transaction and committed the next one.
-fn aborted_and_committed() -> OneLog {
-    let mut one = OneLog::with(compacted());
+fn aborted_and_committed() -> TestLog {
+    let mut one = TestLog::with_config(compacted_config());
     for (key, sequence, commits) in [("a", 0, false), ("b", 1, true)] {
-        let batch = keyed(&[(key, Some("t"))]).producer(7, 0, sequence).transactional().build().expect("a batch");
+        let batch = keyed_batch(&[(key, Some("t"))]).producer(7, 0, sequence).transactional().build().expect("a batch");
         one.append(1, batch).expect("appended");
         one.append_internal(1, vec![marker(7, 0, commits)]).expect("ended");
     }
@@ -165,14 +169,14 @@ fn aborted_and_committed() -> OneLog {
 
 /// A consumer with an aborted transaction in its response skips all transactional records of the producer up to the marker.
 #[test]
-fn who_is_told_to_skip_an_aborted_transaction_finds_its_marker() {
+fn a_listed_aborted_transaction_keeps_its_marker() {
     let mut one = aborted_and_committed();
     let config = one.config.clone();
-    let has_marker = |one: &OneLog| batches(one).iter().any(|batch| batch.header.base_offset == 1);
-    let is_told = |one: &OneLog| !one.log.aborted_transactions(0, 20).is_empty();
+    let has_marker = |one: &TestLog| batches(one).iter().any(|batch| batch.header.base_offset == 1);
+    let is_listed = |one: &TestLog| !one.log.aborted_transactions(0, 20).is_empty();
     put(&mut one, &[("x", Some("1"))]);
     clean(&mut one).expect("dirty");
-    assert!(has_marker(&one) && is_told(&one));
+    assert!(has_marker(&one) && is_listed(&one));
     // The broker crashes after a pass has set the marker's delete horizon, and before its end.
     put(&mut one, &[("x", Some("2"))]);
     let (log, end) = (&mut one.log, 6);
@@ -181,18 +185,18 @@ fn who_is_told_to_skip_an_aborted_transaction_finds_its_marker() {
         one.harness.step(|cx| log.clean(cx, &mut cleaning, &config)).expect("readable");
     }
     one.restart();
-    assert!(batches(&one).iter().any(|batch| batch.header.delete_horizon_ms().is_some()) && is_told(&one));
+    assert!(batches(&one).iter().any(|batch| batch.header.delete_horizon_ms().is_some()) && is_listed(&one));
     for _ in 0..3 {
         one.harness.advance(1_001);
         put(&mut one, &[("x", Some("3"))]);
         clean(&mut one).expect("dirty");
-        assert!(has_marker(&one) || !is_told(&one));
+        assert!(has_marker(&one) || !is_listed(&one));
     }
-    assert!(!has_marker(&one) && !is_told(&one));
+    assert!(!has_marker(&one) && !is_listed(&one));
 }
 
 #[test]
-fn a_log_that_is_cut_tells_of_no_transaction_whose_marker_is_gone() {
+fn a_truncated_log_lists_no_transaction_whose_marker_is_removed() {
     let mut one = aborted_and_committed();
     let config = one.config.clone();
     put(&mut one, &[("x", Some("1"))]);
@@ -207,7 +211,7 @@ fn a_log_that_is_cut_tells_of_no_transaction_whose_marker_is_gone() {
     }
     put(&mut one, &[("x", Some("3"))]);
     let log = &mut one.log;
-    while matches!(one.harness.step(|cx| log.clean(cx, &mut cleaning, &config)), Ok(Progress::Goes)) {}
+    while matches!(one.harness.step(|cx| log.clean(cx, &mut cleaning, &config)), Ok(CleaningProgress::InProgress)) {}
     one.harness.advance(1_001);
     put(&mut one, &[("x", Some("4"))]);
     clean(&mut one).expect("dirty");
@@ -222,37 +226,37 @@ fn a_log_that_is_cut_tells_of_no_transaction_whose_marker_is_gone() {
 
 #[test]
 fn producers_are_known_after_a_restart_that_finds_nothing_but_the_log() {
-    let mut one = OneLog::with(compacted());
+    let mut one = TestLog::with_config(compacted_config());
     for sequence in 0..4 {
-        let batch = keyed(&[("a", Some("1"))]).producer(7, 2, sequence).build().expect("a batch");
+        let batch = keyed_batch(&[("a", Some("1"))]).producer(7, 2, sequence).build().expect("a batch");
         one.append(1, batch).expect("appended");
     }
     put(&mut one, &[("a", Some("2"))]);
     put(&mut one, &[("a", Some("3"))]);
     clean(&mut one).expect("dirty");
-    is(&one, &[(4, "a=2"), (5, "a=3")]);
+    assert_records(&one, &[(4, "a=2"), (5, "a=3")]);
     let before: Vec<ProducerSummary> = one.log.producers().collect();
     let checkpoints = one.log.checkpoints.clone();
     let log = &one.log;
     one.harness.step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
     one.restart();
     assert_eq!(one.log.producers().collect::<Vec<_>>(), before);
-    let next = keyed(&[("a", Some("4"))]).producer(7, 2, 4).build().expect("a batch");
+    let next = keyed_batch(&[("a", Some("4"))]).producer(7, 2, 4).build().expect("a batch");
     assert_eq!(one.append(1, next).expect("the next sequence number").first_offset, 6);
 }
 
 #[test]
 fn a_producer_is_known_when_its_last_batches_were_not_committed_and_are_cut_off() {
     for uncommitted in [1, 6] {
-        let mut one = OneLog::with(compacted());
-        let of = |sequence| keyed(&[("a", Some("1"))]).producer(7, 2, sequence).build().expect("a batch");
+        let mut one = TestLog::with_config(compacted_config());
+        let batch_for = |sequence| keyed_batch(&[("a", Some("1"))]).producer(7, 2, sequence).build().expect("a batch");
         for sequence in 0..4 {
-            one.append(1, of(sequence)).expect("appended");
+            one.append(1, batch_for(sequence)).expect("appended");
         }
         put(&mut one, &[("a", Some("2"))]);
         let committed = one.log.end_offset();
         for sequence in 4..4 + uncommitted {
-            one.append(1, of(sequence)).expect("appended");
+            one.append(1, batch_for(sequence)).expect("appended");
         }
         clean_up_to(&mut one, committed).expect("dirty");
         one.truncate(committed);
@@ -260,20 +264,20 @@ fn a_producer_is_known_when_its_last_batches_were_not_committed_and_are_cut_off(
         let log = &one.log;
         one.harness.step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
         one.restart();
-        let repeated = one.append(1, of(3)).expect("it is there already");
-        assert_eq!((repeated.first_offset, repeated.duplicate), (3, true), "{uncommitted} were cut off");
-        assert_eq!(one.append(1, of(4)).expect("the next sequence number").first_offset, committed);
+        let repeated = one.append(1, batch_for(3)).expect("it is there already");
+        assert_eq!((repeated.first_offset, repeated.is_duplicate), (3, true), "{uncommitted} were cut off");
+        assert_eq!(one.append(1, batch_for(4)).expect("the next sequence number").first_offset, committed);
     }
 }
 
 #[test]
 fn young_records_wait_and_old_ones_are_due() {
-    let lag = TopicConfig { min_compaction_lag_ms: 500, min_cleanable_dirty_millionths: 999_999, ..compacted() };
-    let mut one = OneLog::with(TopicConfig { max_compaction_lag_ms: 2_000, ..lag });
+    let lag = TopicConfig { min_compaction_lag_ms: 500, min_cleanable_dirty_millionths: 999_999, ..compacted_config() };
+    let mut one = TestLog::with_config(TopicConfig { max_compaction_lag_ms: 2_000, ..lag });
     for value in ["1", "2", "3"] {
         put(&mut one, &[("a", Some(value))]);
     }
-    let to_clean = |one: &OneLog| one.log.to_clean(one.harness.wall, one.log.end_offset(), &one.config);
+    let to_clean = |one: &TestLog| one.log.cleaning_priority(one.harness.wall, one.log.end_offset(), &one.config);
     assert_eq!(to_clean(&one), None, "too young");
     one.harness.advance(501);
     assert_eq!(to_clean(&one), Some(LogToClean { is_due: false, ratio_millionths: 1_000_000 }));
@@ -288,8 +292,8 @@ fn young_records_wait_and_old_ones_are_due() {
 }
 
 #[test]
-fn a_pass_over_a_log_that_is_cut_meanwhile_is_given_up() {
-    let mut one = OneLog::with(compacted());
+fn a_truncation_aborts_the_current_pass() {
+    let mut one = TestLog::with_config(compacted_config());
     for value in ["1", "2", "3"] {
         put(&mut one, &[("a", Some(value))]);
     }
@@ -297,13 +301,13 @@ fn a_pass_over_a_log_that_is_cut_meanwhile_is_given_up() {
     let mut cleaning = one.harness.step(|cx| log.begin_cleaning(cx, 3, config));
     one.harness.step(|cx| log.truncate(cx, 1, crate::engine::observe::TruncationReason::DivergingEpoch)).expect("cut");
     let progress = one.harness.step(|cx| log.clean(cx, &mut cleaning, config)).expect("readable");
-    assert_eq!(progress, Progress::GivenUp);
+    assert_eq!(progress, CleaningProgress::Aborted);
 }
 
 #[test]
 fn a_record_without_a_key_is_refused() {
-    let mut one = OneLog::with(compacted());
-    let mut builder = keyed(&[("a", Some("1"))]);
+    let mut one = TestLog::with_config(compacted_config());
+    let mut builder = keyed_batch(&[("a", Some("1"))]);
     builder.push(NOW_MS, None, Some(b"v"), &[]);
     let error = one.append(1, builder.build().expect("a batch")).expect_err("no key");
     assert_eq!((error.code, error.record_errors[0].batch_index), (ErrorCode::InvalidRecord, 1));
@@ -314,15 +318,15 @@ fn a_record_without_a_key_is_refused() {
 
 #[test]
 fn a_replica_that_copies_a_compacted_log_dates_an_epoch_from_where_the_one_before_ends() {
-    let mut leader = OneLog::with(compacted());
+    let mut leader = TestLog::with_config(compacted_config());
     put(&mut leader, &[("a", Some("1"))]);
     // The first batch of epoch 2 is compacted away.
     for value in ["2", "3"] {
-        leader.append(2, keyed(&[("b", Some(value))]).build().expect("a batch")).expect("appended");
+        leader.append(2, keyed_batch(&[("b", Some(value))]).build().expect("a batch")).expect("appended");
     }
-    leader.append(2, keyed(&[("c", Some("1"))]).build().expect("a batch")).expect("appended");
+    leader.append(2, keyed_batch(&[("c", Some("1"))]).build().expect("a batch")).expect("appended");
     clean(&mut leader).expect("dirty");
-    let mut follower = OneLog::with(compacted());
+    let mut follower = TestLog::with_config(compacted_config());
     let (log, copied) = (&mut follower.log, batches(&leader));
     assert_eq!(copied.iter().map(|batch| batch.header.base_offset).collect::<Vec<_>>(), [0, 2, 3]);
     follower.harness.step(|cx| log.append_as_follower(cx, &copied)).expect("appended");
@@ -343,8 +347,8 @@ enum Action {
     Restart,
 }
 
-fn deeds() -> impl Strategy<Value = Vec<Action>> {
-    let deed = prop_oneof![
+fn actions() -> impl Strategy<Value = Vec<Action>> {
+    let action = prop_oneof![
         10 => (prop::collection::vec((0..6_u8, prop::bool::weighted(0.8)), 1..5), 0..Compression::ALL.len())
             .prop_map(|(records, codec)| Action::Put(records, codec)),
         12 => Just(Action::Slice),
@@ -352,22 +356,22 @@ fn deeds() -> impl Strategy<Value = Vec<Action>> {
         1 => (0..20_i64).prop_map(Action::Trim),
         1 => Just(Action::Restart),
     ];
-    prop::collection::vec(deed, 1..120)
+    prop::collection::vec(action, 1..120)
 }
 
 /// The last value of each key after a read of the complete log.
-fn state(records: &[Record]) -> LargeMap<Bytes, (i64, Option<Bytes>)> {
+fn latest_values(records: &[Record]) -> LargeMap<Bytes, (i64, Option<Bytes>)> {
     let entry = |record: &Record| (record.key.clone().expect("a key"), (record.offset, record.value.clone()));
     records.iter().map(entry).collect()
 }
 
 proptest! {
     #[test]
-    fn what_a_reader_ends_with_never_changes(deeds in deeds()) {
-        let mut one = OneLog::with(compacted());
-        let (mut written, mut cleaning): (Vec<Record>, Option<Cleaning>) = (Vec::new(), None);
-        for deed in deeds {
-            match deed {
+    fn compaction_preserves_the_last_value_of_each_key(actions in actions()) {
+        let mut one = TestLog::with_config(compacted_config());
+        let (mut written, mut cleaning): (Vec<Record>, Option<CleaningPass>) = (Vec::new(), None);
+        for action in actions {
+            match action {
                 Action::Put(records, codec) => {
                     let mut builder = BatchBuilder::new().compression(Compression::ALL[codec]);
                     for (key, has_value) in records {
@@ -377,7 +381,7 @@ proptest! {
                     let first = one.log.end_offset();
                     let batch = builder.build().expect("a batch");
                     one.append(1, batch.clone()).expect("appended");
-                    written.extend(records::decode(&batch.stamped(first, 1)).expect("records"));
+                    written.extend(records::decode(&batch.with_offset_and_epoch(first, 1)).expect("records"));
                 }
                 Action::Slice => {
                     let (log, config) = (&mut one.log, &one.config);
@@ -387,7 +391,7 @@ proptest! {
                         None => one.harness.step(|cx| log.begin_cleaning(cx, end, config)),
                     };
                     let progress = one.harness.step(|cx| log.clean(cx, &mut pass, config)).expect("readable");
-                    cleaning = (progress == Progress::Goes).then_some(pass);
+                    cleaning = (progress == CleaningProgress::InProgress).then_some(pass);
                 }
                 Action::Wait(milliseconds) => one.harness.advance(milliseconds),
                 Action::Trim(forward) => {
@@ -402,11 +406,11 @@ proptest! {
             }
             let start = one.log.start_offset();
             let expected: Vec<Record> = written.iter().filter(|record| record.offset >= start).cloned().collect();
-            let found: Vec<Record> = left(&one).into_iter().filter(|record| record.offset >= start).collect();
+            let found: Vec<Record> = remaining_records(&one).into_iter().filter(|record| record.offset >= start).collect();
             for record in &found {
                 prop_assert!(expected.contains(record), "{record:?} was never written");
             }
-            let (expected, found) = (state(&expected), state(&found));
+            let (expected, found) = (latest_values(&expected), latest_values(&found));
             for (key, (offset, value)) in &expected {
                 match found.get(key) {
                     Some(last) => prop_assert_eq!(last, &(*offset, value.clone())),

@@ -6,45 +6,45 @@
 
 use crate::engine::io::{Ctx, LogInfo, StorageOp};
 use crate::engine::log::epochs::EpochCache;
-use crate::engine::log::partition_log::{Anchor, PartitionLog};
+use crate::engine::log::partition_log::{BatchFingerprint, PartitionLog};
 use crate::protocol::batch::Batch;
 use crate::protocol::ids::LogId;
 use crate::protocol::records::BatchBuilder;
 use std::ops::{ControlFlow, Range};
 
 /// Removes a damaged range from a log that is not recovered yet.
-pub(in crate::engine) fn give_up(cx: &mut Ctx<'_>, info: &LogInfo, stretch: &Range<i64>) {
+pub(in crate::engine) fn remove_damaged_range(cx: &mut Ctx<'_>, info: &LogInfo, range: &Range<i64>) {
     let epochs = cx.log().meta(&format!("log/{}/epochs", info.log.0)).and_then(EpochCache::decode).unwrap_or_default();
     let epoch = epochs.epoch_at(info.end_offset - 1).unwrap_or(0);
-    for op in ops(cx, info.log, info.start_offset, info.end_offset, epoch, stretch) {
+    for op in removal_ops(cx, info.log, info.start_offset, info.end_offset, epoch, range) {
         cx.write(op);
     }
 }
 
 impl PartitionLog {
     /// Removes a damaged range from the log.
-    pub(in crate::engine) fn give_up(&mut self, cx: &mut Ctx<'_>, stretch: &Range<i64>) {
+    pub(in crate::engine) fn remove_damaged_range(&mut self, cx: &mut Ctx<'_>, range: &Range<i64>) {
         let epoch = self.epoch_at(self.end_offset - 1).unwrap_or(0);
-        self.cut = Some(self.cut.map_or(stretch.start, |cut| cut.min(stretch.start)));
-        for op in ops(cx, self.id, self.start_offset, self.end_offset, epoch, stretch) {
+        self.changed_from = Some(self.changed_from.map_or(range.start, |cut| cut.min(range.start)));
+        for op in removal_ops(cx, self.id, self.start_offset, self.end_offset, epoch, range) {
             if let StorageOp::Append { batch, .. } = &op {
-                self.last_batch = Some(Anchor::of(&batch.header));
+                self.last_batch = Some(BatchFingerprint::from_header(&batch.header));
             }
             self.write(cx, op);
         }
-        self.await_persistence(cx);
+        self.track_pending_write(cx);
     }
 }
 
-fn ops(cx: &Ctx<'_>, log: LogId, start: i64, end: i64, epoch: i32, stretch: &Range<i64>) -> Vec<StorageOp> {
+fn removal_ops(cx: &Ctx<'_>, log: LogId, start: i64, end: i64, epoch: i32, range: &Range<i64>) -> Vec<StorageOp> {
     let mut is_last = true;
-    let scanned = cx.log().scan(log, stretch.end, &mut |_| {
+    let scanned = cx.log().scan(log, range.end, &mut |_| {
         is_last = false;
         ControlFlow::Break(())
     });
-    let first_offset = stretch.start.max(start);
+    let first_offset = range.start.max(start);
     if !is_last || scanned.is_err() {
-        return vec![StorageOp::Rewrite { log, first_offset, end_offset: stretch.end, batches: Vec::new() }];
+        return vec![StorageOp::Rewrite { log, first_offset, end_offset: range.end, batches: Vec::new() }];
     }
     // The last batch of a log is never removed: an empty one keeps the log end offset.
     let last = empty_batch(end - 1, epoch, cx.wall.0);
@@ -53,7 +53,7 @@ fn ops(cx: &Ctx<'_>, log: LogId, start: i64, end: i64, epoch: i32, stretch: &Ran
 
 fn empty_batch(offset: i64, leader_epoch: i32, timestamp: i64) -> Batch {
     let builder = BatchBuilder::new().base_offset(offset).leader_epoch(leader_epoch).value(timestamp, b"");
-    builder.build().expect("an uncompressed batch of one record").emptied()
+    builder.build().expect("an uncompressed batch of one record").without_records()
 }
 
 #[cfg(test)]

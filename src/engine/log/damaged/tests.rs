@@ -6,7 +6,7 @@ use crate::engine::io::LogRead;
 use crate::engine::testing::Harness;
 use crate::protocol::ids::PartitionId;
 
-fn log_of(harness: &mut Harness, batches: usize) -> PartitionLog {
+fn create_log(harness: &mut Harness, batches: usize) -> PartitionLog {
     harness.step(|cx| {
         let mut log = PartitionLog::create(cx, LogId(4), PartitionId::METADATA, "orders");
         log.begin_epoch(cx, 3);
@@ -24,12 +24,12 @@ fn offsets(harness: &Harness) -> Vec<(i64, i32)> {
 }
 
 #[test]
-fn a_stretch_gives_way_and_the_end_stays_wherever_it_lies() {
-    for (stretch, left) in [(2..4, vec![(1, 2), (5, 2)]), (4..6, vec![(1, 2), (3, 2), (5, 0)]), (0..6, vec![(5, 0)])] {
+fn removing_any_range_keeps_the_log_end_offset() {
+    for (range, left) in [(2..4, vec![(1, 2), (5, 2)]), (4..6, vec![(1, 2), (3, 2), (5, 0)]), (0..6, vec![(5, 0)])] {
         let mut harness = Harness::new(1);
-        let mut log = log_of(&mut harness, 3);
-        harness.step(|cx| log.give_up(cx, &stretch));
-        assert_eq!((offsets(&harness), log.end_offset()), (left, 6), "{stretch:?}");
+        let mut log = create_log(&mut harness, 3);
+        harness.step(|cx| log.remove_damaged_range(cx, &range));
+        assert_eq!((offsets(&harness), log.end_offset()), (left, 6), "{range:?}");
         let info = harness.store.logs().remove(0);
         let recovered = PartitionLog::recover(&info, &harness.store, &TopicConfig::default()).expect("readable");
         assert_eq!((recovered.end_offset(), recovered.last_epoch()), (6, Some(3)));
@@ -39,9 +39,9 @@ fn a_stretch_gives_way_and_the_end_stays_wherever_it_lies() {
 #[test]
 fn a_log_that_is_not_recovered_yet_keeps_its_last_epoch() {
     let mut harness = Harness::new(1);
-    log_of(&mut harness, 2);
+    create_log(&mut harness, 2);
     let info = harness.store.logs().remove(0);
-    harness.step(|cx| give_up(cx, &info, &(2..4)));
+    harness.step(|cx| remove_damaged_range(cx, &info, &(2..4)));
     assert_eq!(offsets(&harness), [(1, 2), (3, 0)]);
     let last = harness.store.read(LogId(4), 3, 1).expect("readable").remove(0);
     assert_eq!(last.header.leader_epoch, 3);

@@ -15,7 +15,7 @@ use crate::engine::log::segments::Segments;
 use crate::engine::log::time_index::TimeIndex;
 use crate::engine::log::transactions::AbortedTransaction;
 use crate::engine::mutant::Mutant;
-use crate::engine::observe::{EventKind, ProducerInside, TruncationReason};
+use crate::engine::observe::{EventKind, ProducerDetail, TruncationReason};
 use crate::engine::time::WallTime;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::{EpochEnd, LogId, PartitionId};
@@ -24,15 +24,15 @@ use std::ops::ControlFlow;
 
 /// Identifies the last batch before a checkpoint, so that a checkpoint from before a truncation is not trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Anchor {
+pub(super) struct BatchFingerprint {
     pub(super) base_offset: i64,
     pub(super) leader_epoch: i32,
     pub(super) crc: u32,
 }
 
-impl Anchor {
-    pub(super) fn of(header: &BatchHeader) -> Anchor {
-        Anchor { base_offset: header.base_offset, leader_epoch: header.leader_epoch, crc: header.crc }
+impl BatchFingerprint {
+    pub(super) fn from_header(header: &BatchHeader) -> BatchFingerprint {
+        BatchFingerprint { base_offset: header.base_offset, leader_epoch: header.leader_epoch, crc: header.crc }
     }
 }
 
@@ -46,7 +46,7 @@ pub struct PartitionLog {
     pub(super) persisted_end: i64,
     /// Writes that are not persisted yet: the step's sequence number, and the log end offset that it persists.
     pub(super) pending: VecDeque<(u64, i64)>,
-    pub(super) synced: bool,
+    pub(super) syncs_writes: bool,
     pub(super) epochs: EpochCache,
     /// The stored epochs are outdated, because recovery has truncated or completed them.
     pub(super) epochs_unwritten: bool,
@@ -56,13 +56,13 @@ pub struct PartitionLog {
     /// The offsets of the stored checkpoints, ascending.
     pub(super) checkpoints: Vec<i64>,
     pub(super) bytes_since_checkpoint: u64,
-    pub(super) last_batch: Option<Anchor>,
+    pub(super) last_batch: Option<BatchFingerprint>,
     /// The log is compacted below this offset.
     pub(super) clean_end: i64,
     /// The number of truncations of the log.
-    pub(super) cuts: u64,
-    /// The lowest offset from which on records were removed or replaced since [`PartitionLog::take_cut`].
-    pub(super) cut: Option<i64>,
+    pub(super) truncations: u64,
+    /// The lowest offset from which on records were removed or replaced since [`PartitionLog::take_changed_from`].
+    pub(super) changed_from: Option<i64>,
 }
 
 impl PartitionLog {
@@ -74,7 +74,7 @@ impl PartitionLog {
             end_offset: offset,
             persisted_end: offset,
             pending: VecDeque::new(),
-            synced: id == LogId::METADATA,
+            syncs_writes: id == LogId::METADATA,
             epochs: EpochCache::default(),
             epochs_unwritten: false,
             producers: ProducerState::default(),
@@ -84,8 +84,8 @@ impl PartitionLog {
             bytes_since_checkpoint: 0,
             last_batch: None,
             clean_end: offset,
-            cuts: 0,
-            cut: None,
+            truncations: 0,
+            changed_from: None,
         }
     }
 
@@ -145,13 +145,13 @@ impl PartitionLog {
     /// The largest epoch that is not above the requested one, with its end offset (KIP-279,
     /// `LeaderEpochFileCache.endOffsetFor`); −1 for both if the requested epoch is newer than all known ones.
     pub fn epoch_end(&self, epoch: i32) -> EpochEnd {
-        self.epochs.end_of(epoch, self.end_offset)
+        self.epochs.end_offset_for(epoch, self.end_offset)
     }
 
     /// Whether a follower's log diverges from this one (KIP-595; `Partition.readRecords`). Then it gets this result
     /// without records, and has to truncate. An `end_offset` of −1 means that its epoch is unknown here, for which
     /// Kafka returns `OFFSET_OUT_OF_RANGE`. Without an epoch (−1) there is no check.
-    pub fn diverging(&self, last_fetched_epoch: i32, fetch_offset: i64) -> Option<EpochEnd> {
+    pub fn diverging_epoch(&self, last_fetched_epoch: i32, fetch_offset: i64) -> Option<EpochEnd> {
         if last_fetched_epoch < 0 {
             return None;
         }
@@ -177,18 +177,19 @@ impl PartitionLog {
     /// If the log cannot be read.
     pub fn truncate(&mut self, cx: &mut Ctx<'_>, end_offset: i64, reason: TruncationReason) -> Result<bool, ReadError> {
         if end_offset >= self.end_offset {
-            let are_cut = !cx.has(Mutant::EpochCacheNotTruncated) && self.epochs.truncate_from_end(end_offset);
-            self.write_epochs(cx, are_cut);
+            let epochs_changed =
+                !cx.has_mutant(Mutant::EpochCacheNotTruncated) && self.epochs.truncate_from_end(end_offset);
+            self.write_epochs(cx, epochs_changed);
             return Ok(false);
         }
         if end_offset < self.start_offset {
             self.reset(cx, end_offset.max(0), reason);
             return Ok(true);
         }
-        let removed = self.removed_by(cx, end_offset)?;
+        let removed = self.plan_truncation(cx, end_offset)?;
         let (from, end_offset) = (self.end_offset, removed.end_offset);
-        let kept = self.checkpoints.partition_point(|&offset| offset <= end_offset);
-        for offset in self.checkpoints.split_off(kept) {
+        let retained = self.checkpoints.partition_point(|&offset| offset <= end_offset);
+        for offset in self.checkpoints.split_off(retained) {
             self.delete_checkpoint(cx, offset);
         }
         self.write(cx, StorageOp::Truncate { log: self.id, end_offset });
@@ -197,21 +198,21 @@ impl PartitionLog {
         for (_, pending_end) in &mut self.pending {
             *pending_end = end_offset.min(*pending_end);
         }
-        let are_cut = self.epochs.truncate_from_end(end_offset);
-        self.write_epochs(cx, are_cut);
-        self.note_cut(cx);
+        let epochs_changed = self.epochs.truncate_from_end(end_offset);
+        self.write_epochs(cx, epochs_changed);
+        self.on_truncated(cx);
         self.segments.truncate(end_offset, removed.bytes);
         self.bytes_since_checkpoint = self.bytes_since_checkpoint.saturating_sub(removed.bytes);
         self.rebuild_time_index(cx)?;
-        if removed.had_producers && !cx.has(Mutant::ProducersNotRebuilt) {
+        if removed.had_producers && !cx.has_mutant(Mutant::ProducersNotRebuilt) {
             self.rebuild_producers(cx.log())?;
         }
         cx.emit(EventKind::Truncated { partition: self.partition, from, to: end_offset, reason });
         Ok(true)
     }
 
-    fn removed_by(&self, cx: &Ctx<'_>, end_offset: i64) -> Result<Removed, ReadError> {
-        let mut removed = Removed { end_offset, bytes: 0, had_producers: false };
+    fn plan_truncation(&self, cx: &Ctx<'_>, end_offset: i64) -> Result<TruncationPlan, ReadError> {
+        let mut removed = TruncationPlan { end_offset, bytes: 0, had_producers: false };
         cx.log().scan(self.id, end_offset, &mut |header| {
             removed.end_offset = removed.end_offset.min(header.base_offset);
             removed.bytes += u64::try_from(header.size()).expect("a batch's size fits 64 bits");
@@ -234,7 +235,7 @@ impl PartitionLog {
         if last_batch.is_none() {
             last_batch = self.batch_at(cx.log(), self.end_offset - 1)?;
         }
-        self.last_batch = last_batch.as_ref().map(Anchor::of);
+        self.last_batch = last_batch.as_ref().map(BatchFingerprint::from_header);
         Ok(())
     }
 
@@ -252,12 +253,12 @@ impl PartitionLog {
             self.delete_checkpoint(cx, old);
         }
         self.write(cx, StorageOp::Reset { log: self.id, offset });
-        let are_cut = self.epochs.clear();
-        self.write_epochs(cx, are_cut);
+        let epochs_changed = self.epochs.clear();
+        self.write_epochs(cx, epochs_changed);
         self.start_offset = offset;
         self.end_offset = offset;
-        self.note_cut(cx);
-        self.cut = Some(i64::MIN);
+        self.on_truncated(cx);
+        self.changed_from = Some(i64::MIN);
         // There are no records below the new start, so the offset counts as persisted.
         self.persisted_end = offset;
         self.pending.clear();
@@ -269,13 +270,13 @@ impl PartitionLog {
     }
 
     /// The lowest offset from which on records were removed or replaced since the last call: a copy of the log is valid up to there.
-    pub fn take_cut(&mut self) -> Option<i64> {
-        self.cut.take()
+    pub fn take_changed_from(&mut self) -> Option<i64> {
+        self.changed_from.take()
     }
 
     /// The same log with another id, under which the store has all of its batches, and perhaps earlier ones from `stored_start` on.
     #[must_use]
-    pub fn moved_to(&self, cx: &mut Ctx<'_>, id: LogId, stored_start: i64) -> PartitionLog {
+    pub fn move_to(&self, cx: &mut Ctx<'_>, id: LogId, stored_start: i64) -> PartitionLog {
         let mut log = PartitionLog { id, checkpoints: Vec::new(), ..self.clone() };
         if stored_start < self.start_offset {
             log.write(cx, StorageOp::Trim { log: id, start_offset: self.start_offset });
@@ -318,7 +319,7 @@ impl PartitionLog {
     /// The end for consumers with read_committed: the first record of a transaction that is open or whose marker is not
     /// below the high watermark, else the high watermark (`UnifiedLog.lastStableOffset`).
     pub fn last_stable_offset(&self, high_watermark: i64) -> i64 {
-        match self.producers.transactions.first_unstable(high_watermark) {
+        match self.producers.transactions.first_unstable_offset(high_watermark) {
             Some(first) => first.max(self.start_offset).min(high_watermark),
             None => high_watermark,
         }
@@ -336,13 +337,13 @@ impl PartitionLog {
     }
 
     /// Whether a producer is remembered.
-    pub fn knows_producer(&self, producer_id: i64) -> bool {
+    pub fn has_producer(&self, producer_id: i64) -> bool {
         self.producers.last_offset_of(producer_id).is_some()
     }
 
     /// Whether the log already has a client's batch.
     pub fn is_duplicate(&self, header: &BatchHeader) -> bool {
-        self.producers.duplicate_of(header).is_some()
+        self.producers.find_duplicate(header).is_some()
     }
 
     /// The remembered producers, by id (DescribeProducers).
@@ -351,12 +352,12 @@ impl PartitionLog {
     }
 
     /// The remembered producers with their last offsets, by id.
-    pub fn producers_inside(&self) -> impl Iterator<Item = ProducerInside> + '_ {
-        self.producers.inside()
+    pub fn producer_details(&self) -> impl Iterator<Item = ProducerDetail> + '_ {
+        self.producers.details()
     }
 
     /// Removes all producers, for the mutant that does not rebuild them.
-    pub(in crate::engine) fn forget_producers(&mut self) {
+    pub(in crate::engine) fn clear_producers(&mut self) {
         self.producers = ProducerState::default();
     }
 
@@ -371,8 +372,8 @@ impl PartitionLog {
     }
 
     /// Drops transactions that are decided below a high watermark.
-    pub fn settle_transactions(&mut self, high_watermark: i64) {
-        self.producers.transactions.settle(high_watermark);
+    pub fn complete_transactions(&mut self, high_watermark: i64) {
+        self.producers.transactions.remove_replicated(high_watermark);
     }
 
     /// Removes producers that have been idle for this long (`producer.id.expiration.ms`) and have no open transaction.
@@ -382,20 +383,20 @@ impl PartitionLog {
     }
 
     pub(super) fn write(&self, cx: &mut Ctx<'_>, op: StorageOp) {
-        match self.synced {
+        match self.syncs_writes {
             true => cx.write_synced(op),
             false => cx.write(op),
         }
     }
 
     /// The log end offset becomes persisted with this step.
-    pub(super) fn await_persistence(&mut self, cx: &Ctx<'_>) {
+    pub(super) fn track_pending_write(&mut self, cx: &Ctx<'_>) {
         let seq = cx.persist_seq();
         match self.pending.back_mut() {
             Some((last, end)) if *last == seq => *end = self.end_offset,
             _ => self.pending.push_back((seq, self.end_offset)),
         }
-        if cx.has(Mutant::SyncedTooEarly) {
+        if cx.has_mutant(Mutant::SyncedTooEarly) {
             self.persisted_end = self.end_offset;
         }
     }
@@ -414,8 +415,8 @@ impl PartitionLog {
     }
 }
 
-/// The result of a truncation.
-struct Removed {
+/// The data that a truncation removes.
+struct TruncationPlan {
     /// The new log end offset, which is not within a batch.
     end_offset: i64,
     bytes: u64,

@@ -2,14 +2,14 @@
 
 use super::*;
 use crate::engine::io::{Effect, LogRead};
-use crate::engine::log::testing::{LOG, OneLog, idempotent, marker, plain, transactional};
+use crate::engine::log::testing::{LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
 
-fn facts(one: &mut OneLog) -> Vec<EventKind> {
+fn take_state_changes(one: &mut TestLog) -> Vec<EventKind> {
     one.harness
         .take_effects()
         .into_iter()
         .filter_map(|effect| match effect {
-            Effect::Emit(event) if event.kind.is_fact() => Some(event.kind),
+            Effect::Emit(event) if event.kind.is_state_change() => Some(event.kind),
             _ => None,
         })
         .collect()
@@ -17,7 +17,7 @@ fn facts(one: &mut OneLog) -> Vec<EventKind> {
 
 #[test]
 fn an_epoch_is_entered_without_records_and_forgotten_when_the_log_is_cut_to_where_it_begins() {
-    let mut one = OneLog::new();
+    let mut one = TestLog::new();
     one.fill(1, 4);
     let log = &mut one.log;
     one.harness.step(|cx| log.begin_epoch(cx, 3));
@@ -27,16 +27,16 @@ fn an_epoch_is_entered_without_records_and_forgotten_when_the_log_is_cut_to_wher
     assert!(!one.truncate(4), "the log itself does not change");
     assert_eq!(one.log.last_epoch(), Some(1), "KAFKA-10706");
     assert_eq!(one.recovered().epochs, one.log.epochs);
-    assert_eq!(facts(&mut one), []);
+    assert_eq!(take_state_changes(&mut one), []);
 }
 
 #[test]
 fn a_fetcher_diverges_if_its_epoch_is_missing_or_ends_earlier() {
-    let mut one = OneLog::new();
+    let mut one = TestLog::new();
     for (epoch, records) in [(1, 5), (3, 5), (6, 5)] {
         one.fill(epoch, records);
     }
-    let diverging = |epoch, offset| one.log.diverging(epoch, offset).map(|end| (end.epoch, end.end_offset));
+    let diverging = |epoch, offset| one.log.diverging_epoch(epoch, offset).map(|end| (end.epoch, end.end_offset));
     assert_eq!(diverging(-1, 0), None);
     assert_eq!(diverging(6, 15), None);
     assert_eq!(diverging(3, 10), None, "the fetcher has not seen epoch 6 yet");
@@ -47,13 +47,13 @@ fn a_fetcher_diverges_if_its_epoch_is_missing_or_ends_earlier() {
 }
 
 #[test]
-fn truncation_cuts_everything_that_is_known_beyond() {
-    let mut one = OneLog::new();
-    one.append(1, idempotent(4, 0, 0, 3)).expect("appended");
-    one.append(1, transactional(5, 0, 0, 1)).expect("appended");
+fn truncation_removes_all_state_beyond_the_new_end() {
+    let mut one = TestLog::new();
+    one.append(1, idempotent_batch(4, 0, 0, 3)).expect("appended");
+    one.append(1, transactional_batch(5, 0, 0, 1)).expect("appended");
     let before = one.log.clone();
     one.append_internal(2, vec![marker(5, 0, false)]).expect("appended");
-    one.append(2, idempotent(4, 0, 3, 1)).expect("appended");
+    one.append(2, idempotent_batch(4, 0, 3, 1)).expect("appended");
     assert_eq!(one.log.last_stable_offset(10), 10);
     one.harness.take_effects();
     assert!(one.truncate(4));
@@ -68,13 +68,13 @@ fn truncation_cuts_everything_that_is_known_beyond() {
         to: 4,
         reason: TruncationReason::DivergingEpoch,
     };
-    assert_eq!(facts(&mut one), [to]);
-    one.append(2, idempotent(4, 0, 3, 1)).expect("its first copy is gone, so that this is no duplicate");
+    assert_eq!(take_state_changes(&mut one), [to]);
+    one.append(2, idempotent_batch(4, 0, 3, 1)).expect("its first copy is gone, so that this is no duplicate");
 }
 
 #[test]
 fn a_cut_within_a_batch_goes_back_to_its_base() {
-    let mut one = OneLog::new();
+    let mut one = TestLog::new();
     one.fill(1, 2);
     one.fill(2, 5);
     assert!(one.truncate(4));
@@ -89,8 +89,8 @@ fn a_cut_within_a_batch_goes_back_to_its_base() {
 }
 
 #[test]
-fn an_old_write_does_not_make_safe_what_came_after_a_truncation() {
-    let mut one = OneLog::new();
+fn persisting_an_old_write_does_not_cover_appends_after_a_truncation() {
+    let mut one = TestLog::new();
     one.fill(1, 4);
     let first = one.last_seq();
     one.fill(1, 1);
@@ -111,12 +111,12 @@ fn an_old_write_does_not_make_safe_what_came_after_a_truncation() {
 }
 
 #[test]
-fn writes_of_one_step_are_safe_together() {
-    let mut one = OneLog::new();
+fn writes_of_one_step_are_persisted_together() {
+    let mut one = TestLog::new();
     let (log, config) = (&mut one.log, &one.config);
     let seq = one.harness.step(|cx| {
         for _ in 0..3 {
-            log.append_as_leader(cx, vec![plain(2)], 1, config, true).expect("appended");
+            log.append_as_leader(cx, vec![plain_batch(2)], 1, config, true).expect("appended");
         }
         cx.persist_seq()
     });
@@ -128,10 +128,10 @@ fn writes_of_one_step_are_safe_together() {
 }
 
 #[test]
-fn a_reset_begins_anew_and_a_cut_below_the_start_is_one() {
-    let mut one = OneLog::new();
-    one.append(1, idempotent(4, 0, 0, 3)).expect("appended");
-    one.append(1, idempotent(4, 0, 3, 3)).expect("appended");
+fn a_reset_or_a_truncation_below_the_start_empties_the_log() {
+    let mut one = TestLog::new();
+    one.append(1, idempotent_batch(4, 0, 0, 3)).expect("appended");
+    one.append(1, idempotent_batch(4, 0, 3, 3)).expect("appended");
     one.trim(3);
     assert!(one.truncate(2));
     assert_eq!((one.log.start_offset(), one.log.end_offset(), one.log.persisted_end()), (2, 2, 2));
@@ -139,16 +139,16 @@ fn a_reset_begins_anew_and_a_cut_below_the_start_is_one() {
     let log = &mut one.log;
     one.harness.take_effects();
     one.harness.step(|cx| log.reset(cx, 50, TruncationReason::Snapshot));
-    assert_eq!(facts(&mut one), [], "nothing was lost");
+    assert_eq!(take_state_changes(&mut one), [], "nothing was lost");
     one.fill(4, 1);
     assert_eq!((one.recovered().start_offset(), one.recovered().end_offset()), (50, 51));
 }
 
 #[test]
 fn readers_of_committed_records_wait_for_markers_below_the_high_watermark() {
-    let mut one = OneLog::new();
+    let mut one = TestLog::new();
     one.fill(1, 2);
-    one.append(1, transactional(5, 0, 0, 2)).expect("appended");
+    one.append(1, transactional_batch(5, 0, 0, 2)).expect("appended");
     one.fill(1, 1);
     assert_eq!(one.log.last_stable_offset(5), 2);
     one.append_internal(1, vec![marker(5, 0, true)]).expect("appended");
@@ -158,9 +158,9 @@ fn readers_of_committed_records_wait_for_markers_below_the_high_watermark() {
 
 #[test]
 fn idle_producers_are_forgotten() {
-    let mut one = OneLog::new();
-    one.append(1, idempotent(4, 0, 0, 1)).expect("appended");
-    one.append(1, transactional(5, 0, 0, 1)).expect("appended");
+    let mut one = TestLog::new();
+    one.append(1, idempotent_batch(4, 0, 0, 1)).expect("appended");
+    one.append(1, transactional_batch(5, 0, 0, 1)).expect("appended");
     one.log.expire_producers(one.harness.wall, 1);
     assert_eq!(one.log.producers().count(), 2);
     one.harness.advance(1_000);
@@ -170,8 +170,8 @@ fn idle_producers_are_forgotten() {
 
 #[test]
 fn a_deleted_log_leaves_nothing() {
-    let mut one = OneLog::new();
-    one.append(1, idempotent(4, 0, 0, 1)).expect("appended");
+    let mut one = TestLog::new();
+    one.append(1, idempotent_batch(4, 0, 0, 1)).expect("appended");
     one.harness.step(|cx| {
         one.log.checkpoint(cx);
         one.log.clone().delete(cx);
@@ -180,8 +180,8 @@ fn a_deleted_log_leaves_nothing() {
 }
 
 #[test]
-fn an_unreadable_store_is_told() {
-    let mut one = OneLog::new();
+fn an_unreadable_store_returns_an_error() {
+    let mut one = TestLog::new();
     one.fill(1, 5);
     one.harness.store.broken = Some((LOG, "input/output error".to_owned()));
     let log = &mut one.log;

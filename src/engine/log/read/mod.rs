@@ -10,7 +10,7 @@ use std::ops::ControlFlow;
 
 /// The result of a search by timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OffsetAtTime {
+pub struct TimestampAndOffset {
     pub offset: i64,
     /// Its timestamp, in milliseconds.
     pub timestamp: i64,
@@ -47,7 +47,7 @@ impl PartitionLog {
     /// # Errors
     /// If the log cannot be read.
     pub fn batch_at(&self, read: &dyn LogRead, offset: i64) -> Result<Option<BatchHeader>, ReadError> {
-        self.find(read, offset, |_| true)
+        self.find_batch(read, offset, |_| true)
     }
 
     /// The first record below `limit_offset` whose timestamp is at least `timestamp_ms`.
@@ -59,17 +59,17 @@ impl PartitionLog {
         read: &dyn LogRead,
         timestamp_ms: i64,
         limit_offset: i64,
-    ) -> Result<Option<OffsetAtTime>, ReadError> {
+    ) -> Result<Option<TimestampAndOffset>, ReadError> {
         if timestamp_ms > self.time_index.max_timestamp() {
             return Ok(None);
         }
-        let mut from = self.time_index.look_from(timestamp_ms).unwrap_or(self.start_offset).max(self.start_offset);
+        let mut from = self.time_index.search_start(timestamp_ms).unwrap_or(self.start_offset).max(self.start_offset);
         loop {
-            let found = self.find(read, from, |header| {
+            let found = self.find_batch(read, from, |header| {
                 header.base_offset >= limit_offset || header.max_timestamp >= timestamp_ms
             })?;
             let Some(header) = found.filter(|header| header.base_offset < limit_offset) else { return Ok(None) };
-            let record = self.record_in(read, &header, |timestamp| timestamp >= timestamp_ms)?;
+            let record = self.find_record(read, &header, |timestamp| timestamp >= timestamp_ms)?;
             if let Some(record) = record {
                 return Ok(Some(record).filter(|record| record.offset < limit_offset));
             }
@@ -83,8 +83,12 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn max_timestamp(&self, read: &dyn LogRead, limit_offset: i64) -> Result<Option<OffsetAtTime>, ReadError> {
-        let (mut largest, from) = self.time_index.known_below(limit_offset).unwrap_or((-1, self.start_offset));
+    pub fn max_timestamp(
+        &self,
+        read: &dyn LogRead,
+        limit_offset: i64,
+    ) -> Result<Option<TimestampAndOffset>, ReadError> {
+        let (mut largest, from) = self.time_index.max_timestamp_below(limit_offset).unwrap_or((-1, self.start_offset));
         let from = from.max(self.start_offset);
         read.scan(self.id, from, &mut |header| {
             if header.base_offset >= limit_offset {
@@ -114,15 +118,15 @@ impl PartitionLog {
         self.offset_for_time(read, best.max_timestamp, limit_offset)
     }
 
-    fn find(
+    fn find_batch(
         &self,
         read: &dyn LogRead,
         from: i64,
-        wanted: impl Fn(&BatchHeader) -> bool,
+        predicate: impl Fn(&BatchHeader) -> bool,
     ) -> Result<Option<BatchHeader>, ReadError> {
         let mut found = None;
         read.scan(self.id, from, &mut |header| {
-            if wanted(header) {
+            if predicate(header) {
                 found = Some(*header);
                 return ControlFlow::Break(());
             }
@@ -133,20 +137,21 @@ impl PartitionLog {
 
     /// The first record in a batch that is in the log and has a wanted timestamp. An unreadable body counts as one
     /// record.
-    fn record_in(
+    fn find_record(
         &self,
         read: &dyn LogRead,
         header: &BatchHeader,
-        wanted: impl Fn(i64) -> bool,
-    ) -> Result<Option<OffsetAtTime>, ReadError> {
+        predicate: impl Fn(i64) -> bool,
+    ) -> Result<Option<TimestampAndOffset>, ReadError> {
         let leader_epoch = header.leader_epoch;
         let batch = read.read(self.id, header.base_offset, 1)?.into_iter().next();
         let Some(Ok(records)) = batch.map(|batch| records::decode(&batch)) else {
             let offset = header.base_offset.max(self.start_offset);
-            return Ok(Some(OffsetAtTime { offset, timestamp: header.max_timestamp, leader_epoch }));
+            return Ok(Some(TimestampAndOffset { offset, timestamp: header.max_timestamp, leader_epoch }));
         };
-        let record = records.into_iter().find(|record| record.offset >= self.start_offset && wanted(record.timestamp));
-        Ok(record.map(|record| OffsetAtTime { offset: record.offset, timestamp: record.timestamp, leader_epoch }))
+        let record =
+            records.into_iter().find(|record| record.offset >= self.start_offset && predicate(record.timestamp));
+        Ok(record.map(|record| TimestampAndOffset { offset: record.offset, timestamp: record.timestamp, leader_epoch }))
     }
 }
 

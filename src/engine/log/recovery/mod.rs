@@ -9,8 +9,8 @@
 use crate::engine::config::TopicConfig;
 use crate::engine::io::{Ctx, LogInfo, LogRead, ReadError, StorageOp};
 use crate::engine::log::epochs::EpochCache;
-use crate::engine::log::partition_log::{Anchor, PartitionLog};
-use crate::engine::log::producer_state::{Marker, ProducerState, SeenMarker};
+use crate::engine::log::partition_log::{BatchFingerprint, PartitionLog};
+use crate::engine::log::producer_state::{EndTxnMarker, ProducerState, UnresolvedMarker};
 use crate::engine::log::segments::Segments;
 use crate::engine::log::time_index::TimeIndex;
 use crate::protocol::batch::BatchHeader;
@@ -22,31 +22,31 @@ const VERSION: u8 = 1;
 /// The number of bytes after which a checkpoint is written.
 const CHECKPOINT_BYTES: u64 = 16 * 1024 * 1024;
 /// The number of checkpoints that are kept, for truncations to before the last one.
-const KEPT_CHECKPOINTS: usize = 3;
+const CHECKPOINTS_TO_RETAIN: usize = 3;
 
 /// The state of a log up to an offset, without its leader epochs, which are stored separately.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Checkpoint {
+struct LogCheckpoint {
     offset: i64,
-    anchor: Option<Anchor>,
+    last_batch: Option<BatchFingerprint>,
     segments: Segments,
     time_index: TimeIndex,
     producers: ProducerState,
 }
 
-impl Checkpoint {
-    fn decode(offset: i64, mut from: Bytes, config: &TopicConfig) -> Option<Checkpoint> {
+impl LogCheckpoint {
+    fn decode(offset: i64, mut from: Bytes, config: &TopicConfig) -> Option<LogCheckpoint> {
         if from.try_get_u8().ok()? != VERSION {
             return None;
         }
         let base_offset = from.try_get_i64().ok()?;
         let leader_epoch = from.try_get_i32().ok()?;
         let crc = from.try_get_u32().ok()?;
-        let anchor = (base_offset >= 0).then_some(Anchor { base_offset, leader_epoch, crc });
+        let last_batch = (base_offset >= 0).then_some(BatchFingerprint { base_offset, leader_epoch, crc });
         let segments = Segments::decode(&mut from, config)?;
         let time_index = TimeIndex::decode(&mut from)?;
         let producers = ProducerState::decode(&mut from)?;
-        from.is_empty().then_some(Checkpoint { offset, anchor, segments, time_index, producers })
+        from.is_empty().then_some(LogCheckpoint { offset, last_batch, segments, time_index, producers })
     }
 }
 
@@ -59,7 +59,7 @@ impl PartitionLog {
         let mut log = PartitionLog::empty(info.log, info.partition, info.start_offset);
         log.configure(config);
         log.end_offset = info.end_offset;
-        log.checkpoints = log.checkpoints_in(read);
+        log.checkpoints = log.list_checkpoints(read);
         let epochs = read.meta(&log.epochs_key()).and_then(EpochCache::decode);
         // Without stored epochs a checkpoint does not help: only the headers have them.
         let checkpoint = if epochs.is_some() { log.last_checkpoint(read, config)? } else { None };
@@ -74,13 +74,13 @@ impl PartitionLog {
             log.segments = checkpoint.segments;
             log.time_index = checkpoint.time_index;
             log.producers = checkpoint.producers;
-            log.last_batch = checkpoint.anchor;
+            log.last_batch = checkpoint.last_batch;
         }
-        let seen = log.absorb_from(read, from)?;
-        log.resolve_markers(read, seen)?;
+        let unresolved = log.replay_headers_from(read, from)?;
+        log.resolve_markers(read, unresolved)?;
         log.end_offset = info.end_offset;
         log.persisted_end = info.end_offset;
-        log.recover_clean_end(read.meta(&log.clean_end_name()));
+        log.recover_clean_end(read.meta(&log.clean_end_meta_key()));
         log.epochs_unwritten = epochs.unwrap_or_default() != log.epochs;
         log.epochs.truncate_from_start(info.start_offset);
         log.segments.trim(info.start_offset);
@@ -89,8 +89,8 @@ impl PartitionLog {
         Ok(log)
     }
 
-    fn absorb_from(&mut self, read: &dyn LogRead, from: i64) -> Result<Vec<SeenMarker>, ReadError> {
-        let mut seen = Vec::new();
+    fn replay_headers_from(&mut self, read: &dyn LogRead, from: i64) -> Result<Vec<UnresolvedMarker>, ReadError> {
+        let mut unresolved = Vec::new();
         let (id, start_offset) = (self.id, self.start_offset);
         let mut end = from;
         read.scan(id, from, &mut |header| {
@@ -105,12 +105,12 @@ impl PartitionLog {
                 if self.segments.needs_roll(header) {
                     self.segments.roll(end);
                 }
-                seen.extend(self.absorb(header, 0));
+                unresolved.extend(self.apply_batch_header(header, 0));
             }
             end = header.next_offset();
             ControlFlow::Continue(())
         })?;
-        Ok(seen)
+        Ok(unresolved)
     }
 
     /// Rebuilds the state of producers from the store.
@@ -119,21 +119,21 @@ impl PartitionLog {
         let from = checkpoint.as_ref().map_or(self.start_offset, |checkpoint| checkpoint.offset.max(self.start_offset));
         self.producers = checkpoint.map(|checkpoint| checkpoint.producers).unwrap_or_default();
         let producers = &mut self.producers;
-        let (start_offset, mut seen) = (self.start_offset, Vec::new());
+        let (start_offset, mut unresolved) = (self.start_offset, Vec::new());
         read.scan(self.id, from, &mut |header: &BatchHeader| {
             if header.base_offset >= from || from == start_offset {
-                seen.extend(producers.apply(header));
+                unresolved.extend(producers.apply(header));
             }
             ControlFlow::Continue(())
         })?;
-        self.resolve_markers(read, seen)?;
+        self.resolve_markers(read, unresolved)?;
         self.producers.transactions.trim(self.start_offset);
-        self.forget_markerless(read, from)
+        self.drop_aborted_without_marker(read, from)
     }
 
     /// Drops aborted transactions whose markers compaction has removed since the checkpoint: consumers would skip records until a missing marker.
-    fn forget_markerless(&mut self, read: &dyn LogRead, checkpoint: i64) -> Result<(), ReadError> {
-        let mut gone = LargeSet::new();
+    fn drop_aborted_without_marker(&mut self, read: &dyn LogRead, checkpoint: i64) -> Result<(), ReadError> {
+        let mut removed = LargeSet::new();
         for aborted in self.producers.transactions.aborted_between(self.start_offset, checkpoint) {
             let marker = aborted.last_offset;
             let mut is_there = marker >= checkpoint;
@@ -143,17 +143,17 @@ impl PartitionLog {
                     ControlFlow::Break(())
                 })?;
             }
-            gone.extend((!is_there).then_some(marker));
+            removed.extend((!is_there).then_some(marker));
         }
-        self.producers.transactions.forget_aborted(&gone);
+        self.producers.transactions.remove_aborted(&removed);
         Ok(())
     }
 
-    fn resolve_markers(&mut self, read: &dyn LogRead, seen: Vec<SeenMarker>) -> Result<(), ReadError> {
-        for seen in seen {
-            let batch = read.read(self.id, seen.offset, 1)?.into_iter().next();
-            if let Some(marker) = batch.as_ref().and_then(Marker::of) {
-                self.producers.resolve(seen, marker);
+    fn resolve_markers(&mut self, read: &dyn LogRead, unresolved: Vec<UnresolvedMarker>) -> Result<(), ReadError> {
+        for unresolved in unresolved {
+            let batch = read.read(self.id, unresolved.offset, 1)?.into_iter().next();
+            if let Some(marker) = batch.as_ref().and_then(EndTxnMarker::from_batch) {
+                self.producers.resolve_marker(unresolved, marker);
             }
         }
         Ok(())
@@ -162,13 +162,13 @@ impl PartitionLog {
     /// Writes a checkpoint at the log end if there are changes, so that recovery does not read the log before it.
     /// Appends and retention call it themselves, and a controlled shutdown should too.
     pub fn checkpoint(&mut self, cx: &mut Ctx<'_>) {
-        if self.lacks_checkpoint() {
+        if self.needs_checkpoint() {
             self.write_checkpoint(cx);
         }
     }
 
     /// Whether recovery would have to read records after the last checkpoint.
-    pub fn lacks_checkpoint(&self) -> bool {
+    pub fn needs_checkpoint(&self) -> bool {
         let is_covered = self.checkpoints.last() == Some(&self.end_offset) || self.start_offset == self.end_offset;
         self.bytes_since_checkpoint > 0 || !is_covered
     }
@@ -184,7 +184,7 @@ impl PartitionLog {
         let key = self.checkpoint_key(self.end_offset);
         self.write(cx, StorageOp::PutMeta { key, value: self.encode_checkpoint() });
         self.checkpoints.push(self.end_offset);
-        if self.checkpoints.len() > KEPT_CHECKPOINTS {
+        if self.checkpoints.len() > CHECKPOINTS_TO_RETAIN {
             let oldest = self.checkpoints.remove(0);
             self.delete_checkpoint(cx, oldest);
         }
@@ -201,7 +201,7 @@ impl PartitionLog {
     }
 
     fn encode_checkpoint(&self) -> Bytes {
-        let anchor = self.last_batch.unwrap_or(Anchor { base_offset: -1, leader_epoch: -1, crc: 0 });
+        let anchor = self.last_batch.unwrap_or(BatchFingerprint { base_offset: -1, leader_epoch: -1, crc: 0 });
         let mut to = BytesMut::new();
         to.put_u8(VERSION);
         to.put_i64(anchor.base_offset);
@@ -222,30 +222,32 @@ impl PartitionLog {
         format!("{}{offset:020}", self.checkpoint_prefix())
     }
 
-    fn checkpoints_in(&self, read: &dyn LogRead) -> Vec<i64> {
+    fn list_checkpoints(&self, read: &dyn LogRead) -> Vec<i64> {
         let prefix = self.checkpoint_prefix();
         let offset_of = |key: &String| key.strip_prefix(&prefix)?.parse().ok();
         read.meta_keys(&prefix).iter().filter_map(offset_of).collect()
     }
 
     /// The last checkpoint that matches the log.
-    fn last_checkpoint(&self, read: &dyn LogRead, config: &TopicConfig) -> Result<Option<Checkpoint>, ReadError> {
+    fn last_checkpoint(&self, read: &dyn LogRead, config: &TopicConfig) -> Result<Option<LogCheckpoint>, ReadError> {
         for &offset in self.checkpoints.iter().rev().filter(|&&offset| offset <= self.end_offset) {
             let value = read.meta(&self.checkpoint_key(offset));
-            let Some(checkpoint) = value.and_then(|value| Checkpoint::decode(offset, value, config)) else { continue };
-            if self.belongs(read, &checkpoint)? {
+            let Some(checkpoint) = value.and_then(|value| LogCheckpoint::decode(offset, value, config)) else {
+                continue;
+            };
+            if self.is_valid_checkpoint(read, &checkpoint)? {
                 return Ok(Some(checkpoint));
             }
         }
         Ok(None)
     }
 
-    fn belongs(&self, read: &dyn LogRead, checkpoint: &Checkpoint) -> Result<bool, ReadError> {
-        match checkpoint.anchor {
+    fn is_valid_checkpoint(&self, read: &dyn LogRead, checkpoint: &LogCheckpoint) -> Result<bool, ReadError> {
+        match checkpoint.last_batch {
             // The batch before the checkpoint may be deleted by retention.
-            Some(anchor) if anchor.base_offset >= self.start_offset => {
-                Ok(self.batch_at(read, anchor.base_offset)?.is_some_and(|header| Anchor::of(&header) == anchor))
-            }
+            Some(anchor) if anchor.base_offset >= self.start_offset => Ok(self
+                .batch_at(read, anchor.base_offset)?
+                .is_some_and(|header| BatchFingerprint::from_header(&header) == anchor)),
             _ => Ok(true),
         }
     }

@@ -2,17 +2,17 @@
 
 use super::*;
 use crate::engine::io::LogStore;
-use crate::engine::log::testing::{LOG, OneLog, idempotent, marker, plain, transactional};
+use crate::engine::log::testing::{LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
 use crate::engine::testing::MemoryStore;
 use std::cell::Cell;
 
 /// A store that counts the headers that are read.
-struct Counting<'a> {
+struct CountingStore<'a> {
     store: &'a MemoryStore,
     headers: Cell<usize>,
 }
 
-impl LogRead for Counting<'_> {
+impl LogRead for CountingStore<'_> {
     fn logs(&self) -> Vec<LogInfo> {
         self.store.logs()
     }
@@ -41,7 +41,7 @@ impl LogRead for Counting<'_> {
     fn meta_keys(&self, prefix: &str) -> Vec<String> {
         self.store.meta_keys(prefix)
     }
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         true
     }
     fn was_clean(&self) -> bool {
@@ -62,11 +62,11 @@ fn assert_same(recovered: &PartitionLog, live: &PartitionLog) {
 }
 
 /// A log of several segments with all kinds of batches.
-fn busy() -> OneLog {
-    let mut one = OneLog::with(TopicConfig { segment_bytes: 400, ..TopicConfig::default() });
+fn busy_log() -> TestLog {
+    let mut one = TestLog::with_config(TopicConfig { segment_bytes: 400, ..TopicConfig::default() });
     for i in 0..20 {
-        one.append(1 + i / 6, idempotent(4, 0, i * 2, 2)).expect("appended");
-        one.append(1 + i / 6, transactional(5, 0, i, 1)).expect("appended");
+        one.append(1 + i / 6, idempotent_batch(4, 0, i * 2, 2)).expect("appended");
+        one.append(1 + i / 6, transactional_batch(5, 0, i, 1)).expect("appended");
         if i % 3 == 2 {
             one.append_internal(1 + i / 6, vec![marker(5, 0, i % 2 == 0)]).expect("appended");
         }
@@ -76,9 +76,9 @@ fn busy() -> OneLog {
 
 #[test]
 fn with_and_without_checkpoints_the_same_state_comes_back() {
-    let mut one = busy();
+    let mut one = busy_log();
     assert!(one.log.segments.list().len() > 4);
-    assert_eq!(one.log.checkpoints.len(), KEPT_CHECKPOINTS);
+    assert_eq!(one.log.checkpoints.len(), CHECKPOINTS_TO_RETAIN);
     let recovered = one.recovered();
     assert_same(&recovered, &one.log);
     assert_eq!(recovered.persisted_end(), one.log.end_offset());
@@ -93,8 +93,8 @@ fn with_and_without_checkpoints_the_same_state_comes_back() {
 
 #[test]
 fn recovery_reads_what_came_after_the_last_checkpoint() {
-    let one = busy();
-    let counting = Counting { store: &one.harness.store, headers: Cell::new(0) };
+    let one = busy_log();
+    let counting = CountingStore { store: &one.harness.store, headers: Cell::new(0) };
     let info = counting.logs().remove(0);
     PartitionLog::recover(&info, &counting, &one.config).expect("readable");
     assert!(counting.headers.get() < 8, "{} of {} headers", counting.headers.get(), one.batches().len());
@@ -102,14 +102,14 @@ fn recovery_reads_what_came_after_the_last_checkpoint() {
 
 #[test]
 fn any_prefix_of_the_writes_is_a_log() {
-    let mut one = busy();
+    let mut one = busy_log();
     one.truncate(30);
     one.fill(9, 3);
     one.trim(12);
     let total = one.harness.store.ops().len();
     for ops in 1..=total {
         let mut lost = one.clone();
-        lost.lose_all_but(ops);
+        lost.power_loss_after(ops);
         let mut fresh = MemoryStore::replayed(&one.harness.store.ops()[..ops]);
         for key in fresh.meta_keys("log/") {
             fresh.write(StorageOp::DeleteMeta { key });
@@ -126,9 +126,9 @@ fn any_prefix_of_the_writes_is_a_log() {
 }
 
 #[test]
-fn a_checkpoint_beyond_the_end_or_of_another_history_is_not_believed() {
-    let mut one = OneLog::new();
-    one.append(1, idempotent(4, 0, 0, 5)).expect("appended");
+fn a_checkpoint_beyond_the_end_or_of_another_history_is_ignored() {
+    let mut one = TestLog::new();
+    one.append(1, idempotent_batch(4, 0, 0, 5)).expect("appended");
     one.harness.step(|cx| one.log.checkpoint(cx));
     let key = one.harness.store.meta_keys("log/7/checkpoint/").remove(0);
     let value = one.harness.store.meta(&key).expect("written");
@@ -147,21 +147,21 @@ fn a_checkpoint_beyond_the_end_or_of_another_history_is_not_believed() {
 
 #[test]
 fn epochs_are_cut_to_the_log_that_is_left() {
-    let mut one = OneLog::new();
+    let mut one = TestLog::new();
     one.fill(1, 3);
     let ops = one.harness.store.ops().len();
     one.fill(4, 3);
     assert_eq!(one.harness.store.ops().len(), ops + 2, "the epoch, then the batch");
-    one.lose_all_but(ops + 1);
+    one.power_loss_after(ops + 1);
     assert_eq!((one.log.end_offset(), one.log.last_epoch()), (3, Some(1)));
 }
 
 #[test]
 fn a_checkpoint_does_not_bring_back_epochs_without_records() {
-    let mut one = OneLog::new();
+    let mut one = TestLog::new();
     one.fill(1, 3);
     one.harness.step(|cx| one.log.begin_epoch(cx, 4));
-    one.lose_all_but(one.harness.store.ops().len());
+    one.power_loss_after(one.harness.store.ops().len());
     assert_eq!(one.log.last_epoch(), Some(1), "nothing was written in the other one");
     one.fill(1, 1);
     one.harness.step(|cx| one.log.checkpoint(cx));
@@ -170,8 +170,8 @@ fn a_checkpoint_does_not_bring_back_epochs_without_records() {
 }
 
 #[test]
-fn an_orderly_stop_writes_a_checkpoint_only_if_there_is_news() {
-    let mut one = OneLog::new();
+fn a_clean_shutdown_writes_a_checkpoint_only_after_changes() {
+    let mut one = TestLog::new();
     let ops = one.harness.store.ops().len();
     one.harness.step(|cx| one.log.checkpoint(cx));
     assert_eq!(one.harness.store.ops().len(), ops);
@@ -185,8 +185,8 @@ fn an_orderly_stop_writes_a_checkpoint_only_if_there_is_news() {
 }
 
 #[test]
-fn a_truncation_behind_the_kept_checkpoints_reads_all_and_is_right() {
-    let mut one = busy();
+fn a_truncation_below_all_checkpoints_rebuilds_from_the_headers() {
+    let mut one = busy_log();
     let end = one.log.checkpoints[0] - 3;
     one.truncate(end);
     assert_eq!(one.log.checkpoints, [0_i64; 0]);
@@ -197,5 +197,5 @@ fn a_truncation_behind_the_kept_checkpoints_reads_all_and_is_right() {
     assert_eq!(fresh.recovered().producers, one.log.producers);
     assert_eq!(fresh.recovered().epochs, one.log.epochs);
     assert_eq!(one.harness.store.logs()[0].log, LOG);
-    one.append(9, plain(1)).expect("appended");
+    one.append(9, plain_batch(1)).expect("appended");
 }

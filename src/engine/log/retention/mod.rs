@@ -16,12 +16,12 @@ impl PartitionLog {
         if start_offset <= self.start_offset {
             return false;
         }
-        self.move_start(cx, start_offset);
+        self.set_start_offset(cx, start_offset);
         cx.emit(EventKind::LogStartMoved { partition: self.partition, to: start_offset });
         true
     }
 
-    pub(super) fn move_start(&mut self, cx: &mut Ctx<'_>, start_offset: i64) {
+    pub(super) fn set_start_offset(&mut self, cx: &mut Ctx<'_>, start_offset: i64) {
         assert!((self.start_offset..=self.end_offset).contains(&start_offset), "a log start within the log");
         if !self.producers.is_empty() {
             // Producers are remembered longer than their batches: their state must not depend on deleted ones.
@@ -30,8 +30,8 @@ impl PartitionLog {
         self.write(cx, StorageOp::Trim { log: self.id, start_offset });
         self.start_offset = start_offset;
         self.persisted_end = self.persisted_end.max(start_offset);
-        let are_cut = self.epochs.truncate_from_start(start_offset);
-        self.write_epochs(cx, are_cut);
+        let epochs_changed = self.epochs.truncate_from_start(start_offset);
+        self.write_epochs(cx, epochs_changed);
         self.segments.trim(start_offset);
         self.time_index.trim(start_offset);
         self.producers.transactions.trim(start_offset);
@@ -40,13 +40,13 @@ impl PartitionLog {
     /// Applies `retention.ms` and `retention.bytes` (if `cleanup.policy` contains `delete`). Deletes complete segments
     /// below the high watermark, oldest first. The active one is deleted only if it is due too, and then a new one
     /// starts. Returns the new log start offset if it changed.
-    pub fn retention(&mut self, cx: &mut Ctx<'_>, high_watermark: i64, config: &TopicConfig) -> Option<i64> {
-        self.producers.transactions.settle(high_watermark);
+    pub fn apply_retention(&mut self, cx: &mut Ctx<'_>, high_watermark: i64, config: &TopicConfig) -> Option<i64> {
+        self.producers.transactions.remove_replicated(high_watermark);
         self.configure(config);
         if !config.cleanup_delete {
             return None;
         }
-        let due = self.segments_due(cx.wall.0, high_watermark, config);
+        let due = self.deletable_segments(cx.wall.0, high_watermark, config);
         if due == 0 {
             return None;
         }
@@ -58,9 +58,9 @@ impl PartitionLog {
         self.trim(cx, start_offset).then_some(start_offset)
     }
 
-    /// When [`PartitionLog::retention`] next has segments to delete, in milliseconds of wall time, if nothing changes
+    /// When [`PartitionLog::apply_retention`] next has segments to delete, in milliseconds of wall time, if nothing changes
     /// before. The high watermark may still prevent it. `None`: never.
-    pub fn retention_due(&self, config: &TopicConfig) -> Option<i64> {
+    pub fn next_retention_ms(&self, config: &TopicConfig) -> Option<i64> {
         if !config.cleanup_delete || self.start_offset == self.end_offset {
             return None;
         }
@@ -75,22 +75,22 @@ impl PartitionLog {
     }
 
     /// The number of segments to delete, from the first on.
-    fn segments_due(&self, wall_ms: i64, high_watermark: i64, config: &TopicConfig) -> usize {
+    fn deletable_segments(&self, wall_ms: i64, high_watermark: i64, config: &TopicConfig) -> usize {
         let segments = self.segments.list();
         let retention_ms = config.retention_ms.map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
         // The bytes to delete by size. Segments that are deleted by time count too, because Kafka deletes by time
         // first.
         let mut excess = config.retention_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
-        for (place, segment) in segments.iter().enumerate() {
-            let end_offset = segments.get(place + 1).map_or(self.end_offset, |next| next.base_offset);
+        for (index, segment) in segments.iter().enumerate() {
+            let end_offset = segments.get(index + 1).map_or(self.end_offset, |next| next.base_offset);
             let too_old = retention_ms
                 .zip(segment.retention_timestamp())
                 .is_some_and(|(limit, timestamp)| wall_ms.saturating_sub(timestamp) > limit);
             let too_much = excess >= segment.size_bytes && excess > 0;
             // Compaction can leave an empty segment, which is deleted like any other.
-            let is_unwritten = segment.size_bytes == 0 && place + 1 == segments.len();
+            let is_unwritten = segment.size_bytes == 0 && index + 1 == segments.len();
             if is_unwritten || end_offset > high_watermark || !(too_old || too_much) {
-                return place;
+                return index;
             }
             excess = excess.saturating_sub(segment.size_bytes);
         }

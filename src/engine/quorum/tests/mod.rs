@@ -1,7 +1,7 @@
 //! Tests of the quorum in a small deterministic cluster.
 
-mod accounts;
-mod doubt;
+mod recovering_voter;
+mod reports;
 mod safety;
 mod scenarios;
 mod world;

@@ -15,12 +15,12 @@ struct Swarm {
     snapshots: bool,
     wipes: bool,
     /// Voters skip pre-votes: safety must not depend on them.
-    rash: bool,
+    skips_pre_votes: bool,
     /// A response holds one batch.
     small_fetches: bool,
 }
 
-fn live_through(seed: u64) -> World {
+fn run_seed(seed: u64) -> World {
     let mut rng = Prng::new(seed);
     let mut flip = || rng.chance(1, 2);
     let swarm = Swarm {
@@ -31,7 +31,7 @@ fn live_through(seed: u64) -> World {
         slow_disks: flip(),
         snapshots: flip(),
         wipes: flip(),
-        rash: flip(),
+        skips_pre_votes: flip(),
         small_fetches: flip(),
     };
     let voters = [1, 2, 3, 3, 3, 5][usize::try_from(rng.below(6)).expect("an index")];
@@ -44,9 +44,9 @@ fn live_through(seed: u64) -> World {
     }
     world.start_all();
     for _ in 0..40 {
-        disturb(&mut world, &swarm, &mut rng);
-        if swarm.rash && rng.chance(1, 4) {
-            stand_together(&mut world, &swarm, &mut rng);
+        inject_fault(&mut world, &swarm, &mut rng);
+        if swarm.skips_pre_votes && rng.chance(1, 4) {
+            start_competing_elections(&mut world, &swarm, &mut rng);
         }
         for _ in 0..rng.range(1, 3) {
             let leaders: Vec<_> = world.ids().into_iter().filter(|id| is_leader(&world, *id)).collect();
@@ -56,7 +56,7 @@ fn live_through(seed: u64) -> World {
             world.run(rng.range(1, 40));
         }
     }
-    heal(&mut world);
+    heal_and_check(&mut world);
     world
 }
 
@@ -64,7 +64,7 @@ fn is_leader(world: &World, id: BrokerId) -> bool {
     world.nodes[&id].process.as_ref().is_some_and(|process| process.quorum.is_leader())
 }
 
-fn disturb(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
+fn inject_fault(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
     let ids = world.ids();
     let a = *rng.pick(&ids).expect("there are brokers");
     let b = *rng.pick(&ids).expect("there are brokers");
@@ -74,66 +74,66 @@ fn disturb(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
         1 if swarm.crashes && is_up => world.kill(a),
         2 | 3 if !is_up => world.start(a),
         4 if swarm.cuts => {
-            world.cut.insert((a, b));
+            world.cut_links.insert((a, b));
             if !swarm.one_way {
-                world.cut.insert((b, a));
+                world.cut_links.insert((b, a));
             }
         }
-        5 if swarm.cuts => world.cut_off(a),
+        5 if swarm.cuts => world.isolate(a),
         6 => world.heal(),
-        7 if swarm.loss => world.loss = rng.below(30),
+        7 if swarm.loss => world.loss_percent = rng.below(30),
         8 if swarm.slow_disks => world.persist_us = rng.range(100, 40_000),
-        _ if swarm.wipes => wipe_if_harmless(world, a),
+        _ if swarm.wipes => wipe_if_safe(world, a),
         _ => {}
     }
 }
 
 /// Two voters that cannot reach each other start elections at once. A voter whose vote is being written, or was just
 /// written, loses power and restarts.
-fn stand_together(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
+fn start_competing_elections(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
     let mut ids = world.ids();
     rng.shuffle(&mut ids);
-    let may_stand = |process: &Process| process.quorum.is_voter() && !process.quorum.is_leader();
-    let can = |id: &&BrokerId| world.nodes[*id].process.as_ref().is_some_and(may_stand);
-    let standing: Vec<BrokerId> = ids.iter().filter(can).take(2).copied().collect();
-    let [a, b] = standing[..] else { return };
+    let can_be_candidate = |process: &Process| process.quorum.is_voter() && !process.quorum.is_leader();
+    let can = |id: &&BrokerId| world.nodes[*id].process.as_ref().is_some_and(can_be_candidate);
+    let candidates: Vec<BrokerId> = ids.iter().filter(can).take(2).copied().collect();
+    let [a, b] = candidates[..] else { return };
     if rng.chance(3, 4) {
         world.heal();
-        world.cut.extend([(a, b), (b, a)]);
+        world.cut_links.extend([(a, b), (b, a)]);
     }
-    let stand = |world: &mut World, id: BrokerId| {
-        if world.nodes[&id].process.as_ref().is_some_and(may_stand) {
+    let start_election = |world: &mut World, id: BrokerId| {
+        if world.nodes[&id].process.as_ref().is_some_and(can_be_candidate) {
             world.step(id, |process, cx| process.quorum.become_candidate(cx, "rash"));
         }
     };
-    stand(world, a);
+    start_election(world, a);
     let is_later = rng.chance(1, 2);
     if !is_later {
-        stand(world, b);
+        start_election(world, b);
     }
     ids.retain(|id| *id != b && *id != a);
     for victim in ids.into_iter().take(usize::try_from(rng.below(3)).expect("a count")) {
         world.run(rng.range(0, 5));
         if rng.chance(1, 2) {
             // It does not learn of the new leader.
-            world.cut.insert((a, victim));
+            world.cut_links.insert((a, victim));
         }
         if swarm.crashes && world.nodes[&victim].process.is_some() {
             world.power_loss(victim);
             world.start(victim);
         } else if swarm.wipes {
-            wipe_if_harmless(world, victim);
+            wipe_if_safe(world, victim);
         }
     }
     if is_later {
-        stand(world, b);
+        start_election(world, b);
     }
     world.run(rng.range(0, 40));
 }
 
 /// A wiped broker has lost its votes and records. The quorum tolerates one at a time: all other voters are intact and
 /// know it, which the command `wipe` requires too.
-fn wipe_if_harmless(world: &mut World, id: BrokerId) {
+fn wipe_if_safe(world: &mut World, id: BrokerId) {
     let is_intact = |other: BrokerId| {
         let Some(process) = &world.nodes[&other].process else { return false };
         let end = process.quorum.voters.last_change().unwrap_or(0);
@@ -149,18 +149,18 @@ fn wipe_if_harmless(world: &mut World, id: BrokerId) {
     }
 }
 
-fn heal(world: &mut World) {
+fn heal_and_check(world: &mut World) {
     world.heal();
     world.persist_us = 3_000;
     world.start_all();
-    world.until(10_000, "a leader is elected", |world| world.leader().is_some());
+    world.run_until(10_000, "a leader is elected", |world| world.leader().is_some());
     // This may be an old leader that does not know of a newer epoch yet.
     world.run(1_000);
-    world.until(10_000, "a leader stays", |world| world.leader().is_some());
+    world.run_until(10_000, "a leader stays", |world| world.leader().is_some());
     let leader = world.leader().expect("it was just there");
     assert!(world.write(leader));
     let end = world.quorum(leader).log_end();
-    world.until(5_000, "everybody commits and votes", |world| {
+    world.run_until(5_000, "everybody commits and votes", |world| {
         world.ids().iter().all(|id| world.quorum(*id).high_watermark() >= end)
             && world.quorum(leader).voters().iter().all(|(id, directory)| world.nodes[id].directory == *directory)
     });
@@ -176,9 +176,9 @@ fn heal(world: &mut World) {
 const SEEDS: u64 = 400;
 
 #[test]
-fn random_worlds_keep_every_promise_and_recover() {
+fn random_runs_keep_all_invariants_and_recover() {
     for seed in (0..SEEDS).chain([12_855]) {
-        let outcome = std::panic::catch_unwind(|| live_through(seed));
+        let outcome = std::panic::catch_unwind(|| run_seed(seed));
         if let Err(panic) = outcome {
             eprintln!("seed {seed}");
             std::panic::resume_unwind(panic);
@@ -188,6 +188,6 @@ fn random_worlds_keep_every_promise_and_recover() {
 
 #[test]
 fn a_seed_repeats_its_world_step_by_step() {
-    let (a, b) = (live_through(7), live_through(7));
+    let (a, b) = (run_seed(7), run_seed(7));
     assert_eq!((a.steps, a.now, &a.committed), (b.steps, b.now, &b.committed));
 }

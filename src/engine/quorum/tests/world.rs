@@ -8,11 +8,11 @@
 use crate::engine::config::{BrokerConfig, ClusterConfig, Timing};
 use crate::engine::controller::image::{MetadataDelta, MetadataImage};
 use crate::engine::controller::record::{ConfigResource, MetadataRecord};
+use crate::engine::data_loss::StoreLosses;
 use crate::engine::io::{Ctx, Effect, LogRead};
-use crate::engine::lost::Losses;
 use crate::engine::observe::{EventKind, QuorumRole};
 use crate::engine::prng::Prng;
-use crate::engine::quorum::{Committed, Quorum, QuorumCall, VoterSet};
+use crate::engine::quorum::{CommittedMetadata, Quorum, QuorumRequest, VoterSet};
 use crate::engine::rpc::Rpc;
 use crate::engine::testing::{Harness, MemoryStore};
 use crate::engine::time::Instant;
@@ -55,9 +55,9 @@ pub(super) struct World {
     initial_voters: VoterSet,
     pub(super) cluster: ClusterConfig,
     /// Links that are cut, each way for itself.
-    pub(super) cut: LargeSet<(BrokerId, BrokerId)>,
+    pub(super) cut_links: LargeSet<(BrokerId, BrokerId)>,
     /// Messages lost, in percent.
-    pub(super) loss: u64,
+    pub(super) loss_percent: u64,
     /// The longest delay of a message and of a persist, in microseconds.
     pub(super) delay_us: u64,
     pub(super) persist_us: u64,
@@ -106,8 +106,8 @@ impl World {
             queued: 0,
             initial_voters: (1..=voters).map(|n| (id(n), directory(n, 0))).collect(),
             cluster: ClusterConfig::preset(Timing::Lab, "world", 3),
-            cut: LargeSet::new(),
-            loss: 0,
+            cut_links: LargeSet::new(),
+            loss_percent: 0,
             delay_us: 1_000,
             persist_us: 3_000,
             fetch_max_bytes: 1_000_000,
@@ -154,7 +154,7 @@ impl World {
         let node = self.node(id);
         assert!(node.process.is_none(), "{id} runs already");
         node.incarnation += 1;
-        let losses = Losses::noted(&node.harness.store);
+        let losses = StoreLosses::read(&node.harness.store);
         let mut quorum =
             Quorum::recover(&config, &node.harness.store, &losses, now, &mut node.harness.rng).expect("readable");
         quorum.settings.fetch_max_bytes = fetch_max_bytes;
@@ -182,16 +182,16 @@ impl World {
     pub(super) fn power_loss(&mut self, id: BrokerId) {
         let (synced, written) = (self.nodes[&id].synced_ops, self.nodes[&id].harness.store.ops().len());
         let left = usize::try_from(self.rng.range(synced as u64, written as u64)).expect("a count");
-        self.power_loss_leaving(id, left);
+        self.power_loss_after(id, left);
     }
 
     /// Ends a process silently, and removes everything that was not synced.
     pub(super) fn power_loss_of_all_unsynced(&mut self, id: BrokerId) {
         let synced = self.nodes[&id].synced_ops;
-        self.power_loss_leaving(id, synced);
+        self.power_loss_after(id, synced);
     }
 
-    fn power_loss_leaving(&mut self, id: BrokerId, ops: usize) {
+    fn power_loss_after(&mut self, id: BrokerId, ops: usize) {
         let node = self.node(id);
         node.process = None;
         node.incarnation += 1;
@@ -228,37 +228,37 @@ impl World {
         leaders.max_by_key(|(_, quorum)| quorum.epoch()).map(|(id, _)| *id)
     }
 
-    pub(super) fn cut_off(&mut self, id: BrokerId) {
+    pub(super) fn isolate(&mut self, id: BrokerId) {
         for other in self.ids() {
-            self.cut.insert((id, other));
-            self.cut.insert((other, id));
+            self.cut_links.insert((id, other));
+            self.cut_links.insert((other, id));
         }
     }
 
     pub(super) fn heal(&mut self) {
-        self.cut.clear();
-        self.loss = 0;
+        self.cut_links.clear();
+        self.loss_percent = 0;
     }
 
     /// Sends a request to a broker. Returns the response, if it comes in the same step.
-    pub(super) fn ask(&mut self, id: BrokerId, from: BrokerId, request: PeerRequest) -> Option<PeerResponse> {
+    pub(super) fn request(&mut self, id: BrokerId, from: BrokerId, request: PeerRequest) -> Option<PeerResponse> {
         let node = self.nodes.get_mut(&id).expect("a broker of this world");
         let process = node.process.as_mut().expect("it runs");
         node.harness.now = self.now;
-        node.harness.step(|cx| process.quorum.on_request(cx, &mut process.rpc, from, 0, of_quorum(request)));
-        let mut answer = None;
+        node.harness.step(|cx| process.quorum.on_request(cx, &mut process.rpc, from, 0, to_quorum_request(request)));
+        let mut reply = None;
         let mut effects = node.harness.take_effects();
         effects.retain(|effect| match effect {
             Effect::Send {
                 message: PeerMessage { correlation_id: 0, body: PeerBody::Response(response), .. }, ..
             } => {
-                answer = Some(response.clone());
+                reply = Some(response.clone());
                 false
             }
             _ => true,
         });
-        self.carry_out(id, effects);
-        answer
+        self.execute_effects(id, effects);
+        reply
     }
 
     /// A broker appends a unique record. Returns false if it does not lead.
@@ -270,7 +270,7 @@ impl World {
     }
 
     /// Lets time pass until a condition holds.
-    pub(super) fn until(&mut self, limit_ms: u64, what: &str, mut holds: impl FnMut(&World) -> bool) {
+    pub(super) fn run_until(&mut self, limit_ms: u64, what: &str, mut holds: impl FnMut(&World) -> bool) {
         let limit = self.now.plus_millis(limit_ms);
         while !holds(self) {
             assert!(self.advance(limit), "after {limit_ms} ms: {what}: {}", self.describe());
@@ -309,7 +309,7 @@ impl World {
         assert!(self.steps < 1_000_000, "the world turns and turns: {}", self.describe());
         if queued.is_some_and(|(queued, _)| queued == at) {
             let (_, event) = self.queue.pop_first().expect("there is one");
-            self.happen(event);
+            self.handle_event(event);
         } else if let Some((_, id)) = wake {
             self.step(id, |process, cx| {
                 for result in process.rpc.expire(cx.now) {
@@ -321,20 +321,26 @@ impl World {
         true
     }
 
-    fn happen(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         match event {
             Event::Deliver { from, to, message } => {
-                if self.cut.contains(&(from, to)) || self.nodes[&to].process.is_none() {
+                if self.cut_links.contains(&(from, to)) || self.nodes[&to].process.is_none() {
                     return;
                 }
                 let correlation_id = message.correlation_id;
                 self.step(to, |process, cx| match message.body {
                     PeerBody::Request(request) => {
-                        process.quorum.on_request(cx, &mut process.rpc, from, correlation_id, of_quorum(request));
+                        process.quorum.on_request(
+                            cx,
+                            &mut process.rpc,
+                            from,
+                            correlation_id,
+                            to_quorum_request(request),
+                        );
                     }
                     PeerBody::Response(response) => {
                         let outcome = Ok(response);
-                        if let Some(request) = process.rpc.take(from, correlation_id) {
+                        if let Some(request) = process.rpc.take_request(from, correlation_id) {
                             let result = crate::engine::rpc::RpcResult { request, outcome };
                             process.quorum.on_result(cx, &mut process.rpc, result);
                         }
@@ -366,7 +372,7 @@ impl World {
         let committed = &mut self.committed;
         let result = node.harness.step(|cx| {
             let result = run(&mut process, cx);
-            apply(&mut process, cx, committed);
+            apply_committed(&mut process, cx, committed);
             result
         });
         let effects = node.harness.take_effects();
@@ -375,17 +381,17 @@ impl World {
         }
         let is_new_leader = process.quorum.is_leader() && !was_leader;
         node.process = Some(process);
-        self.carry_out(id, effects);
+        self.execute_effects(id, effects);
         self.check(id, is_new_leader);
         result
     }
 
-    fn carry_out(&mut self, id: BrokerId, effects: Vec<Effect>) {
+    fn execute_effects(&mut self, id: BrokerId, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Send { to, message } => {
                     let delay = 50 + self.rng.below(self.delay_us.max(1));
-                    if self.rng.below(100) >= self.loss && !self.cut.contains(&(id, to)) {
+                    if self.rng.below(100) >= self.loss_percent && !self.cut_links.contains(&(id, to)) {
                         self.enqueue(delay, Event::Deliver { from: id, to, message: Box::new(message) });
                     }
                 }
@@ -481,11 +487,11 @@ impl World {
     }
 }
 
-fn apply(process: &mut Process, cx: &mut Ctx<'_>, known: &mut LargeMap<i64, (i32, MetadataRecord)>) {
+fn apply_committed(process: &mut Process, cx: &mut Ctx<'_>, known: &mut LargeMap<i64, (i32, MetadataRecord)>) {
     for committed in process.quorum.take_committed(cx.log(), usize::MAX).expect("readable") {
         match committed {
-            Committed::Snapshot(image) => process.image = image,
-            Committed::Records { base_offset, epoch, records } => {
+            CommittedMetadata::Snapshot(image) => process.image = image,
+            CommittedMetadata::Records { base_offset, epoch, records } => {
                 for (offset, record) in (base_offset..).zip(records) {
                     let agreed = known.entry(offset).or_insert_with(|| (epoch, record.clone()));
                     assert_eq!(*agreed, (epoch, record.clone()), "two brokers differ in what is committed at {offset}");
@@ -497,13 +503,13 @@ fn apply(process: &mut Process, cx: &mut Ctx<'_>, known: &mut LargeMap<i64, (i32
     process.quorum.maybe_snapshot(cx, &process.image);
 }
 
-fn of_quorum(request: PeerRequest) -> QuorumCall {
+fn to_quorum_request(request: PeerRequest) -> QuorumRequest {
     match request {
-        PeerRequest::Vote(request) => QuorumCall::Vote(request),
-        PeerRequest::BeginQuorumEpoch(request) => QuorumCall::BeginEpoch(request),
-        PeerRequest::EndQuorumEpoch(request) => QuorumCall::EndEpoch(request),
-        PeerRequest::QuorumFetch(request) => QuorumCall::Fetch(request),
-        PeerRequest::FetchSnapshot(request) => QuorumCall::FetchSnapshot(request),
+        PeerRequest::Vote(request) => QuorumRequest::Vote(request),
+        PeerRequest::BeginQuorumEpoch(request) => QuorumRequest::BeginEpoch(request),
+        PeerRequest::EndQuorumEpoch(request) => QuorumRequest::EndEpoch(request),
+        PeerRequest::QuorumFetch(request) => QuorumRequest::Fetch(request),
+        PeerRequest::FetchSnapshot(request) => QuorumRequest::FetchSnapshot(request),
         other => panic!("nobody in this world sends {}", other.api_name()),
     }
 }

@@ -20,7 +20,7 @@ impl World {
             1 => format!("/kafkarium/broker-{broker}"),
             _ => format!("/kafkarium/broker-{broker}/log-dir-{dir}"),
         };
-        let topic = AlterReplicaLogDirTopic::default().with_name(name()).with_partitions(vec![0]);
+        let topic = AlterReplicaLogDirTopic::default().with_name(topic_name()).with_partitions(vec![0]);
         let dir = AlterReplicaLogDir::default().with_path(StrBytes::from_string(path)).with_topics(vec![topic]);
         let request = m::AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
         let token = self.request(broker, 2, Request::AlterReplicaLogDirs(request));
@@ -34,13 +34,13 @@ impl World {
     }
 
     /// What DescribeLogDirs returns of the partition: directory, size, lag, and whether it is a future log.
-    fn described(&mut self, broker: i32) -> Vec<(usize, i64, i64, bool)> {
+    fn describe_log_dirs(&mut self, broker: i32) -> Vec<(usize, i64, i64, bool)> {
         let token =
             self.request(broker, 4, Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)));
         let Some(Response::DescribeLogDirs(response)) = self.response(broker, token) else { panic!("an answer") };
         let dirs = response.results.iter().enumerate();
-        let logs = dirs.flat_map(|(place, dir)| {
-            dir.topics.iter().flat_map(move |topic| topic.partitions.iter().map(move |log| (place + 1, log)))
+        let logs = dirs.flat_map(|(index, dir)| {
+            dir.topics.iter().flat_map(move |topic| topic.partitions.iter().map(move |log| (index + 1, log)))
         });
         logs.map(|(dir, log)| (dir, log.partition_size, log.offset_lag, log.is_future_key)).collect()
     }
@@ -50,14 +50,15 @@ impl World {
         let node = self.nodes.get_mut(&BrokerId(broker)).expect("a broker");
         let ops = node.harness.store.ops().to_vec();
         let ends = [(); LogDir::MAX as usize].map(|()| {
-            let (least, most) = (node.safe_ops as u64, ops.len() as u64);
+            let (least, most) = (node.persisted_ops as u64, ops.len() as u64);
             usize::try_from(rng.range(least, most)).expect("a length")
         });
-        let is_kept = |(at, op): &(usize, StorageOp)| *at < op.dir().map_or(node.safe_ops, |dir| ends[dir.place()]);
-        let kept: Vec<StorageOp> = ops.into_iter().enumerate().filter(is_kept).map(|(_, op)| op).collect();
-        node.harness.store = MemoryStore::replayed(&kept);
-        node.safe_ops = kept.len();
-        node.unsafe_writes.clear();
+        let survives =
+            |(at, op): &(usize, StorageOp)| *at < op.dir().map_or(node.persisted_ops, |dir| ends[dir.index()]);
+        let surviving: Vec<StorageOp> = ops.into_iter().enumerate().filter(survives).map(|(_, op)| op).collect();
+        node.harness.store = MemoryStore::replayed(&surviving);
+        node.persisted_ops = surviving.len();
+        node.unpersisted_writes.clear();
     }
 }
 
@@ -65,35 +66,36 @@ impl World {
 fn a_new_log_goes_to_the_directory_with_the_fewest() {
     let mut world = with_dirs(1, 3);
     for partition in 0..7 {
-        world.create(PartitionId::new(TOPIC, partition), &[1]);
+        world.create_partition(PartitionId::new(TOPIC, partition), &[1]);
     }
-    world.run();
+    world.run_until_idle();
     let logs = world.nodes[&BrokerId(1)].harness.store.logs();
     let in_dir = |dir| logs.iter().filter(|info| info.log.dir() == LogDir(dir)).count();
     assert_eq!([in_dir(1), in_dir(2), in_dir(3)], [3, 2, 2]);
-    let again = world.nodes[&BrokerId(1)].harness.clone().step(|cx| Replicas::recover(cx, Losses::default()));
+    let again =
+        world.nodes[&BrokerId(1)].harness.clone().step(|cx| ReplicaManager::recover(cx, StoreLosses::default()));
     assert_eq!(again.expect("a readable store").dirs.emptiest(3), LogDir(2), "a restart counts them again");
 }
 
 #[test]
 fn a_replica_moves_while_it_is_written_and_its_old_log_goes() {
     let mut world = with_dirs(2, 2);
-    world.create(P0, &[1, 2]);
+    world.create_partition(P0, &[1, 2]);
     world.config.replica_fetch_max_bytes = 1;
     for _ in 0..10 {
         world.produce(1, -1, &["a record"]);
-        world.run();
+        world.run_until_idle();
     }
     let (before, old) = (world.log(1), world.replica(1).log);
     assert_eq!((world.dir(1), world.move_to(1, 2)), (1, ErrorCode::None));
-    world.pass(10);
+    world.advance(10);
     let size = i64::try_from(before[0].size()).expect("small");
-    assert_eq!(world.described(1), [(1, 10 * size, 0, false), (2, 3 * size, 7, true)], "it is under way");
+    assert_eq!(world.describe_log_dirs(1), [(1, 10 * size, 0, false), (2, 3 * size, 7, true)], "it is under way");
     world.produce(1, -1, &["another"]);
-    world.pass(1_000);
+    world.advance(1_000);
     assert_eq!((world.dir(1), world.log(1).len(), &world.log(1)[..10]), (2, 11, &before[..]));
     assert_eq!(world.log(1), world.log(2), "the follower has the same");
-    assert_eq!(world.described(1).len(), 1);
+    assert_eq!(world.describe_log_dirs(1).len(), 1);
     assert!(world.nodes[&BrokerId(1)].harness.store.logs().iter().all(|info| info.log != old));
     assert!(world.events(1).any(|event| *event == EventKind::LogDirChanged { partition: P0, from: 1, to: 2 }));
     world.kill(1, true);
@@ -102,13 +104,13 @@ fn a_replica_moves_while_it_is_written_and_its_old_log_goes() {
 }
 
 #[test]
-fn a_limit_for_moves_is_kept_and_can_be_raised() {
+fn a_rate_limit_for_moves_applies_and_can_be_raised() {
     let mut world = with_dirs(1, 2);
-    world.create(P0, &[1]);
+    world.create_partition(P0, &[1]);
     world.config.replica_fetch_max_bytes = 1;
     for _ in 0..10 {
         world.produce(1, -1, &["a record"]);
-        world.run();
+        world.run_until_idle();
     }
     let limit = |world: &mut World, batches: usize| {
         let bytes = batches * world.log(1)[0].size();
@@ -118,25 +120,25 @@ fn a_limit_for_moves_is_kept_and_can_be_raised() {
     };
     limit(&mut world, 1);
     world.move_to(1, 2);
-    world.pass(4_500);
-    assert_eq!(world.described(1)[1].2, 5, "five of ten are copied, one a second");
+    world.advance(4_500);
+    assert_eq!(world.describe_log_dirs(1)[1].2, 5, "five of ten are copied, one a second");
     limit(&mut world, 1_000);
-    world.pass(1_500);
+    world.advance(1_500);
     assert_eq!(world.dir(1), 2);
 }
 
 #[test]
 fn a_restart_keeps_what_was_copied_and_is_still_the_same() {
     let mut world = with_dirs(2, 2);
-    world.create(P0, &[1, 2]);
+    world.create_partition(P0, &[1, 2]);
     world.config.replica_fetch_max_bytes = 1;
     for _ in 0..10 {
         world.produce(1, -1, &["a record"]);
-        world.run();
+        world.run_until_idle();
     }
     world.move_to(1, 2);
-    world.pass(18);
-    assert_eq!(world.described(1)[1].2, 4, "six of ten are copied");
+    world.advance(18);
+    assert_eq!(world.describe_log_dirs(1)[1].2, 4, "six of ten are copied");
     world.kill(1, false);
     world.start(1);
     let appended = |world: &World| {
@@ -144,7 +146,7 @@ fn a_restart_keeps_what_was_copied_and_is_still_the_same() {
         ops.iter().filter(|op| matches!(op, StorageOp::Append { log, .. } if log.dir() == LogDir(2))).count()
     };
     assert_eq!(appended(&world), 6);
-    world.pass(1_000);
+    world.advance(1_000);
     assert_eq!(
         (world.dir(1), world.log(1) == world.log(2), appended(&world)),
         (2, true, 10),
@@ -155,61 +157,61 @@ fn a_restart_keeps_what_was_copied_and_is_still_the_same() {
 #[test]
 fn another_directory_replaces_the_move_and_the_present_one_ends_it() {
     let mut world = with_dirs(3, 3);
-    world.create(P0, &[1, 2]);
+    world.create_partition(P0, &[1, 2]);
     world.produce(1, -1, &["a"]);
-    world.run();
+    world.run_until_idle();
     assert_eq!(
-        (world.move_to(1, 2), world.move_to(1, 3), world.described(1).len()),
+        (world.move_to(1, 2), world.move_to(1, 3), world.describe_log_dirs(1).len()),
         (ErrorCode::None, ErrorCode::None, 2)
     );
-    assert_eq!(world.described(1)[1].0, 3);
-    assert_eq!((world.move_to(1, 1), world.described(1).len()), (ErrorCode::None, 1));
-    world.pass(1_000);
+    assert_eq!(world.describe_log_dirs(1)[1].0, 3);
+    assert_eq!((world.move_to(1, 1), world.describe_log_dirs(1).len()), (ErrorCode::None, 1));
+    world.advance(1_000);
     assert_eq!((world.dir(1), world.nodes[&BrokerId(1)].harness.store.logs().len()), (1, 1));
     assert_eq!(world.move_to(1, 4), ErrorCode::LogDirNotFound);
     assert_eq!(world.move_to(3, 3), ErrorCode::ReplicaNotAvailable);
-    world.change(P0, |state| state.replicas = ids(&[1, 2, 3]));
+    world.change_partition(P0, |state| state.replicas = ids(&[1, 2, 3]));
     assert_eq!(world.dir(3), 3, "the directory was chosen before there was a replica");
 }
 
 #[test]
-fn what_the_log_loses_the_copy_loses_too() {
+fn a_truncation_also_truncates_the_future_log() {
     let mut world = with_dirs(2, 2);
-    world.create(P0, &[1, 2]);
+    world.create_partition(P0, &[1, 2]);
     world.config.replica_fetch_max_bytes = 1;
     world.set_config("min.insync.replicas", "1");
     world.produce(1, -1, &["a"]);
-    world.run();
+    world.run_until_idle();
     // Only broker 1 has the next records, and then leads no more.
     world.cut(1, 2);
     for value in ["b", "c", "d"] {
         world.produce(1, 1, &[value]);
-        world.run();
+        world.run_until_idle();
     }
     world.move_to(1, 2);
-    world.pass(10);
-    assert_eq!(world.described(1)[1].2, 1, "three of four are copied");
-    world.deaf.insert(BrokerId(1));
+    world.advance(10);
+    assert_eq!(world.describe_log_dirs(1)[1].2, 1, "three of four are copied");
+    world.without_metadata.insert(BrokerId(1));
     world.elect(2, &[2]);
     world.produce(2, 1, &["other"]);
-    world.run();
+    world.run_until_idle();
     world.cut.clear();
-    world.hear(1);
-    world.pass(3_000);
+    world.catch_up_metadata(1);
+    world.advance(3_000);
     assert_eq!((world.dir(1), world.log(1) == world.log(2), world.log(1).len()), (2, true, 2));
 }
 
 #[test]
-fn a_topic_that_is_deleted_takes_its_copies_along() {
+fn deleting_a_topic_deletes_its_future_logs() {
     let mut world = with_dirs(1, 2);
-    world.create(P0, &[1]);
+    world.create_partition(P0, &[1]);
     world.produce(1, -1, &["a"]);
-    world.run();
+    world.run_until_idle();
     world.move_to(1, 2);
     let topic = world.image.topics.remove(&TOPIC).expect("the topic");
     world.image.topic_ids.clear();
     world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
-    world.pass(1_000);
+    world.advance(1_000);
     let store = &world.nodes[&BrokerId(1)].harness.store;
     assert_eq!((store.logs().len(), store.meta_keys("log-dir/1").len()), (0, 0));
     assert!(
@@ -221,16 +223,16 @@ fn a_topic_that_is_deleted_takes_its_copies_along() {
 
 /// Every moment of a move, with each directory cut at a place of its own.
 #[test]
-fn a_power_loss_during_a_move_costs_nothing_that_was_safe() {
+fn a_power_loss_during_a_move_loses_no_persisted_record() {
     let mut dirs = [0; 2];
     for seed in 0..300 {
         let mut rng = Prng::new(seed);
         let mut world = with_dirs(1, 2);
-        world.create(P0, &[1]);
+        world.create_partition(P0, &[1]);
         world.config.replica_fetch_max_bytes = 1;
         for _ in 0..5 {
             world.produce(1, -1, &["safe"]);
-            world.run();
+            world.run_until_idle();
         }
         world.move_to(1, 2);
         let slow = rng.chance(1, 2);
@@ -246,7 +248,7 @@ fn a_power_loss_during_a_move_costs_nothing_that_was_safe() {
         world.start(1);
         assert_eq!(world.log(1).len(), 5, "seed {seed}");
         dirs[usize::from(world.dir(1)) - 1] += 1;
-        world.pass(1_000);
+        world.advance(1_000);
         assert_eq!((world.log(1).len(), world.nodes[&BrokerId(1)].harness.store.logs().len()), (5, 1), "seed {seed}");
     }
     assert!(dirs.iter().all(|count| *count > 20), "before and after the move: {dirs:?}");

@@ -1,6 +1,6 @@
 //! Tests changes of the ISR, and the requests to the controller.
 
-use super::{CONTROLLER, P0, World, batch, code, ids};
+use super::{CONTROLLER, P0, World, batch, error_code, ids};
 use crate::engine::controller::image::MetadataDelta;
 use crate::engine::observe::EventKind;
 use crate::engine::testing::MemoryStore;
@@ -11,14 +11,14 @@ use crate::protocol::ids::BrokerId;
 fn a_replica_outside_the_isr_that_keeps_up_is_waited_for_until_its_lag_time_is_over() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.set_config("min.insync.replicas", "1");
-    world.refuse_isr = Some(ErrorCode::IneligibleReplica);
-    world.change(P0, |state| state.isr = ids(&[1]));
+    world.isr_error = Some(ErrorCode::IneligibleReplica);
+    world.change_partition(P0, |state| state.isr = ids(&[1]));
     world.slow_disks.extend(ids(&[2, 3]));
     let token = world.produce(1, -1, &["a"]);
-    world.run();
-    assert_eq!(world.produced(1, token), None);
-    world.pass(world.config.replica_lag_time_max_ms + 200);
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::None));
+    world.run_until_idle();
+    assert_eq!(world.produce_response(1, token), None);
+    world.advance(world.config.replica_lag_time_max_ms + 200);
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
 }
 
 #[test]
@@ -26,12 +26,12 @@ fn an_isr_that_shrinks_below_the_minimum_lets_a_write_wait_until_it_times_out() 
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.slow_disks.extend(ids(&[2, 3]));
     let token = world.produce_batch(1, -1, 10_000, &batch(&["b"]));
-    world.run();
-    world.change(P0, |state| state.isr = ids(&[1]));
-    world.pass(9_000);
-    assert_eq!((world.produced(1, token), world.replica(1).high_watermark), (None, 0));
-    world.pass(2_000);
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::RequestTimedOut));
+    world.run_until_idle();
+    world.change_partition(P0, |state| state.isr = ids(&[1]));
+    world.advance(9_000);
+    assert_eq!((world.produce_response(1, token), world.replica(1).high_watermark), (None, 0));
+    world.advance(2_000);
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::RequestTimedOut));
 }
 
 #[test]
@@ -39,13 +39,13 @@ fn a_follower_that_lags_leaves_the_isr_after_the_lag_time_and_comes_back_when_it
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.cut(1, 3);
     let token = world.produce(1, -1, &["a"]);
-    world.pass(world.config.replica_lag_time_max_ms - 200);
-    assert_eq!((world.isr().len(), world.produced(1, token)), (3, None));
-    world.pass(400);
+    world.advance(world.config.replica_lag_time_max_ms - 200);
+    assert_eq!((world.isr().len(), world.produce_response(1, token)), (3, None));
+    world.advance(400);
     assert_eq!(world.isr(), [1, 2].into());
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::None));
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
     world.cut.clear();
-    world.pass(2 * world.config.replica_lag_time_max_ms);
+    world.advance(2 * world.config.replica_lag_time_max_ms);
     assert_eq!(world.isr(), [1, 2, 3].into());
     assert_eq!(world.log(3), world.log(1));
 }
@@ -54,70 +54,70 @@ fn a_follower_that_lags_leaves_the_isr_after_the_lag_time_and_comes_back_when_it
 fn an_idle_follower_does_not_lag_however_long_nothing_is_written() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
-    world.pass(20 * world.config.replica_lag_time_max_ms);
+    world.advance(20 * world.config.replica_lag_time_max_ms);
     world.produce(1, -1, &["b"]);
-    world.pass(world.config.replica_lag_time_max_ms / 2);
+    world.advance(world.config.replica_lag_time_max_ms / 2);
     assert_eq!(world.isr().len(), 3);
     assert!(world.events(1).all(|kind| !matches!(kind, EventKind::IsrChanged { .. })));
 }
 
 #[test]
-fn a_slow_disk_on_a_follower_costs_it_its_place_in_the_isr() {
+fn a_follower_with_a_slow_disk_leaves_the_isr() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.slow_disks.insert(BrokerId(2));
     world.produce(1, -1, &["a"]);
-    world.pass(2 * world.config.replica_lag_time_max_ms);
+    world.advance(2 * world.config.replica_lag_time_max_ms);
     assert_eq!(world.isr(), [1, 3].into());
     world.slow_disks.clear();
-    world.pass(200);
+    world.advance(200);
     assert_eq!(world.isr(), [1, 2, 3].into());
 }
 
 #[test]
-fn a_replica_that_is_proposed_counts_before_the_controller_has_answered() {
+fn a_proposed_replica_counts_before_the_controllers_response() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    world.change(P0, |state| state.isr = ids(&[1, 2]));
+    world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
     world.cut.insert((BrokerId(1), CONTROLLER));
-    world.pass(200);
+    world.advance(200);
     assert_eq!((world.replica(1).isr, world.replica(1).maximal_isr), (ids(&[1, 2]), ids(&[1, 2, 3])));
     world.slow_disks.insert(BrokerId(3));
     world.produce(1, -1, &["a"]);
-    world.pass(2 * world.config.replica_lag_time_max_ms);
+    world.advance(2 * world.config.replica_lag_time_max_ms);
     assert_eq!(world.replica(1).high_watermark, 0, "the proposal may have been a yes");
     world.slow_disks.clear();
-    world.run();
+    world.run_until_idle();
     assert_eq!(world.replica(1).high_watermark, 1);
     world.cut.clear();
-    world.pass(3 * world.config.peer_request_timeout_ms);
+    world.advance(3 * world.config.peer_request_timeout_ms);
     assert_eq!((world.isr().len(), world.replica(1).isr.len()), (3, 3));
 }
 
 #[test]
-fn a_decision_whose_answer_is_lost_is_learnt_from_the_metadata() {
+fn a_decision_whose_response_is_lost_is_applied_from_the_metadata() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    world.change(P0, |state| state.isr = ids(&[1, 2]));
-    world.deaf.insert(BrokerId(1));
+    world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
+    world.without_metadata.insert(BrokerId(1));
     world.cut.insert((CONTROLLER, BrokerId(1)));
-    world.pass(300);
+    world.advance(300);
     assert_eq!((world.isr().len(), world.replica(1).isr), (3, ids(&[1, 2])));
     world.cut.clear();
-    world.pass(3 * world.config.peer_request_timeout_ms);
+    world.advance(3 * world.config.peer_request_timeout_ms);
     assert_eq!(world.replica(1).isr, ids(&[1, 2]), "asking again is refused: the partition epoch is an old one");
     assert_eq!(world.replica(1).maximal_isr.len(), 3);
-    world.hear(1);
-    world.pass(300);
+    world.catch_up_metadata(1);
+    world.advance(300);
     assert_eq!(world.replica(1).isr.len(), 3);
 }
 
 #[test]
-fn a_proposal_that_the_controller_calls_ineligible_is_taken_back_and_made_again_later() {
+fn a_proposal_with_an_ineligible_replica_is_dropped_and_retried_later() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    world.refuse_isr = Some(ErrorCode::IneligibleReplica);
-    world.change(P0, |state| state.isr = ids(&[1, 2]));
-    world.run();
+    world.isr_error = Some(ErrorCode::IneligibleReplica);
+    world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
+    world.run_until_idle();
     assert_eq!(world.replica(1).maximal_isr, ids(&[1, 2]));
-    world.refuse_isr = None;
-    world.pass(2 * world.config.replica_fetch_backoff_ms);
+    world.isr_error = None;
+    world.advance(2 * world.config.replica_fetch_backoff_ms);
     assert_eq!(world.isr().len(), 3);
 }
 
@@ -125,48 +125,48 @@ fn a_proposal_that_the_controller_calls_ineligible_is_taken_back_and_made_again_
 fn a_fenced_replica_does_not_join_until_it_is_unfenced() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.set_fenced(3, true);
-    world.change(P0, |state| state.isr = ids(&[1, 2]));
-    world.pass(500);
+    world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
+    world.advance(500);
     assert_eq!((world.isr().len(), world.replica(1).maximal_isr.len()), (2, 2));
     world.set_fenced(3, false);
-    world.pass(500);
+    world.advance(500);
     assert_eq!(world.isr().len(), 3, "its position was told long ago and still counts");
 }
 
 #[test]
-fn a_replica_of_an_older_life_is_refused_and_does_not_join() {
+fn a_replica_with_a_stale_broker_epoch_is_rejected_and_does_not_join() {
     let mut world = World::with_topic(2, &[1, 2]);
-    world.change(P0, |state| state.isr = ids(&[1]));
-    world.deaf.insert(BrokerId(2));
+    world.change_partition(P0, |state| state.isr = ids(&[1]));
+    world.without_metadata.insert(BrokerId(2));
     world.cut.insert((BrokerId(2), BrokerId(1)));
     world.image.brokers.get_mut(&BrokerId(2)).expect("registered").broker_epoch += 1_000;
     world.publish(MetadataDelta { brokers: [BrokerId(2)].into(), ..MetadataDelta::default() });
     world.cut.clear();
-    world.pass(1_000);
+    world.advance(1_000);
     assert_eq!(world.isr(), [1].into());
     assert_eq!(world.replica(1).maximal_isr, ids(&[1]));
     world.produce(1, 1, &["a"]);
-    world.pass(1_000);
+    world.advance(1_000);
     assert_eq!(world.replica(2).log_end, 0, "it is told nothing until it has found out what it is");
 }
 
 #[test]
-fn a_proposal_that_a_follower_earned_in_one_life_is_not_for_the_next() {
+fn a_proposal_is_invalid_after_the_follower_has_restarted() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
-    world.run();
-    world.refuse_isr = Some(ErrorCode::NotController);
-    world.change(P0, |state| state.isr = ids(&[1, 2]));
-    world.run();
+    world.run_until_idle();
+    world.isr_error = Some(ErrorCode::NotController);
+    world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
+    world.run_until_idle();
     assert_eq!(world.replica(1).maximal_isr, ids(&[1, 2, 3]), "3 has all records");
     world.kill(3, true);
     world.nodes.get_mut(&BrokerId(3)).expect("a broker").harness.store = MemoryStore::default();
     world.start(3);
     world.slow_disks.insert(BrokerId(3));
-    world.refuse_isr = None;
-    world.pass(3 * world.config.replica_fetch_backoff_ms);
+    world.isr_error = None;
+    world.advance(3 * world.config.replica_fetch_backoff_ms);
     assert_eq!(world.isr(), [1, 2].into(), "its disk is new and has none of them yet");
     world.slow_disks.clear();
-    world.pass(2 * world.config.replica_lag_time_max_ms);
+    world.advance(2 * world.config.replica_lag_time_max_ms);
     assert_eq!((world.isr().len(), world.log(3)), (3, world.log(1)));
 }

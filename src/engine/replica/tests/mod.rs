@@ -5,20 +5,20 @@ mod consumers;
 mod damaged;
 mod dirs;
 mod isr;
-mod many;
+mod many_partitions;
 mod random;
 mod scenarios;
 
-use super::{ReplicaEnv, Replicas};
-use crate::engine::api::{Caller, produce};
+use super::{ReplicaEnv, ReplicaManager};
+use crate::engine::api::{RequestContext, produce};
 use crate::engine::config::{ClusterConfig, Timing};
 use crate::engine::controller::image::{BrokerImage, MetadataDelta, MetadataImage, TopicImage};
 use crate::engine::controller::record::{ConfigResource, PartitionState};
+use crate::engine::data_loss::StoreLosses;
 use crate::engine::io::{Ctx, Effect, RequestToken, Wake};
-use crate::engine::lost::Losses;
-use crate::engine::observe::{Event, EventKind, ReplicaSnapshot, Scope};
-use crate::engine::replica::verified::Verified;
-use crate::engine::rpc::{Purpose, Rpc, RpcResult};
+use crate::engine::observe::{Event, EventKind, ReplicaSnapshot, SnapshotScope};
+use crate::engine::replica::verification::VerificationResults;
+use crate::engine::rpc::{Rpc, RpcPurpose, RpcResult};
 use crate::engine::testing::{Harness, MemoryStore};
 use crate::engine::time::Instant;
 use crate::protocol::api::ApiKey;
@@ -27,7 +27,7 @@ use crate::protocol::codec::{Request, RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, ConnectionId, DirectoryId, PartitionId, TopicId};
 use crate::protocol::peer::{
-    AlterPartitionAnswer, AlterPartitionItem, AlterPartitionResponse, PeerBody, PeerMessage, PeerRequest, PeerResponse,
+    AlterPartitionItem, AlterPartitionResponse, AlterPartitionResult, PeerBody, PeerMessage, PeerRequest, PeerResponse,
 };
 use crate::protocol::records::BatchBuilder;
 use crate::sorted::{LargeMap, LargeSet, SortedMap, SortedSet};
@@ -43,23 +43,23 @@ const CONTROLLER: BrokerId = BrokerId(99);
 const TOPIC: TopicId = TopicId(uuid::Uuid::from_u128(7));
 /// The brokers' wall time.
 const NOW_MS: i64 = 1_704_067_200_000;
-const NAME: &str = "orders";
+const TOPIC_NAME: &str = "orders";
 const P0: PartitionId = PartitionId { topic: TOPIC, partition: 0 };
 
 /// One broker.
 #[derive(Debug, Clone)]
 struct Node {
     harness: Harness,
-    replicas: Replicas,
+    replicas: ReplicaManager,
     rpc: Rpc,
     image: Arc<MetadataImage>,
     broker_epoch: i64,
     is_up: bool,
     /// Writes that are not reported as safe yet: sequence number and number of operations.
-    unsafe_writes: VecDeque<(u64, usize)>,
-    safe_ops: usize,
+    unpersisted_writes: VecDeque<(u64, usize)>,
+    persisted_ops: usize,
     responses: LargeMap<u64, Response>,
-    answered_without_response: LargeSet<u64>,
+    done_without_response: LargeSet<u64>,
     events: Vec<Event>,
 }
 
@@ -73,11 +73,11 @@ struct World {
     /// Links that drop messages, by sender and receiver.
     cut: LargeSet<(BrokerId, BrokerId)>,
     /// Brokers that receive no metadata.
-    deaf: SortedSet<BrokerId>,
+    without_metadata: SortedSet<BrokerId>,
     /// Brokers whose disks do not respond.
     slow_disks: SortedSet<BrokerId>,
     /// The controller's error for AlterPartition, instead of a decision.
-    refuse_isr: Option<ErrorCode>,
+    isr_error: Option<ErrorCode>,
     last_token: u64,
     now: Instant,
 }
@@ -92,8 +92,8 @@ fn batch(values: &[&str]) -> Batch {
     builder.build().expect("a batch")
 }
 
-fn name() -> m::TopicName {
-    m::TopicName(StrBytes::from_static_str(NAME))
+fn topic_name() -> m::TopicName {
+    m::TopicName(StrBytes::from_static_str(TOPIC_NAME))
 }
 
 impl World {
@@ -105,9 +105,9 @@ impl World {
             image: MetadataImage::default(),
             messages: VecDeque::new(),
             cut: LargeSet::new(),
-            deaf: SortedSet::new(),
+            without_metadata: SortedSet::new(),
             slow_disks: SortedSet::new(),
-            refuse_isr: None,
+            isr_error: None,
             last_token: 0,
             now: Instant::from_millis(10_000),
         };
@@ -119,15 +119,15 @@ impl World {
                 id,
                 Node {
                     harness,
-                    replicas: Replicas::default(),
+                    replicas: ReplicaManager::default(),
                     rpc: Rpc::default(),
                     image: Arc::default(),
                     broker_epoch: -1,
                     is_up: false,
-                    unsafe_writes: VecDeque::new(),
-                    safe_ops: 0,
+                    unpersisted_writes: VecDeque::new(),
+                    persisted_ops: 0,
                     responses: LargeMap::new(),
-                    answered_without_response: LargeSet::new(),
+                    done_without_response: LargeSet::new(),
                     events: Vec::new(),
                 },
             );
@@ -139,16 +139,16 @@ impl World {
     /// A topic with one partition: replicas in order, the first leads, all are in sync.
     fn with_topic(brokers: i32, replicas: &[i32]) -> World {
         let mut world = World::new(brokers);
-        world.create(P0, replicas);
-        world.run();
+        world.create_partition(P0, replicas);
+        world.run_until_idle();
         world
     }
 
-    fn create(&mut self, id: PartitionId, replicas: &[i32]) {
+    fn create_partition(&mut self, id: PartitionId, replicas: &[i32]) {
         let topic = self.image.topics.entry(id.topic).or_insert_with(|| {
-            Arc::new(TopicImage { name: NAME.to_owned(), id: id.topic, partitions: SortedMap::new() })
+            Arc::new(TopicImage { name: TOPIC_NAME.to_owned(), id: id.topic, partitions: SortedMap::new() })
         });
-        self.image.topic_ids.insert(NAME.to_owned(), id.topic);
+        self.image.topic_ids.insert(TOPIC_NAME.to_owned(), id.topic);
         let replicas = ids(replicas);
         let state = PartitionState {
             isr: replicas.clone(),
@@ -173,7 +173,7 @@ impl World {
     }
 
     /// The controller changes a partition.
-    fn change(&mut self, id: PartitionId, change: impl FnOnce(&mut PartitionState)) {
+    fn change_partition(&mut self, id: PartitionId, change: impl FnOnce(&mut PartitionState)) {
         let topic = Arc::make_mut(self.image.topics.get_mut(&id.topic).expect("the topic exists"));
         let state = topic.partitions.get_mut(&id.partition).expect("the partition exists");
         let old_leader = state.leader;
@@ -187,27 +187,27 @@ impl World {
 
     /// Another leader, with an ISR.
     fn elect(&mut self, leader: i32, isr: &[i32]) {
-        self.change(P0, |state| {
+        self.change_partition(P0, |state| {
             state.leader = Some(BrokerId(leader));
             state.isr = ids(isr);
         });
-        self.run();
+        self.run_until_idle();
     }
 
     fn set_config(&mut self, key: &str, value: &str) {
-        let resource = ConfigResource::Topic(NAME.to_owned());
+        let resource = ConfigResource::Topic(TOPIC_NAME.to_owned());
         self.image.configs.entry(resource.clone()).or_default().insert(key.to_owned(), value.to_owned());
         self.publish(MetadataDelta { configs: [resource].into(), ..MetadataDelta::default() });
-        self.run();
+        self.run_until_idle();
     }
 
     /// Another leader and another `min.insync.replicas` in one change of the metadata.
-    fn elect_by_new_minimum(&mut self, leader: i32, isr: &[i32], min_insync_replicas: &str) {
-        self.deaf.extend(self.nodes.keys());
+    fn elect_with_min_isr(&mut self, leader: i32, isr: &[i32], min_insync_replicas: &str) {
+        self.without_metadata.extend(self.nodes.keys());
         self.set_config("min.insync.replicas", min_insync_replicas);
         self.elect(leader, isr);
-        self.deaf.clear();
-        let configs = [ConfigResource::Topic(NAME.to_owned())].into();
+        self.without_metadata.clear();
+        let configs = [ConfigResource::Topic(TOPIC_NAME.to_owned())].into();
         self.publish(MetadataDelta { configs, partitions: [P0].into(), ..MetadataDelta::default() });
     }
 
@@ -220,23 +220,27 @@ impl World {
     fn publish(&mut self, delta: MetadataDelta) {
         self.image.end_offset += 1;
         let image = Arc::new(self.image.clone());
-        let hearing: Vec<BrokerId> =
-            self.nodes.iter().filter(|(id, node)| node.is_up && !self.deaf.contains(id)).map(|(id, _)| *id).collect();
-        for id in hearing {
+        let receivers: Vec<BrokerId> = self
+            .nodes
+            .iter()
+            .filter(|(id, node)| node.is_up && !self.without_metadata.contains(id))
+            .map(|(id, _)| *id)
+            .collect();
+        for id in receivers {
             self.nodes.get_mut(&id).expect("a broker").image = Arc::clone(&image);
             self.step(id, |replicas, cx, rpc, env| replicas.apply_metadata(cx, rpc, env, &delta));
         }
     }
 
     /// A broker receives all metadata that it has missed.
-    fn hear(&mut self, broker: i32) {
+    fn catch_up_metadata(&mut self, broker: i32) {
         let id = BrokerId(broker);
-        self.deaf.remove(&id);
+        self.without_metadata.remove(&id);
         let image = Arc::new(self.image.clone());
         let node = self.nodes.get_mut(&id).expect("a broker");
         if node.is_up {
             node.image = image;
-            let delta = MetadataDelta { is_whole: true, ..MetadataDelta::default() };
+            let delta = MetadataDelta { is_snapshot: true, ..MetadataDelta::default() };
             self.step(id, |replicas, cx, rpc, env| replicas.apply_metadata(cx, rpc, env, &delta));
         }
     }
@@ -262,13 +266,13 @@ impl World {
         );
         let node = self.nodes.get_mut(&id).expect("a broker");
         node.replicas =
-            node.harness.step(|cx| Replicas::recover(cx, Losses::noted(cx.log()))).expect("a readable store");
+            node.harness.step(|cx| ReplicaManager::recover(cx, StoreLosses::read(cx.log()))).expect("a readable store");
         node.rpc = Rpc::default();
         node.is_up = true;
         node.broker_epoch = broker_epoch;
         node.harness.now = self.now;
         self.publish(MetadataDelta { brokers: [id].into(), ..MetadataDelta::default() });
-        self.hear(broker);
+        self.catch_up_metadata(broker);
     }
 
     /// A broker dies. With `power_lost` it loses what was not safe, else all that it wrote stays.
@@ -277,10 +281,10 @@ impl World {
         let node = self.nodes.get_mut(&id).expect("a broker");
         node.is_up = false;
         if power_lost {
-            node.harness.store = MemoryStore::replayed(&node.harness.store.ops()[..node.safe_ops]);
+            node.harness.store = MemoryStore::replayed(&node.harness.store.ops()[..node.persisted_ops]);
         }
-        node.unsafe_writes.clear();
-        node.safe_ops = node.harness.store.ops().len();
+        node.unpersisted_writes.clear();
+        node.persisted_ops = node.harness.store.ops().len();
         node.responses.clear();
         self.messages.retain(|(from, to, _)| *from != id && *to != id);
         self.slow_disks.remove(&id);
@@ -295,13 +299,17 @@ impl World {
 
     fn on_result(&mut self, id: BrokerId, result: RpcResult) {
         self.step(id, |replicas, cx, rpc, env| match result.request.purpose {
-            Purpose::ReplicaFetch => replicas.on_fetch_result(cx, rpc, env, result),
-            Purpose::AlterPartition => replicas.on_alter_partition_result(cx, rpc, env, result),
+            RpcPurpose::ReplicaFetch => replicas.on_fetch_result(cx, rpc, env, result),
+            RpcPurpose::AlterPartition => replicas.on_alter_partition_result(cx, rpc, env, result),
             other => panic!("replicas do not ask for {other:?}"),
         });
     }
 
-    fn step<T>(&mut self, id: BrokerId, run: impl FnOnce(&mut Replicas, &mut Ctx, &mut Rpc, &ReplicaEnv) -> T) -> T {
+    fn step<T>(
+        &mut self,
+        id: BrokerId,
+        run: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut Rpc, &ReplicaEnv) -> T,
+    ) -> T {
         let config = &self.config;
         let node = self.nodes.get_mut(&id).expect("a broker");
         let Node { harness, replicas, rpc, image, broker_epoch, .. } = node;
@@ -317,13 +325,13 @@ impl World {
         let result = harness.step(|cx| run(replicas, cx, rpc, &env));
         for effect in node.harness.take_effects() {
             match effect {
-                Effect::Persist { seq, .. } => node.unsafe_writes.push_back((seq, node.harness.store.ops().len())),
+                Effect::Persist { seq, .. } => node.unpersisted_writes.push_back((seq, node.harness.store.ops().len())),
                 Effect::Send { to, message } => self.messages.push_back((id, to, message)),
                 Effect::Respond { token, response } => {
                     assert!(node.responses.insert(token.0, response).is_none(), "a request is answered once");
                 }
                 Effect::NoResponse { token } => {
-                    node.answered_without_response.insert(token.0);
+                    node.done_without_response.insert(token.0);
                 }
                 Effect::Emit(event) => node.events.push(event),
                 Effect::CloseConnection(_) | Effect::Mute { .. } | Effect::ShutdownComplete => {}
@@ -335,8 +343,8 @@ impl World {
     /// Reports a broker's writes as safe.
     fn persist(&mut self, broker: i32) {
         let id = BrokerId(broker);
-        while let Some((seq, ops)) = self.nodes.get_mut(&id).and_then(|node| node.unsafe_writes.pop_front()) {
-            self.nodes.get_mut(&id).expect("a broker").safe_ops = ops;
+        while let Some((seq, ops)) = self.nodes.get_mut(&id).and_then(|node| node.unpersisted_writes.pop_front()) {
+            self.nodes.get_mut(&id).expect("a broker").persisted_ops = ops;
             self.step(id, |replicas, cx, rpc, env| replicas.on_persisted(cx, rpc, env, seq));
         }
     }
@@ -346,7 +354,7 @@ impl World {
             return;
         }
         if to == CONTROLLER {
-            self.decide(from, message);
+            self.handle_alter_partition(from, message);
             return;
         }
         if !self.nodes.get(&to).is_some_and(|node| node.is_up) {
@@ -357,7 +365,7 @@ impl World {
                 replicas.on_peer_fetch(cx, rpc, env, from, message.correlation_id, fetch);
             }),
             PeerBody::Response(response) => {
-                let request = self.nodes.get_mut(&to).expect("a broker").rpc.take(from, message.correlation_id);
+                let request = self.nodes.get_mut(&to).expect("a broker").rpc.take_request(from, message.correlation_id);
                 if let Some(request) = request {
                     self.on_result(to, RpcResult { request, outcome: Ok(response) });
                 }
@@ -367,14 +375,14 @@ impl World {
     }
 
     /// The controller decides an AlterPartition (`ReplicationControlManager.alterPartition`).
-    fn decide(&mut self, from: BrokerId, message: PeerMessage) {
+    fn handle_alter_partition(&mut self, from: BrokerId, message: PeerMessage) {
         let PeerBody::Request(PeerRequest::AlterPartition(request)) = message.body else { return };
         let registered = self.image.brokers.get(&request.broker).map(|broker| broker.broker_epoch);
-        let mut answers = Vec::new();
+        let mut results = Vec::new();
         for item in &request.partitions {
-            let error = self.refuse_isr.unwrap_or_else(|| self.judge(request.broker, item));
+            let error = self.isr_error.unwrap_or_else(|| self.validate_isr_change(request.broker, item));
             if error.is_none() {
-                self.change(item.partition, |state| {
+                self.change_partition(item.partition, |state| {
                     state.isr = item.new_isr.iter().map(|(id, _)| *id).collect();
                     state.damaged.retain(|damaged| !state.isr.contains(&damaged.broker));
                     if !state.adding.is_empty() && state.adding.iter().all(|id| state.isr.contains(id)) {
@@ -386,7 +394,7 @@ impl World {
                 });
             }
             let state = self.state(item.partition);
-            answers.push(AlterPartitionAnswer {
+            results.push(AlterPartitionResult {
                 partition: item.partition,
                 error,
                 leader: state.leader,
@@ -398,20 +406,20 @@ impl World {
         }
         let error =
             if registered == Some(request.broker_epoch) { ErrorCode::None } else { ErrorCode::StaleBrokerEpoch };
-        let response = AlterPartitionResponse { error, partitions: answers };
+        let response = AlterPartitionResponse { error, partitions: results };
         let body = PeerBody::Response(PeerResponse::AlterPartition(response));
-        let answer = PeerMessage { correlation_id: message.correlation_id, cause: None, body };
-        self.messages.push_back((CONTROLLER, from, answer));
+        let reply = PeerMessage { correlation_id: message.correlation_id, cause: None, body };
+        self.messages.push_back((CONTROLLER, from, reply));
     }
 
-    fn judge(&self, asker: BrokerId, item: &AlterPartitionItem) -> ErrorCode {
+    fn validate_isr_change(&self, sender: BrokerId, item: &AlterPartitionItem) -> ErrorCode {
         let state = self.state(item.partition);
         let is_stale = |(id, epoch): &(BrokerId, i64)| {
             !self.image.is_active(*id) || (*epoch != -1 && self.image.brokers[id].broker_epoch != *epoch)
         };
         if item.leader_epoch < state.leader_epoch {
             ErrorCode::FencedLeaderEpoch
-        } else if state.leader != Some(asker) {
+        } else if state.leader != Some(sender) {
             ErrorCode::InvalidRequest
         } else if item.partition_epoch != state.partition_epoch {
             ErrorCode::InvalidUpdateVersion
@@ -423,12 +431,12 @@ impl World {
     }
 
     /// Delivers and persists until nothing moves. Time is paused.
-    fn run(&mut self) {
+    fn run_until_idle(&mut self) {
         loop {
             let mut has_moved = false;
             for id in self.nodes.keys().copied().collect::<Vec<_>>() {
                 let node = &self.nodes[&id];
-                if node.is_up && !self.slow_disks.contains(&id) && !node.unsafe_writes.is_empty() {
+                if node.is_up && !self.slow_disks.contains(&id) && !node.unpersisted_writes.is_empty() {
                     self.persist(id.0);
                     has_moved = true;
                 }
@@ -444,9 +452,9 @@ impl World {
     }
 
     /// Advances the time, with everything that is due.
-    fn pass(&mut self, milliseconds: u64) {
+    fn advance(&mut self, milliseconds: u64) {
         let until = self.now.plus_millis(milliseconds);
-        self.run();
+        self.run_until_idle();
         loop {
             let due = |node: &Node| Wake::earlier(node.replicas.next_wake(), node.rpc.next_wake()).map(|wake| wake.at);
             let next = self.nodes.values().filter(|node| node.is_up).filter_map(due).min();
@@ -460,7 +468,7 @@ impl World {
                     self.step(id, |replicas, cx, rpc, env| replicas.on_wake(cx, rpc, env));
                 }
             }
-            self.run();
+            self.run_until_idle();
         }
         self.now = until;
     }
@@ -471,19 +479,19 @@ impl World {
         let token = RequestToken(self.last_token);
         let header =
             RequestHeader { api: request.api(), version, correlation_id: 0, client_id: None, client_host: None };
-        let caller = Caller { token, connection: ConnectionId(1), header, client: None, login: None };
+        let caller = RequestContext { token, connection: ConnectionId(1), header, client: None, login: None };
         self.step(BrokerId(broker), |replicas, cx, rpc, env| match request {
             // No coordinator is asked.
-            Request::Produce(request) => replicas.turn(cx, rpc, env, |replicas, cx| {
-                produce::write(replicas, cx, env, &caller, request, &Verified::default());
+            Request::Produce(request) => replicas.run_step(cx, rpc, env, |replicas, cx| {
+                produce::append_records(replicas, cx, env, &caller, request, &VerificationResults::default());
             }),
-            Request::Fetch(request) => replicas.answer(cx, rpc, env, &caller, &request),
-            Request::ListOffsets(request) => replicas.answer(cx, rpc, env, &caller, &request),
-            Request::DeleteRecords(request) => replicas.answer(cx, rpc, env, &caller, &request),
-            Request::OffsetForLeaderEpoch(request) => replicas.answer(cx, rpc, env, &caller, &request),
-            Request::DescribeProducers(request) => replicas.answer(cx, rpc, env, &caller, &request),
-            Request::DescribeLogDirs(request) => replicas.answer(cx, rpc, env, &caller, &request),
-            Request::AlterReplicaLogDirs(request) => replicas.answer(cx, rpc, env, &caller, &request),
+            Request::Fetch(request) => replicas.handle_request(cx, rpc, env, &caller, &request),
+            Request::ListOffsets(request) => replicas.handle_request(cx, rpc, env, &caller, &request),
+            Request::DeleteRecords(request) => replicas.handle_request(cx, rpc, env, &caller, &request),
+            Request::OffsetForLeaderEpoch(request) => replicas.handle_request(cx, rpc, env, &caller, &request),
+            Request::DescribeProducers(request) => replicas.handle_request(cx, rpc, env, &caller, &request),
+            Request::DescribeLogDirs(request) => replicas.handle_request(cx, rpc, env, &caller, &request),
+            Request::AlterReplicaLogDirs(request) => replicas.handle_request(cx, rpc, env, &caller, &request),
             other => panic!("{} is none of the replicas'", other.api().name()),
         });
         token.0
@@ -495,7 +503,7 @@ impl World {
 
     fn produce_batch(&mut self, broker: i32, acks: i16, timeout_ms: i32, batch: &Batch) -> u64 {
         let data = PartitionProduceData::default().with_index(0).with_records(Some(batch.to_bytes()));
-        let topic = TopicProduceData::default().with_name(name()).with_partition_data(vec![data]);
+        let topic = TopicProduceData::default().with_name(topic_name()).with_partition_data(vec![data]);
         let request =
             m::ProduceRequest::default().with_acks(acks).with_timeout_ms(timeout_ms).with_topic_data(vec![topic]);
         self.request(broker, 9, Request::Produce(request))
@@ -506,7 +514,7 @@ impl World {
     }
 
     /// The response to a produce request, if there is one.
-    fn produced(&mut self, broker: i32, token: u64) -> Option<PartitionProduceResponse> {
+    fn produce_response(&mut self, broker: i32, token: u64) -> Option<PartitionProduceResponse> {
         match self.response(broker, token)? {
             Response::Produce(mut response) => response.responses.pop()?.partition_responses.pop(),
             other => panic!("{:?} is no answer to Produce", ApiKey::name(other.api())),
@@ -515,13 +523,13 @@ impl World {
 
     fn replica(&self, broker: i32) -> ReplicaSnapshot {
         let node = &self.nodes[&BrokerId(broker)];
-        let scope = Scope { partitions: Some(vec![P0]), ..Scope::default() };
+        let scope = SnapshotScope { partitions: Some(vec![P0]), ..SnapshotScope::default() };
         node.replicas.snapshot(&scope).pop().expect("a replica")
     }
 
     fn has_replica(&self, broker: i32) -> bool {
         let node = &self.nodes[&BrokerId(broker)];
-        !node.replicas.snapshot(&Scope { partitions: Some(vec![P0]), ..Scope::default() }).is_empty()
+        !node.replicas.snapshot(&SnapshotScope { partitions: Some(vec![P0]), ..SnapshotScope::default() }).is_empty()
     }
 
     /// The batches of a broker's replica.
@@ -543,6 +551,6 @@ impl World {
     }
 }
 
-fn code(answer: Option<PartitionProduceResponse>) -> Option<ErrorCode> {
-    answer.map(|answer| ErrorCode::from_code(answer.error_code))
+fn error_code(response: Option<PartitionProduceResponse>) -> Option<ErrorCode> {
+    response.map(|response| ErrorCode::from_code(response.error_code))
 }

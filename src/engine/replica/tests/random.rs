@@ -8,7 +8,7 @@ use crate::protocol::records;
 use crate::sorted::{LargeMap, SortedSet};
 
 /// A random run.
-struct Story {
+struct RandomRun {
     world: World,
     prng: Prng,
     /// Requests that wait, with their value.
@@ -24,11 +24,11 @@ struct Story {
 
 const BROKERS: i32 = 3;
 
-impl Story {
-    fn new(seed: u64) -> Story {
+impl RandomRun {
+    fn new(seed: u64) -> RandomRun {
         let mut world = World::with_topic(BROKERS, &[1, 2, 3]);
         world.config.replica_lag_time_max_ms = 500;
-        Story {
+        RandomRun {
             world,
             prng: Prng::new(seed),
             waiting: Vec::new(),
@@ -40,11 +40,11 @@ impl Story {
     }
 
     /// Brokers with three log directories, and replicas that move between them.
-    fn with_dirs(seed: u64) -> Story {
-        let mut story = Story::new(seed);
-        (story.world.config.log_dirs, story.world.config.replica_fetch_max_bytes) = (3, 1);
-        story.moves = Some(Prng::new(seed).fork("moves"));
-        story
+    fn with_dirs(seed: u64) -> RandomRun {
+        let mut run = RandomRun::new(seed);
+        (run.world.config.log_dirs, run.world.config.replica_fetch_max_bytes) = (3, 1);
+        run.moves = Some(Prng::new(seed).fork("moves"));
+        run
     }
 
     fn maybe_move(&mut self) {
@@ -56,7 +56,7 @@ impl Story {
         }
     }
 
-    fn end_life(&mut self, broker: i32, power_lost: bool) {
+    fn crash(&mut self, broker: i32, power_lost: bool) {
         if let Some(rng) = self.moves.as_mut().filter(|_| power_lost) {
             self.world.lose_power_by_dir(broker, rng);
         }
@@ -77,7 +77,7 @@ impl Story {
             0..8 => self.write(),
             8 | 9 => {
                 let milliseconds = self.prng.range(1, 400);
-                self.world.pass(milliseconds);
+                self.world.advance(milliseconds);
             }
             10 => self.kill(),
             11 | 12 => self.restart(),
@@ -93,11 +93,11 @@ impl Story {
             14 => self.world.cut.clear(),
             15 => {
                 let broker = self.any_broker();
-                self.world.deaf.insert(BrokerId(broker));
+                self.world.without_metadata.insert(BrokerId(broker));
             }
             16 => {
                 let broker = self.any_broker();
-                self.world.hear(broker);
+                self.world.catch_up_metadata(broker);
             }
             17 => {
                 let broker = self.any_broker();
@@ -109,7 +109,7 @@ impl Story {
             19 => self.bounce(),
             _ => self.deliver_some(),
         }
-        self.collect();
+        self.collect_responses();
         self.check();
     }
 
@@ -123,7 +123,7 @@ impl Story {
         let token = self.world.produce_batch(broker, -1, 2_000, &batch(&[&value]));
         self.waiting.push((broker, token, value));
         if self.prng.chance(1, 2) {
-            self.world.run();
+            self.world.run_until_idle();
         }
     }
 
@@ -143,8 +143,8 @@ impl Story {
             return;
         }
         let power_lost = self.prng.chance(1, 2);
-        self.collect();
-        self.end_life(broker, power_lost);
+        self.collect_responses();
+        self.crash(broker, power_lost);
         self.waiting.retain(|(at, _, _)| *at != broker);
         self.fence(broker);
     }
@@ -157,18 +157,18 @@ impl Story {
             return;
         }
         let power_lost = self.prng.chance(1, 2);
-        self.end_life(broker, power_lost);
+        self.crash(broker, power_lost);
         self.waiting.retain(|(at, _, _)| *at != broker);
         self.fence(broker);
-        self.come_back(broker);
+        self.start_broker(broker);
     }
 
-    fn come_back(&mut self, broker: i32) {
-        self.world.deaf.remove(&BrokerId(broker));
+    fn start_broker(&mut self, broker: i32) {
+        self.world.without_metadata.remove(&BrokerId(broker));
         self.world.start(broker);
         let id = BrokerId(broker);
         if self.world.state(P0).leader.is_none() && self.world.state(P0).isr.contains(&id) {
-            self.world.change(P0, |state| state.leader = Some(id));
+            self.world.change_partition(P0, |state| state.leader = Some(id));
         }
     }
 
@@ -178,7 +178,7 @@ impl Story {
         let dead = BrokerId(broker);
         let is_up: SortedSet<BrokerId> =
             self.world.nodes.iter().filter(|(_, node)| node.is_up).map(|(id, _)| *id).collect();
-        self.world.change(P0, |state| {
+        self.world.change_partition(P0, |state| {
             if state.isr.len() > 1 {
                 state.isr.retain(|id| *id != dead);
             }
@@ -191,7 +191,7 @@ impl Story {
     fn restart(&mut self) {
         let broker = self.any_broker();
         if !self.is_up(broker) {
-            self.come_back(broker);
+            self.start_broker(broker);
         }
     }
 
@@ -199,17 +199,17 @@ impl Story {
         let candidates: Vec<BrokerId> =
             self.world.state(P0).isr.iter().copied().filter(|id| self.world.nodes[id].is_up).collect();
         if let Some(leader) = self.prng.pick(&candidates).copied() {
-            self.world.change(P0, |state| state.leader = Some(leader));
+            self.world.change_partition(P0, |state| state.leader = Some(leader));
         }
     }
 
-    fn collect(&mut self) {
+    fn collect_responses(&mut self) {
         for (broker, token, value) in std::mem::take(&mut self.waiting) {
-            match self.world.produced(broker, token) {
+            match self.world.produce_response(broker, token) {
                 None => self.waiting.push((broker, token, value)),
-                Some(answer) if answer.error_code == 0 => {
-                    let old = self.acknowledged.insert(answer.base_offset, value.clone());
-                    assert_eq!(old, None, "offset {} was given to {value} and to another", answer.base_offset);
+                Some(response) if response.error_code == 0 => {
+                    let old = self.acknowledged.insert(response.base_offset, value.clone());
+                    assert_eq!(old, None, "offset {} was given to {value} and to another", response.base_offset);
                 }
                 Some(_) => {}
             }
@@ -232,9 +232,13 @@ impl Story {
         for broker in &up {
             let replica = self.world.replica(*broker);
             assert!(replica.high_watermark <= replica.log_end, "broker {broker}: {replica:?}");
-            let life = (*broker, self.world.nodes[&BrokerId(*broker)].broker_epoch);
-            let seen = self.high_watermarks.insert(life, replica.high_watermark).unwrap_or(0);
-            assert!(seen <= replica.high_watermark, "broker {broker}: from {seen} back to {}", replica.high_watermark);
+            let incarnation = (*broker, self.world.nodes[&BrokerId(*broker)].broker_epoch);
+            let previous = self.high_watermarks.insert(incarnation, replica.high_watermark).unwrap_or(0);
+            assert!(
+                previous <= replica.high_watermark,
+                "broker {broker}: from {previous} back to {}",
+                replica.high_watermark
+            );
         }
         for (a, b) in up.iter().flat_map(|a| up.iter().map(move |b| (*a, *b))).filter(|(a, b)| a < b) {
             let common = self.world.replica(a).high_watermark.min(self.world.replica(b).high_watermark);
@@ -259,44 +263,48 @@ impl Story {
         self.world.slow_disks.clear();
         for broker in 1..=BROKERS {
             if !self.is_up(broker) {
-                self.come_back(broker);
+                self.start_broker(broker);
             }
-            self.world.hear(broker);
+            self.world.catch_up_metadata(broker);
         }
-        self.world.pass(10_000);
-        self.collect();
+        self.world.advance(10_000);
+        self.collect_responses();
         self.check();
     }
 }
 
-fn tell(seed: u64, steps: u32) -> Story {
-    play(Story::new(seed), seed, steps)
+fn run_seed(seed: u64, steps: u32) -> RandomRun {
+    run_steps(RandomRun::new(seed), seed, steps)
 }
 
-fn play(mut story: Story, seed: u64, steps: u32) -> Story {
+fn run_steps(mut run: RandomRun, seed: u64, steps: u32) -> RandomRun {
     for _ in 0..steps {
-        story.step();
+        run.step();
     }
-    story.heal();
-    assert_eq!(story.world.isr().len(), 3, "seed {seed}: all replicas are in sync again");
-    let leader = story.world.state(P0).leader.expect("a leader").0;
-    let end = story.world.replica(leader).log_end;
+    run.heal();
+    assert_eq!(run.world.isr().len(), 3, "seed {seed}: all replicas are in sync again");
+    let leader = run.world.state(P0).leader.expect("a leader").0;
+    let end = run.world.replica(leader).log_end;
     for broker in 1..=BROKERS {
-        assert_eq!(story.world.log(broker), story.world.log(leader), "seed {seed}: broker {broker} has another log");
-        assert_eq!(story.world.replica(broker).high_watermark, end, "seed {seed}: broker {broker} lags");
-        assert_eq!(story.world.nodes[&BrokerId(broker)].replicas.parked(), 0, "seed {seed}: a request was forgotten");
+        assert_eq!(run.world.log(broker), run.world.log(leader), "seed {seed}: broker {broker} has another log");
+        assert_eq!(run.world.replica(broker).high_watermark, end, "seed {seed}: broker {broker} lags");
+        assert_eq!(
+            run.world.nodes[&BrokerId(broker)].replicas.parked_count(),
+            0,
+            "seed {seed}: a request was forgotten"
+        );
     }
-    let token = story.world.produce(leader, -1, &["the end"]);
-    story.world.run();
-    assert_eq!(code(story.world.produced(leader, token)), Some(ErrorCode::None));
-    story
+    let token = run.world.produce(leader, -1, &["the end"]);
+    run.world.run_until_idle();
+    assert_eq!(error_code(run.world.produce_response(leader, token)), Some(ErrorCode::None));
+    run
 }
 
 #[test]
 fn nothing_acknowledged_is_lost_and_replicas_agree_whatever_happens() {
     let mut acknowledged = 0;
     for seed in 0..150 {
-        acknowledged += tell(seed, 300).acknowledged.len();
+        acknowledged += run_seed(seed, 300).acknowledged.len();
     }
     assert!(acknowledged > 500, "the stories write too little to show anything: {acknowledged}");
 }
@@ -305,10 +313,10 @@ fn nothing_acknowledged_is_lost_and_replicas_agree_whatever_happens() {
 fn replicas_that_move_between_directories_keep_the_same_rules() {
     let mut moved = 0;
     for seed in 0..60 {
-        let story = play(Story::with_dirs(seed), seed, 300);
+        let run = run_steps(RandomRun::with_dirs(seed), seed, 300);
         let is_move = |event: &&EventKind| matches!(event, EventKind::LogDirChanged { .. });
-        moved += (1..=BROKERS).map(|broker| story.world.events(broker).filter(is_move).count()).sum::<usize>();
-        for node in story.world.nodes.values() {
+        moved += (1..=BROKERS).map(|broker| run.world.events(broker).filter(is_move).count()).sum::<usize>();
+        for node in run.world.nodes.values() {
             assert_eq!(node.harness.store.logs().len(), 1, "seed {seed}: a log was left behind");
         }
     }
@@ -316,8 +324,8 @@ fn replicas_that_move_between_directories_keep_the_same_rules() {
 }
 
 #[test]
-fn the_same_seed_tells_the_same_story() {
-    let (one, other) = (tell(5, 200), tell(5, 200));
+fn the_same_seed_repeats_the_same_run() {
+    let (one, other) = (run_seed(5, 200), run_seed(5, 200));
     for broker in 1..=BROKERS {
         assert_eq!(one.world.log(broker), other.world.log(broker));
         let id = BrokerId(broker);

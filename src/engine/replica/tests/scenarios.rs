@@ -3,20 +3,20 @@
 use super::*;
 use crate::engine::io::{LogStore, StorageOp};
 use crate::engine::observe::{ReplicaRole, TruncationReason};
-use crate::engine::replica::{checkpoint::Checkpoint, leader};
+use crate::engine::replica::{checkpoint::HighWatermarkCheckpoint, leader};
 
 #[test]
 fn a_produce_with_acks_all_waits_until_every_in_sync_replica_has_persisted_it() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.slow_disks.insert(BrokerId(3));
     let token = world.produce(1, -1, &["a", "b"]);
-    world.run();
-    assert_eq!(world.produced(1, token), None, "broker 3 has the records, but not safely");
+    world.run_until_idle();
+    assert_eq!(world.produce_response(1, token), None, "broker 3 has the records, but not safely");
     assert_eq!((world.replica(3).log_end, world.replica(3).persisted_end, world.replica(1).high_watermark), (2, 0, 0));
     world.slow_disks.clear();
-    world.run();
-    let answer = world.produced(1, token).expect("an answer");
-    assert_eq!((answer.error_code, answer.base_offset), (0, 0));
+    world.run_until_idle();
+    let result = world.produce_response(1, token).expect("an answer");
+    assert_eq!((result.error_code, result.base_offset), (0, 0));
     assert_eq!(world.replica(1).high_watermark, 2);
     assert_eq!(world.log(1), world.log(3));
 }
@@ -26,12 +26,12 @@ fn the_leaders_own_disk_counts_for_the_high_watermark_too() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.slow_disks.insert(BrokerId(1));
     let token = world.produce(1, -1, &["a"]);
-    world.run();
+    world.run_until_idle();
     assert_eq!((world.replica(2).persisted_end, world.replica(3).persisted_end), (1, 1));
-    assert_eq!((world.produced(1, token), world.replica(1).high_watermark), (None, 0));
+    assert_eq!((world.produce_response(1, token), world.replica(1).high_watermark), (None, 0));
     world.slow_disks.clear();
-    world.run();
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::None));
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
 }
 
 #[test]
@@ -41,10 +41,10 @@ fn acks_1_waits_for_the_own_disk_only_and_acks_0_for_nothing() {
     world.cut(1, 3);
     let one = world.produce(1, 1, &["a"]);
     let none = world.produce(1, 0, &["b"]);
-    assert_eq!(world.produced(1, one), None);
-    assert!(world.nodes[&BrokerId(1)].answered_without_response.contains(&none));
-    world.run();
-    assert_eq!(code(world.produced(1, one)), Some(ErrorCode::None));
+    assert_eq!(world.produce_response(1, one), None);
+    assert!(world.nodes[&BrokerId(1)].done_without_response.contains(&none));
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(1, one)), Some(ErrorCode::None));
     assert_eq!((world.replica(1).log_end, world.replica(1).high_watermark), (2, 0));
 }
 
@@ -53,9 +53,9 @@ fn followers_learn_the_high_watermark_a_round_later_and_never_beyond_their_own_e
     let mut world = World::with_topic(2, &[1, 2]);
     world.set_config("min.insync.replicas", "1");
     world.produce(1, -1, &["a"]);
-    world.run();
+    world.run_until_idle();
     assert_eq!((world.replica(1).high_watermark, world.replica(2).high_watermark), (1, 0));
-    world.pass(world.config.replica_fetch_wait_max_ms + 1);
+    world.advance(world.config.replica_fetch_wait_max_ms + 1);
     assert_eq!(world.replica(2).high_watermark, 1);
 }
 
@@ -64,47 +64,47 @@ fn too_few_in_sync_replicas_refuse_a_write_and_freeze_the_high_watermark() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.set_fenced(2, true);
     world.set_fenced(3, true);
-    world.change(P0, |state| state.isr = ids(&[1]));
+    world.change_partition(P0, |state| state.isr = ids(&[1]));
     world.cut(1, 2);
     world.cut(1, 3);
-    world.run();
+    world.run_until_idle();
     let all = world.produce(1, -1, &["a"]);
     world.produce(1, -1, &["a"]);
     let one = world.produce(1, 1, &["b"]);
-    world.run();
-    assert_eq!(code(world.produced(1, all)), Some(ErrorCode::NotEnoughReplicas));
-    assert_eq!(code(world.produced(1, one)), Some(ErrorCode::None));
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(1, all)), Some(ErrorCode::NotEnoughReplicas));
+    assert_eq!(error_code(world.produce_response(1, one)), Some(ErrorCode::None));
     assert_eq!((world.replica(1).persisted_end, world.replica(1).high_watermark), (1, 0));
-    let told = world.events(1).filter(|kind| matches!(kind, EventKind::NotEnoughReplicas { .. })).count();
-    assert_eq!(told, 1, "a producer that tries again and again is told of once");
+    let events = world.events(1).filter(|kind| matches!(kind, EventKind::NotEnoughReplicas { .. })).count();
+    assert_eq!(events, 1, "a producer that tries again and again is told of once");
     world.set_config("min.insync.replicas", "1");
     assert_eq!(world.replica(1).high_watermark, 1, "the new minimum lets it go on");
 }
 
 #[test]
-fn a_new_leader_goes_by_the_minimum_that_came_with_its_election() {
+fn a_new_leader_uses_the_min_isr_that_came_with_its_election() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.set_config("min.insync.replicas", "1");
     world.slow_disks.insert(BrokerId(3));
     world.produce(1, 1, &["a"]);
-    world.run();
+    world.run_until_idle();
     assert_eq!((world.replica(2).persisted_end, world.replica(2).high_watermark), (1, 0));
-    world.elect_by_new_minimum(2, &[2], "2");
+    world.elect_with_min_isr(2, &[2], "2");
     assert_eq!(world.replica(2).high_watermark, 0, "it has alone what two have to have");
 }
 
 #[test]
-fn a_leader_that_is_deposed_commits_nothing_by_the_minimum_that_came_with_it() {
+fn a_deposed_leader_commits_nothing_with_the_new_min_isr() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.set_fenced(2, true);
     world.set_fenced(3, true);
-    world.change(P0, |state| state.isr = ids(&[1]));
+    world.change_partition(P0, |state| state.isr = ids(&[1]));
     world.cut(1, 2);
     world.cut(1, 3);
     world.produce(1, 1, &["a"]);
-    world.run();
+    world.run_until_idle();
     assert_eq!((world.replica(1).persisted_end, world.replica(1).high_watermark), (1, 0));
-    world.elect_by_new_minimum(2, &[2], "1");
+    world.elect_with_min_isr(2, &[2], "1");
     assert!(!world.events(1).any(|kind| matches!(kind, EventKind::HighWatermark { .. })));
 }
 
@@ -116,24 +116,28 @@ fn what_a_producer_sent_behind_a_refused_batch_is_not_out_of_order() {
         batch.expect("a batch")
     };
     world.produce_batch(1, -1, 30_000, &numbered(0));
-    world.run();
-    world.change(P0, |state| state.isr = ids(&[1]));
+    world.run_until_idle();
+    world.change_partition(P0, |state| state.isr = ids(&[1]));
     let first = world.produce_batch(1, -1, 30_000, &numbered(1));
-    assert_eq!(code(world.produced(1, first)), Some(ErrorCode::NotEnoughReplicas));
-    world.change(P0, |state| state.isr = ids(&[1, 2, 3]));
+    assert_eq!(error_code(world.produce_response(1, first)), Some(ErrorCode::NotEnoughReplicas));
+    world.change_partition(P0, |state| state.isr = ids(&[1, 2, 3]));
     let second = world.produce_batch(1, -1, 30_000, &numbered(2));
-    assert_eq!(code(world.produced(1, second)), Some(ErrorCode::NotEnoughReplicas), "it would be out of order");
+    assert_eq!(
+        error_code(world.produce_response(1, second)),
+        Some(ErrorCode::NotEnoughReplicas),
+        "it would be out of order"
+    );
     let again = [world.produce_batch(1, -1, 30_000, &numbered(1)), world.produce_batch(1, -1, 30_000, &numbered(2))];
-    world.run();
-    assert_eq!(again.map(|token| code(world.produced(1, token))), [Some(ErrorCode::None); 2]);
+    world.run_until_idle();
+    assert_eq!(again.map(|token| error_code(world.produce_response(1, token))), [Some(ErrorCode::None); 2]);
 }
 
 #[test]
 fn a_new_leader_keeps_what_it_has_beyond_its_high_watermark() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let token = world.produce(1, -1, &["a"]);
-    world.run();
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::None));
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
     assert_eq!(world.replica(2).high_watermark, 0, "it has not heard of it yet");
     world.kill(1, false);
     world.elect(2, &[2, 3]);
@@ -143,26 +147,26 @@ fn a_new_leader_keeps_what_it_has_beyond_its_high_watermark() {
 }
 
 #[test]
-fn a_follower_cuts_what_the_new_leader_does_not_have() {
+fn a_follower_truncates_records_that_the_new_leader_lacks() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
-    world.pass(300);
+    world.advance(300);
     world.cut(1, 2);
     world.cut(1, 3);
     let lost = world.produce(1, -1, &["only on 1", "and not acknowledged"]);
-    world.run();
-    world.deaf.insert(BrokerId(1));
+    world.run_until_idle();
+    world.without_metadata.insert(BrokerId(1));
     world.elect(2, &[2, 3]);
     let token = world.produce(2, -1, &["b"]);
-    world.run();
-    assert_eq!(code(world.produced(2, token)), Some(ErrorCode::None));
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(2, token)), Some(ErrorCode::None));
     world.cut.clear();
-    world.hear(1);
-    world.run();
-    assert_eq!(code(world.produced(1, lost)), Some(ErrorCode::NotLeaderOrFollower));
+    world.catch_up_metadata(1);
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(1, lost)), Some(ErrorCode::NotLeaderOrFollower));
     let cut = EventKind::Truncated { partition: P0, from: 3, to: 1, reason: TruncationReason::DivergingEpoch };
     assert!(world.events(1).any(|kind| *kind == cut));
-    world.pass(2_000);
+    world.advance(2_000);
     assert_eq!((world.log(1), world.isr().len()), (world.log(2), 3));
 }
 
@@ -175,13 +179,13 @@ fn a_fast_double_failover_leaves_no_replica_with_another_history() {
         world.cut(a, b);
     }
     world.produce(1, 1, &["first leader's"]);
-    world.run();
+    world.run_until_idle();
     world.elect(2, &[2]);
     world.produce(2, 1, &["second leader's"]);
-    world.run();
+    world.run_until_idle();
     world.elect(1, &[1]);
     world.cut.clear();
-    world.pass(3_000);
+    world.advance(3_000);
     assert_eq!((world.log(2), world.log(3)), (world.log(1), world.log(1)));
     assert_eq!(world.isr().len(), 3);
     assert_eq!(world.log(1)[0].header.leader_epoch, 0);
@@ -192,64 +196,64 @@ fn leadership_without_a_single_write_still_leaves_its_epoch_in_the_log() {
     let mut world = World::with_topic(2, &[1, 2]);
     world.set_config("min.insync.replicas", "1");
     world.produce(1, -1, &["a"]);
-    world.run();
+    world.run_until_idle();
     world.elect(2, &[1, 2]);
     let end = world.nodes[&BrokerId(2)].replicas.partitions.get(&P0).expect("a replica").log.epoch_end(1);
     assert_eq!((end.epoch, end.end_offset), (1, 1));
     world.elect(1, &[1, 2]);
     world.produce(1, -1, &["b"]);
-    world.pass(500);
+    world.advance(500);
     assert_eq!(world.log(1), world.log(2));
 }
 
 #[test]
-fn a_produce_that_loses_its_leader_is_told_who_leads_and_where() {
+fn a_produce_that_loses_its_leader_gets_the_new_leader_and_its_address() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.slow_disks.insert(BrokerId(3));
     let token = world.produce(1, -1, &["a"]);
-    world.run();
+    world.run_until_idle();
     world.elect(2, &[1, 2, 3]);
     let Some(Response::Produce(response)) = world.response(1, token) else { panic!("an answer") };
-    let answer = &response.responses[0].partition_responses[0];
-    assert_eq!(ErrorCode::from_code(answer.error_code), ErrorCode::NotLeaderOrFollower);
-    assert_eq!((answer.current_leader.leader_id.0, answer.current_leader.leader_epoch), (2, 1));
+    let result = &response.responses[0].partition_responses[0];
+    assert_eq!(ErrorCode::from_code(result.error_code), ErrorCode::NotLeaderOrFollower);
+    assert_eq!((result.current_leader.leader_id.0, result.current_leader.leader_epoch), (2, 1));
     assert_eq!(response.node_endpoints[0].host.as_str(), "host-2");
     let token = world.produce(1, -1, &["b"]);
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::NotLeaderOrFollower));
 }
 
 #[test]
-fn a_leader_elected_again_lets_what_waits_go_on_waiting() {
+fn parked_requests_continue_to_wait_when_the_leader_is_reelected() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.slow_disks.insert(BrokerId(3));
     let token = world.produce(1, -1, &["a"]);
-    world.run();
-    world.change(P0, |state| state.leader_epoch += 1);
-    world.run();
-    assert_eq!(world.produced(1, token), None);
+    world.run_until_idle();
+    world.change_partition(P0, |state| state.leader_epoch += 1);
+    world.run_until_idle();
+    assert_eq!(world.produce_response(1, token), None);
     world.slow_disks.clear();
-    world.pass(500);
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::None));
+    world.advance(500);
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
 }
 
 #[test]
-fn a_batch_that_was_written_before_is_answered_with_its_offset_and_waits_like_a_new_one() {
+fn a_duplicate_batch_gets_its_first_offset_and_waits_for_replication() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let producer =
         |sequence| BatchBuilder::new().producer(7, 0, sequence).value(NOW_MS, b"v").build().expect("a batch");
     let first = world.produce_batch(1, -1, 30_000, &producer(0));
-    world.run();
-    assert_eq!(world.produced(1, first).map(|answer| answer.base_offset), Some(0));
+    world.run_until_idle();
+    assert_eq!(world.produce_response(1, first).map(|result| result.base_offset), Some(0));
     world.slow_disks.insert(BrokerId(2));
     world.produce_batch(1, -1, 30_000, &producer(1));
     let again = world.produce_batch(1, -1, 30_000, &producer(1));
     let old = world.produce_batch(1, -1, 30_000, &producer(0));
-    world.run();
-    assert_eq!(world.produced(1, again), None);
-    assert_eq!(world.produced(1, old).map(|answer| answer.base_offset), Some(0), "replicated long ago");
+    world.run_until_idle();
+    assert_eq!(world.produce_response(1, again), None);
+    assert_eq!(world.produce_response(1, old).map(|result| result.base_offset), Some(0), "replicated long ago");
     world.slow_disks.clear();
-    world.run();
-    assert_eq!(world.produced(1, again).map(|answer| answer.base_offset), Some(1));
+    world.run_until_idle();
+    assert_eq!(world.produce_response(1, again).map(|result| result.base_offset), Some(1));
     assert_eq!(world.replica(1).log_end, 2);
 }
 
@@ -258,69 +262,70 @@ fn a_produce_that_waits_too_long_times_out_and_a_closed_connection_forgets_it() 
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.cut(1, 2);
     let token = world.produce_batch(1, -1, 100, &batch(&["a"]));
-    world.pass(150);
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::RequestTimedOut));
+    world.advance(150);
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::RequestTimedOut));
     let token = world.produce(1, -1, &["b"]);
     let node = world.nodes.get_mut(&BrokerId(1)).expect("a broker");
-    assert_eq!(node.replicas.parked(), 1);
+    assert_eq!(node.replicas.parked_count(), 1);
     node.replicas.on_connection_closed(ConnectionId(1));
-    assert_eq!(node.replicas.parked(), 0);
+    assert_eq!(node.replicas.parked_count(), 0);
     world.cut.clear();
-    world.pass(3_000);
-    assert_eq!(world.produced(1, token), None);
+    world.advance(3_000);
+    assert_eq!(world.produce_response(1, token), None);
     assert_eq!(world.replica(1).high_watermark, 2);
 }
 
 #[test]
-fn hopeless_produce_requests_are_refused_with_kafkas_codes() {
+fn invalid_produce_requests_are_rejected_with_kafkas_codes() {
     let mut world = World::with_topic(1, &[1]);
     let token = world.produce(1, 7, &["a"]);
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::InvalidRequiredAcks));
-    let mut ask = |version, topic: TopicProduceData| {
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::InvalidRequiredAcks));
+    let mut produce_error = |version, topic: TopicProduceData| {
         let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![topic]);
         let token = world.request(1, version, Request::Produce(request));
-        code(world.produced(1, token)).expect("an answer at once")
+        error_code(world.produce_response(1, token)).expect("an answer at once")
     };
     let data =
         |records: Option<bytes::Bytes>| vec![PartitionProduceData::default().with_index(0).with_records(records)];
     let good = batch(&["a"]).to_bytes();
-    let by_name = |records| TopicProduceData::default().with_name(name()).with_partition_data(data(records));
-    assert_eq!(ask(9, by_name(None)), ErrorCode::InvalidRecord);
-    assert_eq!(ask(9, by_name(Some(good.slice(..30)))), ErrorCode::InvalidRecord);
-    assert_eq!(ask(9, by_name(Some([good.clone(), good.clone()].concat().into()))), ErrorCode::InvalidRecord);
+    let by_name = |records| TopicProduceData::default().with_name(topic_name()).with_partition_data(data(records));
+    assert_eq!(produce_error(9, by_name(None)), ErrorCode::InvalidRecord);
+    assert_eq!(produce_error(9, by_name(Some(good.slice(..30)))), ErrorCode::InvalidRecord);
+    assert_eq!(produce_error(9, by_name(Some([good.clone(), good.clone()].concat().into()))), ErrorCode::InvalidRecord);
     let unknown = TopicProduceData::default().with_topic_id(uuid::Uuid::from_u128(9)).with_partition_data(data(None));
-    assert_eq!(ask(13, unknown), ErrorCode::UnknownTopicId);
+    assert_eq!(produce_error(13, unknown), ErrorCode::UnknownTopicId);
     let missing = m::TopicName(StrBytes::from_static_str("missing"));
     let topic = TopicProduceData::default().with_name(missing).with_partition_data(data(None));
-    assert_eq!(ask(9, topic), ErrorCode::UnknownTopicOrPartition);
+    assert_eq!(produce_error(9, topic), ErrorCode::UnknownTopicOrPartition);
 }
 
 #[test]
-fn metadata_older_than_the_brokers_life_makes_no_leader_and_deletes_no_log() {
+fn metadata_from_before_the_registration_makes_no_leader_and_deletes_no_log() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
-    world.pass(300);
+    world.advance(300);
     world.kill(1, false);
     world.elect(2, &[2, 3]);
     let node = world.nodes.get_mut(&BrokerId(1)).expect("a broker");
-    node.replicas = node.harness.step(|cx| Replicas::recover(cx, Losses::default())).expect("a readable store");
+    node.replicas =
+        node.harness.step(|cx| ReplicaManager::recover(cx, StoreLosses::default())).expect("a readable store");
     node.is_up = true;
     node.broker_epoch += 5_000;
     // The image from before the broker's death still names it as the leader, and one without the topic gives it no
     // replica.
     let token = world.produce(1, -1, &["b"]);
     world.nodes.get_mut(&BrokerId(1)).expect("a broker").image = Arc::default();
-    let delta = MetadataDelta { is_whole: true, ..MetadataDelta::default() };
+    let delta = MetadataDelta { is_snapshot: true, ..MetadataDelta::default() };
     world.step(BrokerId(1), |replicas, cx, rpc, env| {
         replicas.apply_metadata(cx, rpc, env, &delta);
     });
     assert!(world.has_replica(1));
     assert_eq!(world.replica(1).role, ReplicaRole::Idle);
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::NotLeaderOrFollower));
 }
 
 #[test]
-fn a_deleted_topic_takes_its_logs_and_answers_who_waits() {
+fn deleting_a_topic_deletes_its_logs_and_fails_parked_requests() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.slow_disks.insert(BrokerId(2));
     let token = world.produce(1, -1, &["a"]);
@@ -328,8 +333,8 @@ fn a_deleted_topic_takes_its_logs_and_answers_who_waits() {
     world.image.topic_ids.clear();
     world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
     world.slow_disks.clear();
-    world.run();
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::NotLeaderOrFollower));
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::NotLeaderOrFollower));
     for broker in 1..=3 {
         assert!(!world.has_replica(broker));
         assert!(
@@ -341,7 +346,7 @@ fn a_deleted_topic_takes_its_logs_and_answers_who_waits() {
                 .any(|op| { matches!(op, crate::engine::io::StorageOp::DeleteLog { .. }) })
         );
     }
-    world.pass(3_000);
+    world.advance(3_000);
 }
 
 /// Its journal may still have the deletion of the old log, which would apply to a new one with that id.
@@ -352,9 +357,10 @@ fn no_log_is_given_the_identity_of_one_that_was_deleted() {
     let topic = world.image.topics.remove(&TOPIC).expect("the topic");
     world.image.topic_ids.clear();
     world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
-    world.run();
+    world.run_until_idle();
     assert!(!world.has_replica(1));
-    let after = world.nodes[&BrokerId(1)].harness.clone().step(|cx| Replicas::recover(cx, Losses::default()));
+    let after =
+        world.nodes[&BrokerId(1)].harness.clone().step(|cx| ReplicaManager::recover(cx, StoreLosses::default()));
     assert_eq!((given > 0, after.expect("a readable store").dirs.last_log()), (true, given));
 }
 
@@ -363,20 +369,20 @@ fn a_reassignment_moves_the_records_and_the_old_replica_goes() {
     let mut world = World::with_topic(3, &[1, 2]);
     world.set_config("min.insync.replicas", "1");
     world.produce(1, -1, &["a"]);
-    world.run();
-    world.change(P0, |state| state.replicas = ids(&[1, 2, 3]));
-    world.pass(500);
+    world.run_until_idle();
+    world.change_partition(P0, |state| state.replicas = ids(&[1, 2, 3]));
+    world.advance(500);
     assert_eq!(world.isr(), [1, 2, 3].into());
-    world.change(P0, |state| {
+    world.change_partition(P0, |state| {
         state.replicas = ids(&[3, 2]);
         state.isr = ids(&[3, 2]);
         state.leader = Some(BrokerId(3));
     });
-    world.pass(500);
+    world.advance(500);
     assert!(!world.has_replica(1));
     let token = world.produce(3, -1, &["b"]);
-    world.run();
-    assert_eq!(code(world.produced(3, token)), Some(ErrorCode::None));
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(3, token)), Some(ErrorCode::None));
     assert_eq!(world.log(3), world.log(2));
 }
 
@@ -384,12 +390,12 @@ fn a_reassignment_moves_the_records_and_the_old_replica_goes() {
 fn a_reassignment_that_an_isr_change_completes_leaves_the_leader_with_the_new_replicas() {
     let mut world = World::with_topic(3, &[1, 2]);
     world.set_config("min.insync.replicas", "1");
-    world.change(P0, |state| {
+    world.change_partition(P0, |state| {
         state.replicas = ids(&[1, 3, 2]);
         state.adding = ids(&[3]);
         state.removing = ids(&[2]);
     });
-    world.pass(500);
+    world.advance(500);
     assert_eq!((world.isr(), world.has_replica(2)), ([1, 3].into(), false));
     let node = &world.nodes[&BrokerId(1)];
     let leader = node.replicas.partitions.get(&P0).expect("a replica").as_leader().expect("the leader");
@@ -397,18 +403,18 @@ fn a_reassignment_that_an_isr_change_completes_leaves_the_leader_with_the_new_re
 }
 
 #[test]
-fn an_answer_to_an_earlier_life_of_a_position_is_not_taken() {
+fn a_fetch_response_of_an_earlier_leader_epoch_is_ignored() {
     let mut world = World::with_topic(2, &[1, 2]);
     world.set_config("min.insync.replicas", "1");
-    world.pass(50);
+    world.advance(50);
     world.produce(1, 1, &["a"]);
-    world.deaf.insert(BrokerId(1));
-    world.change(P0, |state| state.leader_epoch += 1);
-    let (from, to, answer) = world.messages.pop_front().expect("the answer with the record");
-    world.deliver(from, to, answer);
+    world.without_metadata.insert(BrokerId(1));
+    world.change_partition(P0, |state| state.leader_epoch += 1);
+    let (from, to, result) = world.messages.pop_front().expect("the answer with the record");
+    world.deliver(from, to, result);
     assert_eq!(world.replica(2).log_end, 0);
-    world.hear(1);
-    world.run();
+    world.catch_up_metadata(1);
+    world.run_until_idle();
     assert_eq!(world.replica(2).log_end, 1);
 }
 
@@ -416,26 +422,26 @@ fn an_answer_to_an_earlier_life_of_a_position_is_not_taken() {
 fn a_restarted_broker_remembers_its_high_watermark_as_far_as_it_was_written_down() {
     let mut world = World::with_topic(1, &[1]);
     world.produce(1, -1, &["a", "b", "c"]);
-    world.pass(1_500);
+    world.advance(1_500);
     world.kill(1, true);
     let store = &world.nodes[&BrokerId(1)].harness.store;
-    assert_eq!(Checkpoint::recover(store).all(), [3]);
+    assert_eq!(HighWatermarkCheckpoint::recover(store).all(), [3]);
     world.start(1);
     assert_eq!(world.replica(1).high_watermark, 3);
 }
 
 #[test]
-fn a_lost_fetch_or_answer_costs_less_than_the_lag_time() {
+fn a_lost_fetch_or_response_costs_less_than_the_lag_time() {
     for lost in [(BrokerId(2), BrokerId(1)), (BrokerId(1), BrokerId(2))] {
         let mut world = World::with_topic(2, &[1, 2]);
         world.set_config("min.insync.replicas", "1");
-        world.pass(50);
+        world.advance(50);
         world.cut.insert(lost);
-        world.pass(100);
+        world.advance(100);
         world.cut.clear();
         let token = world.produce(1, -1, &["a"]);
-        world.pass(700);
-        assert_eq!(code(world.produced(1, token)), Some(ErrorCode::None));
+        world.advance(700);
+        assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
         assert_eq!(world.isr().len(), 2);
     }
 }
@@ -443,15 +449,15 @@ fn a_lost_fetch_or_answer_costs_less_than_the_lag_time() {
 #[test]
 fn a_leader_that_restarts_has_no_sessions_and_its_followers_begin_new_ones() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    world.pass(300);
+    world.advance(300);
     world.kill(1, false);
     world.elect(2, &[2, 3]);
     world.start(1);
-    world.pass(1_000);
+    world.advance(1_000);
     world.elect(1, &[1, 2, 3]);
     let token = world.produce(1, -1, &["a"]);
-    world.run();
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::None));
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
 }
 
 #[test]
@@ -460,21 +466,21 @@ fn a_replica_far_behind_begins_where_the_leader_begins() {
     world.cut(1, 3);
     world.produce(1, -1, &["a", "b"]);
     world.produce(1, -1, &["c", "d"]);
-    world.pass(3_000);
+    world.advance(3_000);
     assert_eq!(world.isr(), [1, 2].into());
     // Within a batch: all of the batch is fetched, and its first record is hidden.
     world.step(BrokerId(1), |replicas, cx, _, _| replicas.move_log_start(cx, P0, 3));
     world.cut.clear();
-    world.pass(3_000);
+    world.advance(3_000);
     assert_eq!((world.replica(3).log_start, world.replica(3).log_end), (3, 4));
     assert_eq!((world.log(3), world.isr().len()), (world.log(1), 3));
 }
 
 #[test]
-fn a_replica_whose_next_records_were_deleted_before_it_asked_for_them_begins_anew() {
+fn a_replica_whose_next_records_were_deleted_resets_its_log() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
-    world.pass(1_000);
+    world.advance(1_000);
     world.step(BrokerId(1), |replicas, cx, rpc, env| {
         replicas.move_log_start(cx, P0, 1);
         replicas.on_wake(cx, rpc, env);
@@ -484,50 +490,50 @@ fn a_replica_whose_next_records_were_deleted_before_it_asked_for_them_begins_ane
         std::mem::take(&mut world.messages).into_iter().partition(|(_, to, _)| *to == BrokerId(3));
     assert_eq!(late.len(), 1);
     world.messages.extend(others);
-    world.change(P0, |state| state.isr = ids(&[1, 2]));
+    world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
     world.produce(1, -1, &["b"]);
-    world.run();
+    world.run_until_idle();
     world.step(BrokerId(1), |replicas, cx, _, _| replicas.move_log_start(cx, P0, 2));
-    world.run();
+    world.run_until_idle();
     assert_eq!((world.replica(1).log_start, world.replica(3).log_end), (2, 1));
     world.messages.extend(late);
-    world.pass(3_000);
+    world.advance(3_000);
     assert_eq!((world.replica(3).log_start, world.replica(3).log_end, world.isr().len()), (2, 2, 3));
 }
 
 #[test]
-fn a_replica_beyond_its_unclean_leader_cuts_down_to_it() {
+fn a_replica_ahead_of_its_unclean_leader_truncates_its_log() {
     let mut world = World::with_topic(2, &[1, 2]);
     world.set_config("min.insync.replicas", "1");
     world.cut(1, 2);
-    world.change(P0, |state| state.isr = ids(&[1]));
+    world.change_partition(P0, |state| state.isr = ids(&[1]));
     world.produce(1, -1, &["a", "b", "c"]);
-    world.pass(1_500);
+    world.advance(1_500);
     assert_eq!(world.replica(1).high_watermark, 3);
     world.elect(2, &[2]);
     world.cut.clear();
-    world.pass(2_000);
+    world.advance(2_000);
     assert_eq!((world.replica(1).log_end, world.replica(1).high_watermark), (0, 0));
     let store = &world.nodes[&BrokerId(1)].harness.store;
-    assert_eq!(Checkpoint::recover(store).all(), [0], "a crash must not bring 3 back");
+    assert_eq!(HighWatermarkCheckpoint::recover(store).all(), [0], "a crash must not bring 3 back");
     world.produce(2, -1, &["x"]);
-    world.pass(500);
+    world.advance(500);
     assert_eq!((world.log(1), world.isr().len()), (world.log(2), 2));
 }
 
 #[test]
-fn a_full_store_stops_the_fetchers_until_it_has_room() {
+fn a_full_store_stops_the_fetchers_until_it_has_capacity() {
     let mut world = World::with_topic(2, &[1, 2]);
     world.nodes.get_mut(&BrokerId(2)).expect("a broker").harness.store.full = true;
     world.set_config("min.insync.replicas", "1");
     world.produce(1, 1, &["a"]);
-    world.run();
+    world.run_until_idle();
     world.produce(1, 1, &["b"]);
-    world.pass(300);
+    world.advance(300);
     assert_eq!(world.replica(2).log_end, 1, "what was under way came in");
     world.nodes.get_mut(&BrokerId(2)).expect("a broker").harness.store.full = false;
-    world.step(BrokerId(2), |replicas, cx, rpc, env| replicas.on_room(cx, rpc, env));
-    world.run();
+    world.step(BrokerId(2), |replicas, cx, rpc, env| replicas.on_store_capacity(cx, rpc, env));
+    world.run_until_idle();
     assert_eq!(world.replica(2).log_end, 2);
 }
 
@@ -535,9 +541,9 @@ fn a_full_store_stops_the_fetchers_until_it_has_room() {
 fn an_idle_fetch_names_no_partitions() {
     let mut world = World::with_topic(2, &[1, 2]);
     for partition in 1..50 {
-        world.create(PartitionId::new(TOPIC, partition), &[1, 2]);
+        world.create_partition(PartitionId::new(TOPIC, partition), &[1, 2]);
     }
-    world.pass(500);
+    world.advance(500);
     let mut named = 0;
     for _ in 0..5 {
         world.now = world.now.plus_millis(world.config.replica_fetch_wait_max_ms);
@@ -547,11 +553,11 @@ fn an_idle_fetch_names_no_partitions() {
         for (_, _, message) in &world.messages {
             named += match &message.body {
                 PeerBody::Request(PeerRequest::ReplicaFetch(fetch)) => fetch.partitions.len(),
-                PeerBody::Response(PeerResponse::ReplicaFetch(answer)) => answer.partitions.len(),
+                PeerBody::Response(PeerResponse::ReplicaFetch(result)) => result.partitions.len(),
                 _ => 0,
             };
         }
-        world.run();
+        world.run_until_idle();
     }
     assert_eq!(named, 0);
 }
@@ -559,38 +565,38 @@ fn an_idle_fetch_names_no_partitions() {
 #[test]
 fn a_new_partition_does_not_wait_for_the_fetch_that_waits() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    world.pass(50);
-    world.create(PartitionId::new(TOPIC, 1), &[1, 2, 3]);
-    world.run();
+    world.advance(50);
+    world.create_partition(PartitionId::new(TOPIC, 1), &[1, 2, 3]);
+    world.run_until_idle();
     let data = PartitionProduceData::default().with_index(1).with_records(Some(batch(&["a"]).to_bytes()));
-    let topic = TopicProduceData::default().with_name(name()).with_partition_data(vec![data]);
+    let topic = TopicProduceData::default().with_name(topic_name()).with_partition_data(vec![data]);
     let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![topic]);
     let token = world.request(1, 9, Request::Produce(request));
-    world.run();
-    assert_eq!(code(world.produced(1, token)), Some(ErrorCode::None), "no time has passed");
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None), "no time has passed");
 }
 
 #[test]
-fn a_leader_that_hears_of_its_election_last_takes_the_positions_told_before() {
+fn a_leader_that_applies_its_election_last_uses_earlier_fetch_positions() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
-    world.pass(300);
-    world.deaf.insert(BrokerId(2));
+    world.advance(300);
+    world.without_metadata.insert(BrokerId(2));
     world.elect(2, &[1, 2, 3]);
     assert_eq!(world.replica(2).role, ReplicaRole::Follower);
-    world.hear(2);
+    world.catch_up_metadata(2);
     let token = world.produce(2, -1, &["b"]);
-    world.run();
-    assert_eq!(code(world.produced(2, token)), Some(ErrorCode::None), "no time has passed");
+    world.run_until_idle();
+    assert_eq!(error_code(world.produce_response(2, token)), Some(ErrorCode::None), "no time has passed");
 }
 
 #[test]
 fn many_partitions_are_led_with_one_request_for_their_isr() {
     let mut world = World::with_topic(2, &[1, 2]);
     for partition in 1..20 {
-        world.create(PartitionId::new(TOPIC, partition), &[1, 2]);
+        world.create_partition(PartitionId::new(TOPIC, partition), &[1, 2]);
     }
-    world.run();
+    world.run_until_idle();
     let all: Vec<PartitionId> = (0..20).map(|partition| PartitionId::new(TOPIC, partition)).collect();
     let topic = Arc::make_mut(world.image.topics.get_mut(&TOPIC).expect("the topic"));
     for state in topic.partitions.values_mut() {
@@ -598,7 +604,7 @@ fn many_partitions_are_led_with_one_request_for_their_isr() {
         state.partition_epoch += 1;
     }
     world.publish(MetadataDelta { partitions: all.into_iter().collect(), ..MetadataDelta::default() });
-    let asked: Vec<usize> = world
+    let request_sizes: Vec<usize> = world
         .messages
         .iter()
         .filter_map(|(_, _, message)| match &message.body {
@@ -606,8 +612,8 @@ fn many_partitions_are_led_with_one_request_for_their_isr() {
             _ => None,
         })
         .collect();
-    assert_eq!(asked, [20]);
-    world.run();
+    assert_eq!(request_sizes, [20]);
+    world.run_until_idle();
     assert_eq!(world.nodes[&BrokerId(1)].replicas.iter().filter(|(_, replica)| replica.is_leader()).count(), 20);
 }
 
@@ -618,37 +624,37 @@ fn a_follower_at_a_gap_that_the_log_ends_in_gets_what_is_written_behind_it() {
     world.cut(2, 3);
     world.produce(1, 1, &["a"]);
     world.produce(1, 1, &["b"]);
-    world.run();
+    world.run_until_idle();
     world.cut(1, 2);
     world.produce(1, 1, &["c"]);
-    world.run();
+    world.run_until_idle();
     let log = world.replica(1).log;
     let compacted = StorageOp::Rewrite { log, first_offset: 1, end_offset: 2, batches: Vec::new() };
     world.nodes.get_mut(&BrokerId(1)).expect("it lives").harness.store.write(compacted);
     world.cut.retain(|(a, b)| a.0 == 3 || b.0 == 3);
     world.elect(2, &[2]);
-    world.pass(500);
+    world.advance(500);
     assert_eq!((world.replica(1).log_end, world.log(1).len()), (2, 1), "its log ends in a gap");
     world.elect(1, &[1, 2]);
     world.cut.clear();
-    world.pass(500);
+    world.advance(500);
     world.produce(1, 1, &["d"]);
-    world.pass(500);
+    world.advance(500);
     assert_eq!((world.log(3), world.isr().len()), (world.log(1), 3));
 }
 
 #[test]
 fn a_follower_that_kept_up_is_caught_up_at_the_time_of_its_last_fetch() {
     let at = Instant::from_millis;
-    let mut progress = leader::Progress::default();
-    progress.told(at(100), 5, 0, 1, 5);
+    let mut progress = leader::FollowerProgress::default();
+    progress.update_fetch_state(at(100), 5, 0, 1, 5);
     assert!(progress.is_caught_up(5, at(90_000), 1_000), "whoever has everything does not lag");
-    progress.is_listening = true;
+    progress.is_active_in_session = true;
     progress.before_append(5, Some(at(2_000)));
     assert!(progress.is_caught_up(6, at(2_900), 1_000));
     assert!(!progress.is_caught_up(6, at(3_100), 1_000));
-    progress.told(at(3_000), 6, 0, 1, 9);
-    progress.told(at(3_500), 9, 0, 1, 12);
+    progress.update_fetch_state(at(3_000), 6, 0, 1, 9);
+    progress.update_fetch_state(at(3_500), 9, 0, 1, 12);
     assert!(
         progress.is_caught_up(12, at(4_000), 1_000),
         "at 3000 it had not all, at 3500 all that there had been at 3000"

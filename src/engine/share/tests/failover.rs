@@ -1,56 +1,56 @@
 //! Tests crashes of leaders and coordinators: stored acknowledgements stay valid.
 
 use super::{GROUP, Member, TOPIC};
-use crate::engine::share::{SHARE_TOPIC, ShareKey, ShareStates};
+use crate::engine::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
 use crate::engine::txn::tests::world::World;
 use crate::protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// The broker that stores the state of a share partition.
-fn keeper(world: &World, number: i32) -> i32 {
-    let key = ShareKey::new(&Arc::from(GROUP), world.partition(TOPIC, number));
-    ShareStates::coordinator_of(world.image(), &key.name()).expect("a coordinator").0
+fn state_coordinator(world: &World, number: i32) -> i32 {
+    let key = SharePartitionKey::new(&Arc::from(GROUP), world.partition(TOPIC, number));
+    ShareCoordinators::coordinator_of(world.image(), &key.coordinator_key()).expect("a coordinator").0
 }
 
 /// A member accepts one record of three and releases another; then a broker crashes.
-fn survives(victim: impl Fn(&World) -> i32) {
+fn assert_survives_crash(victim: impl Fn(&World) -> i32) {
     let mut world = World::with_shares(3);
     let mut a = Member::new("a");
     a.join(&mut world);
-    world.write(0, 3);
+    world.produce_records(0, 3);
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(0, 2, 1)]);
     assert_eq!(a.fetch(&mut world, 0, &[(1, 1, 1), (2, 2, 2)]), (ErrorCode::None, vec![(2, 2, 2)]));
     let victim = victim(&world);
     world.kill(victim);
-    world.pass(3_000);
+    world.run_for(3_000);
     world.start(victim);
-    world.pass(3_000);
+    world.run_for(3_000);
     let mut b = Member::new("b");
-    let mut given = Vec::new();
+    let mut acquired = Vec::new();
     for _ in 0..20 {
-        given.extend(b.fetch(&mut world, 0, &[]).1);
-        if given.len() == 2 {
+        acquired.extend(b.fetch(&mut world, 0, &[]).1);
+        if acquired.len() == 2 {
             break;
         }
-        world.pass(500);
+        world.run_for(500);
     }
-    given.sort_unstable();
+    acquired.sort_unstable();
     // A new leader does not know the deliveries that were in progress.
-    let is_same_leader = given.first().is_some_and(|(_, _, count)| *count == 2);
+    let is_same_leader = acquired.first().is_some_and(|(_, _, count)| *count == 2);
     let last = if is_same_leader { 3 } else { 2 };
-    assert_eq!(given, [(0, 0, last - 1), (2, 2, last)]);
+    assert_eq!(acquired, [(0, 0, last - 1), (2, 2, last)]);
     assert_eq!(b.fetch(&mut world, 0, &[(0, 0, 1), (2, 2, 1)]), (ErrorCode::None, vec![]));
-    assert_eq!(world.kept(0).map(|kept| (kept.start_offset, kept.batches.len())), Some((3, 0)));
+    assert_eq!(world.stored_state(0).map(|stored| (stored.start_offset, stored.batches.len())), Some((3, 0)));
 }
 
 #[test]
-fn what_was_accepted_survives_the_leader() {
-    survives(|world| world.leader(TOPIC, 0));
+fn accepted_records_survive_a_crash_of_the_leader() {
+    assert_survives_crash(|world| world.leader(TOPIC, 0));
 }
 
 #[test]
-fn what_was_accepted_survives_the_coordinator_of_the_state() {
-    survives(|world| keeper(world, 0));
+fn accepted_records_survive_a_crash_of_the_share_coordinator() {
+    assert_survives_crash(|world| state_coordinator(world, 0));
 }
 
 #[test]
@@ -64,22 +64,23 @@ fn the_state_is_on_several_brokers() {
 #[test]
 fn a_leader_that_has_a_successor_cannot_write() {
     use crate::protocol::peer::{PeerRequest, PeerResponse};
-    use crate::protocol::share_state::{ShareStateAsk, ShareStateRequest};
+    use crate::protocol::share_state::{ShareStateOp, ShareStateRequest};
     let mut world = World::with_shares(3);
     let mut a = Member::new("a");
     a.join(&mut world);
-    world.write(0, 1);
+    world.produce_records(0, 1);
     a.fetch(&mut world, 0, &[]);
-    let (state_epoch, known) = world.kept(0).map(|kept| (kept.state_epoch, kept.leader_epoch)).expect("kept");
-    let (to, partition) = (keeper(&world, 0), world.partition(TOPIC, 0));
-    let mut ask = |ask| {
-        let request = ShareStateRequest { group: Arc::from(GROUP), partition, ask };
-        match world.ask_as_peer(to, PeerRequest::ShareState(request)) {
-            PeerResponse::ShareState(told) => told.error,
+    let (state_epoch, known) =
+        world.stored_state(0).map(|stored| (stored.state_epoch, stored.leader_epoch)).expect("kept");
+    let (to, partition) = (state_coordinator(&world, 0), world.partition(TOPIC, 0));
+    let mut operation = |operation| {
+        let request = ShareStateRequest { group: Arc::from(GROUP), partition, op: operation };
+        match world.request_as_peer(to, PeerRequest::ShareState(request)) {
+            PeerResponse::ShareState(response) => response.error,
             other => panic!("{other:?}"),
         }
     };
-    let write = |state_epoch, leader_epoch| ShareStateAsk::Write {
+    let write = |state_epoch, leader_epoch| ShareStateOp::Write {
         number: None,
         state_epoch,
         leader_epoch,
@@ -87,9 +88,9 @@ fn a_leader_that_has_a_successor_cannot_write() {
         complete_count: 0,
         batches: Vec::new(),
     };
-    assert_eq!(ask(ShareStateAsk::Read { leader_epoch: known + 1 }), ErrorCode::None);
-    assert_eq!(ask(write(state_epoch, known)), ErrorCode::FencedLeaderEpoch);
-    assert_eq!(ask(write(state_epoch - 1, known + 1)), ErrorCode::FencedStateEpoch);
+    assert_eq!(operation(ShareStateOp::Read { leader_epoch: known + 1 }), ErrorCode::None);
+    assert_eq!(operation(write(state_epoch, known)), ErrorCode::FencedLeaderEpoch);
+    assert_eq!(operation(write(state_epoch - 1, known + 1)), ErrorCode::FencedStateEpoch);
     // The leader gets the error that another broker leads, so the records have to be fetched again.
     assert_eq!(a.fetch(&mut world, 0, &[(0, 0, 1)]).0, ErrorCode::NotLeaderOrFollower);
 }
@@ -99,17 +100,17 @@ fn a_leader_that_has_a_successor_cannot_write() {
 fn a_state_begins_when_its_coordinator_knows_the_topic() {
     use crate::protocol::ids::{PartitionId, TopicId};
     use crate::protocol::peer::{PeerRequest, PeerResponse};
-    use crate::protocol::share_state::{NO_START, ShareStateAsk, ShareStateRequest};
+    use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest};
     let mut world = World::with_shares(1);
     Member::new("a").join(&mut world);
-    let mut ask = |partition| {
-        let ask = ShareStateAsk::Initialize { state_epoch: 1_000, start_offset: NO_START };
-        let request = ShareStateRequest { group: Arc::from(GROUP), partition, ask };
-        match world.ask_as_peer(1, PeerRequest::ShareState(request)) {
-            PeerResponse::ShareState(told) => told.error,
+    let mut operation = |partition| {
+        let operation = ShareStateOp::Initialize { state_epoch: 1_000, start_offset: NO_START_OFFSET };
+        let request = ShareStateRequest { group: Arc::from(GROUP), partition, op: operation };
+        match world.request_as_peer(1, PeerRequest::ShareState(request)) {
+            PeerResponse::ShareState(response) => response.error,
             other => panic!("{other:?}"),
         }
     };
     let unknown = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), 0);
-    assert_eq!(ask(unknown), ErrorCode::UnknownTopicOrPartition);
+    assert_eq!(operation(unknown), ErrorCode::UnknownTopicOrPartition);
 }

@@ -16,10 +16,10 @@ use std::sync::Arc;
 
 const GROUP: &str = "billing";
 /// The kinds of keys of FindCoordinator.
-const OF_GROUP: i8 = 0;
+const GROUP_KEY_TYPE: i8 = 0;
 
 /// Records that a member has acquired: first and last offset, and the delivery count.
-type Given = Vec<(i64, i64, i16)>;
+type AcquiredRanges = Vec<(i64, i64, i16)>;
 
 /// A member of a share group.
 struct Member {
@@ -34,7 +34,7 @@ impl Member {
         Member { id: id.to_owned(), epoch: 0, session_epoch: 0, assigned: Vec::new() }
     }
 
-    fn heartbeat(&self) -> m::ShareGroupHeartbeatRequest {
+    fn heartbeat_request(&self) -> m::ShareGroupHeartbeatRequest {
         let topics = (self.epoch == 0).then(|| vec![m::TopicName(text(TOPIC))]);
         m::ShareGroupHeartbeatRequest::default()
             .with_group_id(m::GroupId(text(GROUP)))
@@ -43,15 +43,15 @@ impl Member {
             .with_subscribed_topic_names(topics)
     }
 
-    fn beat(&mut self, world: &mut World) -> ErrorCode {
-        let coordinator = world.coordinator_for(OF_GROUP, GROUP);
-        let told = world.ask(coordinator, 1, Request::ShareGroupHeartbeat(self.heartbeat()));
-        let Response::ShareGroupHeartbeat(told) = told else { panic!("another API") };
-        if told.error_code != 0 {
-            return ErrorCode::from_code(told.error_code);
+    fn heartbeat(&mut self, world: &mut World) -> ErrorCode {
+        let coordinator = world.coordinator_for(GROUP_KEY_TYPE, GROUP);
+        let response = world.request(coordinator, 1, Request::ShareGroupHeartbeat(self.heartbeat_request()));
+        let Response::ShareGroupHeartbeat(response) = response else { panic!("another API") };
+        if response.error_code != 0 {
+            return ErrorCode::from_code(response.error_code);
         }
-        self.epoch = told.member_epoch;
-        if let Some(assignment) = told.assignment {
+        self.epoch = response.member_epoch;
+        if let Some(assignment) = response.assignment {
             let of = |topic: &m::share_group_heartbeat_response::TopicPartitions| {
                 let id = TopicId(topic.topic_id);
                 topic.partitions.iter().map(move |number| PartitionId::new(id, *number)).collect::<Vec<_>>()
@@ -64,31 +64,31 @@ impl Member {
     /// Joins, and waits for partitions.
     fn join(&mut self, world: &mut World) {
         for _ in 0..50 {
-            assert_eq!(self.beat(world), ErrorCode::None);
+            assert_eq!(self.heartbeat(world), ErrorCode::None);
             if !self.assigned.is_empty() {
                 return;
             }
-            world.pass(100);
+            world.run_for(100);
         }
         panic!("no partitions");
     }
 
     /// Fetches from a partition, with acknowledgements: first and last offset, and the type.
-    fn fetch(&mut self, world: &mut World, number: i32, said: &[(i64, i64, i8)]) -> (ErrorCode, Given) {
-        let token = self.begin_fetch(world, number, said, 100);
-        self.fetched(world, token)
+    fn fetch(&mut self, world: &mut World, number: i32, acks: &[(i64, i64, i8)]) -> (ErrorCode, AcquiredRanges) {
+        let token = self.begin_fetch(world, number, acks, 100);
+        self.fetch_response(world, token)
     }
 
-    fn begin_fetch(&mut self, world: &mut World, number: i32, said: &[(i64, i64, i8)], wait_ms: i32) -> u64 {
-        let batch = |(first, last, word): &(i64, i64, i8)| {
+    fn begin_fetch(&mut self, world: &mut World, number: i32, acks: &[(i64, i64, i8)], wait_ms: i32) -> u64 {
+        let batch = |(first, last, ack_type): &(i64, i64, i8)| {
             m::share_fetch_request::AcknowledgementBatch::default()
                 .with_first_offset(*first)
                 .with_last_offset(*last)
-                .with_acknowledge_types(vec![*word])
+                .with_acknowledge_types(vec![*ack_type])
         };
         let partition = m::share_fetch_request::FetchPartition::default()
             .with_partition_index(number)
-            .with_acknowledgement_batches(said.iter().map(batch).collect());
+            .with_acknowledgement_batches(acks.iter().map(batch).collect());
         let topic = m::share_fetch_request::FetchTopic::default()
             .with_topic_id(world.partition(TOPIC, number).topic.0)
             .with_partitions(vec![partition]);
@@ -107,75 +107,77 @@ impl Member {
     }
 
     /// The result of the acknowledgements, and the acquired records.
-    fn fetched(&mut self, world: &mut World, token: u64) -> (ErrorCode, Given) {
-        let Response::ShareFetch(told) = world.answer(token) else { panic!("another API") };
-        if told.error_code != 0 {
+    fn fetch_response(&mut self, world: &mut World, token: u64) -> (ErrorCode, AcquiredRanges) {
+        let Response::ShareFetch(response) = world.wait_for_response(token) else { panic!("another API") };
+        if response.error_code != 0 {
             self.session_epoch = 0;
-            return (ErrorCode::from_code(told.error_code), Vec::new());
+            return (ErrorCode::from_code(response.error_code), Vec::new());
         }
-        let Some(partition) = told.responses.first().map(|topic| &topic.partitions[0]) else {
+        let Some(partition) = response.responses.first().map(|topic| &topic.partitions[0]) else {
             return (ErrorCode::None, Vec::new());
         };
         if partition.error_code != 0 {
             return (ErrorCode::from_code(partition.error_code), Vec::new());
         }
         let batches = Batch::parse_all(partition.records.as_ref().expect("never null")).expect("whole batches");
-        let given = partition.acquired_records.iter();
-        let given: Given = given.map(|of| (of.first_offset, of.last_offset, of.delivery_count)).collect();
-        for (first, last, _) in &given {
+        let acquired = partition.acquired_records.iter();
+        let acquired: AcquiredRanges =
+            acquired.map(|of| (of.first_offset, of.last_offset, of.delivery_count)).collect();
+        for (first, last, _) in &acquired {
             let has = |offset: &i64| {
                 let of = batches.iter().find(|batch| batch.header.next_offset() > *offset).expect("a batch");
                 records::decode(of).expect("readable").iter().any(|record| record.offset == *offset)
             };
             assert!((*first..=*last).all(|offset| has(&offset)), "what is given is sent");
         }
-        (ErrorCode::from_code(partition.acknowledge_error_code), given)
+        (ErrorCode::from_code(partition.acknowledge_error_code), acquired)
     }
 }
 
 impl World {
     /// A cluster whose share groups start at the first record.
     fn with_shares(brokers: i32) -> World {
-        let mut world = World::with(brokers, |config| {
+        let mut world = World::with_config(brokers, |config| {
             config.share.topic_num_partitions = 2;
             config.share.record_lock_ms = 5_000;
         });
-        world.set_group("share.auto.offset.reset", "earliest");
+        world.set_group_config("share.auto.offset.reset", "earliest");
         world
     }
 
-    fn set_group(&mut self, name: &str, value: &str) {
+    fn set_group_config(&mut self, name: &str, value: &str) {
         let config = configs::AlterableConfig::default().with_name(text(name)).with_value(Some(text(value)));
         let resource = configs::AlterConfigsResource::default()
             .with_resource_type(32)
             .with_resource_name(text(GROUP))
             .with_configs(vec![config]);
         let request = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-        let Response::IncrementalAlterConfigs(told) = self.ask(1, 1, Request::IncrementalAlterConfigs(request)) else {
+        let Response::IncrementalAlterConfigs(response) = self.request(1, 1, Request::IncrementalAlterConfigs(request))
+        else {
             panic!("another API")
         };
-        assert_eq!(told.responses[0].error_code, 0, "{:?}", told.responses[0].error_message);
-        self.pass(200);
+        assert_eq!(response.responses[0].error_code, 0, "{:?}", response.responses[0].error_message);
+        self.run_for(200);
     }
 
     fn coordinator_for(&mut self, kind: i8, key: &str) -> i32 {
         for _ in 0..50 {
             let request =
                 m::FindCoordinatorRequest::default().with_key_type(kind).with_coordinator_keys(vec![text(key)]);
-            let asked = self.alive()[0];
-            let Response::FindCoordinator(told) = self.ask(asked, 6, Request::FindCoordinator(request)) else {
+            let broker = self.alive()[0];
+            let Response::FindCoordinator(response) = self.request(broker, 6, Request::FindCoordinator(request)) else {
                 panic!("another API")
             };
-            if told.coordinators[0].error_code == 0 {
-                return told.coordinators[0].node_id.0;
+            if response.coordinators[0].error_code == 0 {
+                return response.coordinators[0].node_id.0;
             }
-            self.pass(100);
+            self.run_for(100);
         }
         panic!("no coordinator");
     }
 
     /// Writes a batch with this many records.
-    fn write(&mut self, number: i32, count: usize) {
+    fn produce_records(&mut self, number: i32, count: usize) {
         let builder = (0..count).fold(BatchBuilder::new(), |builder, _| builder.value(1, b"v"));
         let batch = builder.build().expect("a batch").to_bytes();
         let data = m::produce_request::PartitionProduceData::default().with_index(number).with_records(Some(batch));
@@ -184,8 +186,10 @@ impl World {
             .with_partition_data(vec![data]);
         let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(5_000).with_topic_data(vec![data]);
         let leader = self.leader(TOPIC, number);
-        let Response::Produce(told) = self.ask(leader, 9, Request::Produce(request)) else { panic!("another API") };
-        assert_eq!(told.responses[0].partition_responses[0].error_code, 0);
+        let Response::Produce(response) = self.request(leader, 9, Request::Produce(request)) else {
+            panic!("another API")
+        };
+        assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
     }
 }
 
@@ -196,16 +200,16 @@ fn members_share_a_partition_and_each_record_goes_to_one_of_them() {
     a.join(&mut world);
     assert_eq!(a.assigned.len(), 2);
     b.join(&mut world);
-    assert_eq!((a.beat(&mut world), a.assigned.len(), b.assigned.len()), (ErrorCode::None, 1, 1));
-    world.write(0, 3);
-    world.write(0, 2);
+    assert_eq!((a.heartbeat(&mut world), a.assigned.len(), b.assigned.len()), (ErrorCode::None, 1, 1));
+    world.produce_records(0, 3);
+    world.produce_records(0, 2);
     assert_eq!(a.fetch(&mut world, 0, &[]), (ErrorCode::None, vec![(0, 4, 1)]));
     assert_eq!(b.fetch(&mut world, 0, &[]), (ErrorCode::None, vec![]));
     // The first accepts some, rejects one and releases one: the other gets that.
-    let said = [(0, 2, 1), (3, 3, 3), (4, 4, 2)];
+    let acks = [(0, 2, 1), (3, 3, 3), (4, 4, 2)];
     let waits = b.begin_fetch(&mut world, 0, &[], 5_000);
-    assert_eq!(a.fetch(&mut world, 0, &said).0, ErrorCode::None);
-    let (_, first) = b.fetched(&mut world, waits);
+    assert_eq!(a.fetch(&mut world, 0, &acks).0, ErrorCode::None);
+    let (_, first) = b.fetch_response(&mut world, waits);
     assert_eq!(first, [(4, 4, 2)]);
     assert_eq!(a.fetch(&mut world, 0, &[(4, 4, 1)]).0, ErrorCode::InvalidRecordState);
 }
@@ -216,28 +220,28 @@ fn a_fetch_waits_for_records_and_a_lock_ends() {
     let (mut a, mut b) = (Member::new("a"), Member::new("b"));
     a.join(&mut world);
     let waits = a.begin_fetch(&mut world, 1, &[], 5_000);
-    world.pass(500);
-    assert!(!world.answers.contains_key(&waits));
-    world.write(1, 2);
-    assert_eq!(a.fetched(&mut world, waits), (ErrorCode::None, vec![(0, 1, 1)]));
+    world.run_for(500);
+    assert!(!world.responses.contains_key(&waits));
+    world.produce_records(1, 2);
+    assert_eq!(a.fetch_response(&mut world, waits), (ErrorCode::None, vec![(0, 1, 1)]));
     let waits = b.begin_fetch(&mut world, 1, &[], 9_000);
-    world.pass(4_000);
-    assert!(!world.answers.contains_key(&waits));
-    assert_eq!(b.fetched(&mut world, waits), (ErrorCode::None, vec![(0, 1, 2)]));
+    world.run_for(4_000);
+    assert!(!world.responses.contains_key(&waits));
+    assert_eq!(b.fetch_response(&mut world, waits), (ErrorCode::None, vec![(0, 1, 2)]));
     assert_eq!(a.fetch(&mut world, 1, &[(0, 1, 1)]).0, ErrorCode::InvalidRecordState);
     // It renews its lock, and has the records when another would have got them.
-    world.pass(4_000);
+    world.run_for(4_000);
     assert_eq!(b.fetch(&mut world, 1, &[(0, 1, 4)]), (ErrorCode::None, vec![]));
-    world.pass(4_000);
+    world.run_for(4_000);
     assert_eq!(b.fetch(&mut world, 1, &[(0, 1, 1)]), (ErrorCode::None, vec![]));
 }
 
 #[test]
-fn a_session_counts_its_requests_and_gives_back_what_its_member_had() {
+fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
     let mut world = World::with_shares(1);
     let (mut a, mut b) = (Member::new("a"), Member::new("b"));
     a.join(&mut world);
-    world.write(0, 2);
+    world.produce_records(0, 2);
     a.session_epoch = 7;
     assert_eq!(a.fetch(&mut world, 0, &[]).0, ErrorCode::ShareSessionNotFound);
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(0, 1, 1)]);
@@ -257,9 +261,9 @@ fn a_session_counts_its_requests_and_gives_back_what_its_member_had() {
         .with_member_id(Some(text("a")))
         .with_share_session_epoch(-1)
         .with_topics(vec![topic]);
-    let Response::ShareAcknowledge(told) = world.ask(1, 2, Request::ShareAcknowledge(last)) else { panic!() };
-    assert_eq!((told.error_code, told.responses[0].partitions[0].error_code), (0, 0));
-    assert_eq!(crate::protocol::later::LOCK_TIMEOUT.of(&told.unknown_tagged_fields), 5_000);
+    let Response::ShareAcknowledge(response) = world.request(1, 2, Request::ShareAcknowledge(last)) else { panic!() };
+    assert_eq!((response.error_code, response.responses[0].partitions[0].error_code), (0, 0));
+    assert_eq!(crate::protocol::newer_versions::LOCK_TIMEOUT.get(&response.unknown_tagged_fields), 5_000);
     assert_eq!(b.fetch(&mut world, 0, &[]).1, [(1, 1, 2)], "delivered in vain");
 }
 
@@ -269,15 +273,17 @@ fn a_session_ends_with_the_connection_that_it_began_on() {
     let mut world = World::with_shares(1);
     let (mut a, mut b) = (Member::new("a"), Member::new("b"));
     a.join(&mut world);
-    world.write(0, 2);
+    world.produce_records(0, 2);
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(0, 1, 1)]);
     world.connection = 2;
     let nothing = m::ShareAcknowledgeRequest::default()
         .with_group_id(Some(m::GroupId(text(GROUP))))
         .with_member_id(Some(text("a")))
         .with_share_session_epoch(1);
-    let Response::ShareAcknowledge(told) = world.ask(1, 2, Request::ShareAcknowledge(nothing)) else { panic!() };
-    assert_eq!(told.error_code, 0);
+    let Response::ShareAcknowledge(response) = world.request(1, 2, Request::ShareAcknowledge(nothing)) else {
+        panic!()
+    };
+    assert_eq!(response.error_code, 0);
     world.close(1, 2);
     world.connection = 3;
     assert_eq!(b.fetch(&mut world, 0, &[]).1, []);
@@ -286,17 +292,22 @@ fn a_session_ends_with_the_connection_that_it_began_on() {
 }
 
 #[test]
-fn groups_are_told_with_their_type_and_keep_others_out() {
+fn share_groups_are_listed_with_their_type_and_reject_other_members() {
     let mut world = World::with_shares(1);
     let mut a = Member::new("a");
     a.join(&mut world);
     let list = m::ListGroupsRequest::default().with_types_filter(vec![text("share")]);
-    let Response::ListGroups(told) = world.ask(1, 5, Request::ListGroups(list)) else { panic!("another API") };
-    let listed = &told.groups[0];
-    assert_eq!((listed.group_type.as_str(), listed.group_state.as_str(), told.groups.len()), ("share", "Stable", 1));
+    let Response::ListGroups(response) = world.request(1, 5, Request::ListGroups(list)) else { panic!("another API") };
+    let listed = &response.groups[0];
+    assert_eq!(
+        (listed.group_type.as_str(), listed.group_state.as_str(), response.groups.len()),
+        ("share", "Stable", 1)
+    );
     let describe = m::ShareGroupDescribeRequest::default().with_group_ids(vec![m::GroupId(text(GROUP))]);
-    let Response::ShareGroupDescribe(told) = world.ask(1, 1, Request::ShareGroupDescribe(describe)) else { panic!() };
-    let member = &told.groups[0].members[0];
+    let Response::ShareGroupDescribe(response) = world.request(1, 1, Request::ShareGroupDescribe(describe)) else {
+        panic!()
+    };
+    let member = &response.groups[0].members[0];
     assert_eq!((member.member_id.as_str(), member.member_epoch), ("a", a.epoch));
     assert_eq!(member.assignment.topic_partitions[0].partitions, [0, 1]);
     let beat = m::ConsumerGroupHeartbeatRequest::default()
@@ -305,35 +316,35 @@ fn groups_are_told_with_their_type_and_keep_others_out() {
         .with_rebalance_timeout_ms(1_000)
         .with_subscribed_topic_names(Some(vec![m::TopicName(text(TOPIC))]))
         .with_topic_partitions(Some(Vec::new()));
-    let Response::ConsumerGroupHeartbeat(told) = world.ask(1, 1, Request::ConsumerGroupHeartbeat(beat)) else {
+    let Response::ConsumerGroupHeartbeat(response) = world.request(1, 1, Request::ConsumerGroupHeartbeat(beat)) else {
         panic!()
     };
-    assert_eq!(told.error_code, ErrorCode::GroupIdNotFound.code());
+    assert_eq!(response.error_code, ErrorCode::GroupIdNotFound.code());
     // A silent member is out, and its group can be deleted.
     assert_eq!(world.delete_group(), ErrorCode::NonEmptyGroup);
-    world.pass(11_000);
+    world.run_for(11_000);
     assert_eq!(world.delete_group(), ErrorCode::None);
     assert_eq!(world.delete_group(), ErrorCode::GroupIdNotFound);
     assert!(world.broker(1).share_states().shards().all(|shard| shard.states().is_empty()));
-    assert_eq!(a.beat(&mut world), ErrorCode::GroupIdNotFound);
+    assert_eq!(a.heartbeat(&mut world), ErrorCode::GroupIdNotFound);
 }
 
 impl World {
     fn begin_delete_group(&mut self) -> u64 {
         let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![m::GroupId(text(GROUP))]);
-        let coordinator = self.coordinator_for(OF_GROUP, GROUP);
+        let coordinator = self.coordinator_for(GROUP_KEY_TYPE, GROUP);
         self.send(coordinator, 2, Request::DeleteGroups(delete))
     }
 
     fn delete_group(&mut self) -> ErrorCode {
         let token = self.begin_delete_group();
-        let Response::DeleteGroups(told) = self.answer(token) else { panic!("another API") };
-        ErrorCode::from_code(told.results[0].error_code)
+        let Response::DeleteGroups(response) = self.wait_for_response(token) else { panic!("another API") };
+        ErrorCode::from_code(response.results[0].error_code)
     }
 
     /// The stored state of a partition.
-    fn kept(&self, number: i32) -> Option<crate::engine::share::record::ShareState> {
-        let key = crate::engine::share::ShareKey::new(&Arc::from(GROUP), self.partition(TOPIC, number));
+    fn stored_state(&self, number: i32) -> Option<crate::engine::share::record::ShareState> {
+        let key = crate::engine::share::SharePartitionKey::new(&Arc::from(GROUP), self.partition(TOPIC, number));
         let of = |id: i32| self.broker(id).share_states().shards().find_map(|shard| shard.states().get(&key).cloned());
         self.alive().into_iter().find_map(of)
     }

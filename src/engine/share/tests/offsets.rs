@@ -1,10 +1,10 @@
 //! Tests requests for the offsets of a share group, and changes of them while it has no members.
 
-use super::{GROUP, Member, OF_GROUP, TOPIC};
+use super::{GROUP, GROUP_KEY_TYPE, Member, TOPIC};
 use crate::engine::txn::tests::world::{World, text};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
-use crate::protocol::later::LAG;
+use crate::protocol::newer_versions::LAG;
 use kafka_protocol::messages as m;
 
 impl World {
@@ -14,17 +14,17 @@ impl World {
             .with_group_id(m::GroupId(text(GROUP)))
             .with_topics(None);
         let request = m::DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
-        let coordinator = self.coordinator_for(OF_GROUP, GROUP);
-        let Response::DescribeShareGroupOffsets(told) =
-            self.ask(coordinator, 1, Request::DescribeShareGroupOffsets(request))
+        let coordinator = self.coordinator_for(GROUP_KEY_TYPE, GROUP);
+        let Response::DescribeShareGroupOffsets(response) =
+            self.request(coordinator, 1, Request::DescribeShareGroupOffsets(request))
         else {
             panic!("another API")
         };
-        assert_eq!(told.groups[0].error_code, 0);
-        let partitions = told.groups[0].topics.iter().flat_map(|topic| &topic.partitions);
+        assert_eq!(response.groups[0].error_code, 0);
+        let partitions = response.groups[0].topics.iter().flat_map(|topic| &topic.partitions);
         let of = |one: &m::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponsePartition| {
             assert_eq!(one.error_code, 0);
-            (one.partition_index, one.start_offset, LAG.of(&one.unknown_tagged_fields))
+            (one.partition_index, one.start_offset, LAG.get(&one.unknown_tagged_fields))
         };
         partitions.map(of).collect()
     }
@@ -38,14 +38,14 @@ impl World {
             .with_partitions(vec![partition]);
         let request =
             m::AlterShareGroupOffsetsRequest::default().with_group_id(m::GroupId(text(GROUP))).with_topics(vec![topic]);
-        let coordinator = self.coordinator_for(OF_GROUP, GROUP);
+        let coordinator = self.coordinator_for(GROUP_KEY_TYPE, GROUP);
         self.send(coordinator, 0, Request::AlterShareGroupOffsets(request))
     }
 
     fn set_offset(&mut self, number: i32, offset: i64) -> ErrorCode {
         let token = self.begin_set_offset(number, offset);
-        let Response::AlterShareGroupOffsets(told) = self.answer(token) else { panic!("another API") };
-        let error = told.responses.first().map_or(told.error_code, |topic| topic.partitions[0].error_code);
+        let Response::AlterShareGroupOffsets(response) = self.wait_for_response(token) else { panic!("another API") };
+        let error = response.responses.first().map_or(response.error_code, |topic| topic.partitions[0].error_code);
         ErrorCode::from_code(error)
     }
 }
@@ -53,13 +53,13 @@ impl World {
 /// Leaves the group, and ends its session.
 fn leave(world: &mut World, mut member: Member) {
     member.epoch = -1;
-    assert_eq!(member.beat(world), ErrorCode::None);
+    assert_eq!(member.heartbeat(world), ErrorCode::None);
     for broker in world.alive() {
         let last = m::ShareAcknowledgeRequest::default()
             .with_group_id(Some(m::GroupId(text(GROUP))))
             .with_member_id(Some(text(&member.id)))
             .with_share_session_epoch(-1);
-        world.ask(broker, 1, Request::ShareAcknowledge(last));
+        world.request(broker, 1, Request::ShareAcknowledge(last));
     }
 }
 
@@ -67,7 +67,7 @@ fn leave(world: &mut World, mut member: Member) {
 #[test]
 fn offsets_are_set_of_a_group_that_does_not_exist_yet() {
     let mut world = World::with_shares(3);
-    world.write(0, 4);
+    world.produce_records(0, 4);
     assert_eq!(world.offsets(), [], "no error");
     assert_eq!(world.set_offset(9, 2), ErrorCode::UnknownTopicOrPartition);
     assert_eq!(world.set_offset(0, 2), ErrorCode::None);
@@ -78,12 +78,12 @@ fn offsets_are_set_of_a_group_that_does_not_exist_yet() {
 }
 
 #[test]
-fn offsets_are_told_set_and_deleted() {
+fn offsets_are_described_set_and_deleted() {
     let mut world = World::with_shares(3);
     let mut a = Member::new("a");
     a.join(&mut world);
     assert_eq!(world.offsets(), [(0, -1, -1), (1, -1, -1)]);
-    world.write(0, 4);
+    world.produce_records(0, 4);
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(0, 3, 1)]);
     a.fetch(&mut world, 0, &[(0, 0, 1), (2, 2, 1)]);
     assert_eq!(world.offsets(), [(0, 1, 2), (1, -1, -1)]);
@@ -99,12 +99,13 @@ fn offsets_are_told_set_and_deleted() {
         .with_topic_name(m::TopicName(text(TOPIC)));
     let request =
         m::DeleteShareGroupOffsetsRequest::default().with_group_id(m::GroupId(text(GROUP))).with_topics(vec![topic]);
-    let coordinator = world.coordinator_for(OF_GROUP, GROUP);
-    let Response::DeleteShareGroupOffsets(told) = world.ask(coordinator, 0, Request::DeleteShareGroupOffsets(request))
+    let coordinator = world.coordinator_for(GROUP_KEY_TYPE, GROUP);
+    let Response::DeleteShareGroupOffsets(response) =
+        world.request(coordinator, 0, Request::DeleteShareGroupOffsets(request))
     else {
         panic!("another API")
     };
-    assert_eq!((told.error_code, told.responses[0].error_code), (0, 0));
+    assert_eq!((response.error_code, response.responses[0].error_code), (0, 0));
     assert_eq!(world.offsets(), []);
     let mut c = Member::new("c");
     c.join(&mut world);
@@ -117,22 +118,22 @@ fn a_coordinator_that_cannot_commit_changes_no_state() {
     let mut world = World::with_shares(3);
     let mut a = Member::new("a");
     a.join(&mut world);
-    world.write(0, 4);
+    world.produce_records(0, 4);
     a.fetch(&mut world, 0, &[]);
     a.fetch(&mut world, 0, &[(0, 2, 1)]);
     leave(&mut world, a);
-    assert_eq!(world.kept(0).map(|kept| kept.start_offset), Some(3));
-    let coordinator = world.coordinator_for(OF_GROUP, GROUP);
+    assert_eq!(world.stored_state(0).map(|stored| stored.start_offset), Some(3));
+    let coordinator = world.coordinator_for(GROUP_KEY_TYPE, GROUP);
     let others: Vec<i32> = world.alive().into_iter().filter(|id| *id != coordinator).collect();
     others.iter().for_each(|id| world.kill(*id));
     let token = world.begin_set_offset(0, 0);
     let deletion = world.begin_delete_group();
-    world.pass(6_000);
-    let Response::AlterShareGroupOffsets(told) = world.answer(token) else { panic!("another API") };
-    assert_ne!(told.responses[0].partitions[0].error_code, 0);
-    let Response::DeleteGroups(told) = world.answer(deletion) else { panic!("another API") };
-    assert_ne!(told.results[0].error_code, 0);
+    world.run_for(6_000);
+    let Response::AlterShareGroupOffsets(response) = world.wait_for_response(token) else { panic!("another API") };
+    assert_ne!(response.responses[0].partitions[0].error_code, 0);
+    let Response::DeleteGroups(response) = world.wait_for_response(deletion) else { panic!("another API") };
+    assert_ne!(response.results[0].error_code, 0);
     others.iter().for_each(|id| world.start(*id));
-    world.pass(10_000);
-    assert_eq!(world.kept(0).map(|kept| kept.start_offset), Some(3));
+    world.run_for(10_000);
+    assert_eq!(world.stored_state(0).map(|stored| stored.start_offset), Some(3));
 }

@@ -12,10 +12,10 @@ use std::sync::Arc;
 pub const NO_PRODUCER: i64 = -1;
 pub const NO_EPOCH: i16 = -1;
 /// From this transaction version on, each end raises the producer epoch (`TransactionVersion.supportsEpochBump`).
-pub const BUMPS_FROM: i16 = 2;
+pub const EPOCH_BUMP_VERSION: i16 = 2;
 
 /// A topic's name and a partition of it.
-pub type Partition = (Arc<str>, i32);
+pub type TopicPartition = (Arc<str>, i32);
 
 /// The state of a transactional id (`TransactionState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,7 +74,7 @@ impl TransactionStatus {
     }
 }
 
-/// See the module.
+/// The state of one transactional id: its producer, and its current or last transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionMetadata {
     pub producer_id: i64,
@@ -91,7 +91,7 @@ pub struct TransactionMetadata {
     /// Its state.
     pub status: TransactionStatus,
     /// The partitions of the transaction.
-    pub partitions: SortedSet<Partition>,
+    pub partitions: SortedSet<TopicPartition>,
     /// When the transaction started, in milliseconds of wall time; −1 if there was none.
     pub started_at_ms: i64,
     /// When the state last changed.
@@ -102,7 +102,7 @@ pub struct TransactionMetadata {
 
 /// The fields of an InitProducerId request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Init {
+pub struct InitProducerParams {
     /// The transaction timeout.
     pub timeout_ms: i32,
     /// The client's current producer id and epoch, if it has them (KIP-360).
@@ -111,16 +111,16 @@ pub struct Init {
 
 /// The result of an InitProducerId.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Initialized {
+pub enum InitOutcome {
     /// The producer is ready when this state is committed.
     Ready(TransactionMetadata),
     /// The open transaction is aborted first; the client has to retry.
-    FencedFirst(TransactionMetadata),
+    AbortFirst(TransactionMetadata),
 }
 
 /// The fields of an EndTxn request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct End {
+pub struct EndTxnParams {
     pub producer_id: i64,
     pub producer_epoch: i16,
     /// Whether to commit; otherwise abort.
@@ -131,23 +131,23 @@ pub struct End {
 
 /// The result of an EndTxn.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Ended {
+pub enum EndTxnOutcome {
     /// The transaction has already ended in this way.
-    Already,
+    AlreadyEnded,
     /// The transaction ends when this state is committed.
-    Begin(TransactionMetadata),
+    Prepare(TransactionMetadata),
 }
 
 /// Takes a new producer id, if one is available.
-pub type NextId<'a> = &'a mut dyn FnMut() -> Option<i64>;
+pub type ProducerIdSource<'a> = &'a mut dyn FnMut() -> Option<i64>;
 
 /// Epochs end one below the maximum, which is reserved for fencing (`TransactionMetadata.isEpochExhausted`).
-fn is_exhausted(epoch: i16) -> bool {
+fn is_epoch_exhausted(epoch: i16) -> bool {
     epoch >= i16::MAX - 1
 }
 
 /// If none is available, a block is being requested (`RPCProducerIdManager`).
-fn drawn(next_id: NextId) -> Result<i64, ErrorCode> {
+fn next_producer_id_from(next_id: ProducerIdSource) -> Result<i64, ErrorCode> {
     next_id().ok_or(ErrorCode::CoordinatorLoadInProgress)
 }
 
@@ -170,7 +170,7 @@ impl TransactionMetadata {
     }
 
     /// The producer id and epoch that the client uses next.
-    pub fn told(&self) -> (i64, i16) {
+    pub fn next_id_and_epoch(&self) -> (i64, i16) {
         match self.next_producer_id {
             NO_PRODUCER => (self.producer_id, self.producer_epoch),
             next => (next, 0),
@@ -182,11 +182,16 @@ impl TransactionMetadata {
     /// # Errors
     /// `PRODUCER_FENCED`, `CONCURRENT_TRANSACTIONS` while a transaction ends, `COORDINATOR_LOAD_IN_PROGRESS` while no
     /// producer id is available.
-    pub fn init(&self, init: Init, now_ms: i64, next_id: NextId) -> Result<Initialized, ErrorCode> {
+    pub fn init(
+        &self,
+        init: InitProducerParams,
+        now_ms: i64,
+        next_id: ProducerIdSource,
+    ) -> Result<InitOutcome, ErrorCode> {
         let is_ours = |(id, epoch): (i64, i16)| {
             self.producer_epoch == NO_EPOCH
                 || id == self.producer_id
-                || (id == self.previous_producer_id && is_exhausted(epoch))
+                || (id == self.previous_producer_id && is_epoch_exhausted(epoch))
         };
         match self.status {
             // Applies to every producer, because the client may already have its next producer id.
@@ -194,7 +199,7 @@ impl TransactionMetadata {
                 Err(ErrorCode::ConcurrentTransactions)
             }
             _ if !init.expected.is_none_or(is_ours) => Err(ErrorCode::ProducerFenced),
-            TransactionStatus::Ongoing => self.fence(now_ms, next_id).map(Initialized::FencedFirst),
+            TransactionStatus::Ongoing => self.fence(now_ms, next_id).map(InitOutcome::AbortFirst),
             TransactionStatus::Empty | TransactionStatus::CompleteAbort | TransactionStatus::CompleteCommit => {
                 let is_last = init.expected.is_none_or(|(_, epoch)| epoch == self.producer_epoch);
                 let ready = TransactionMetadata {
@@ -206,9 +211,9 @@ impl TransactionMetadata {
                     next_producer_id: NO_PRODUCER,
                     ..self.clone()
                 };
-                if is_exhausted(self.producer_epoch) && is_last {
-                    return Ok(Initialized::Ready(TransactionMetadata {
-                        producer_id: drawn(next_id)?,
+                if is_epoch_exhausted(self.producer_epoch) && is_last {
+                    return Ok(InitOutcome::Ready(TransactionMetadata {
+                        producer_id: next_producer_id_from(next_id)?,
                         previous_producer_id: self.producer_id,
                         producer_epoch: 0,
                         last_producer_epoch: if init.expected.is_some() { self.producer_epoch } else { NO_EPOCH },
@@ -216,7 +221,7 @@ impl TransactionMetadata {
                     }));
                 }
                 let (producer_epoch, last_producer_epoch) = self.next_epoch(init.expected)?;
-                Ok(Initialized::Ready(TransactionMetadata { producer_epoch, last_producer_epoch, ..ready }))
+                Ok(InitOutcome::Ready(TransactionMetadata { producer_epoch, last_producer_epoch, ..ready }))
             }
         }
     }
@@ -239,8 +244,8 @@ impl TransactionMetadata {
     ///
     /// # Errors
     /// `COORDINATOR_LOAD_IN_PROGRESS` while a producer id is needed and none is available.
-    pub fn fence(&self, now_ms: i64, next_id: NextId) -> Result<TransactionMetadata, ErrorCode> {
-        self.prepared(false, BUMPS_FROM, now_ms, next_id)
+    pub fn fence(&self, now_ms: i64, next_id: ProducerIdSource) -> Result<TransactionMetadata, ErrorCode> {
+        self.prepare_end(false, EPOCH_BUMP_VERSION, now_ms, next_id)
     }
 
     /// Checks that producer id and epoch are the current ones of this transactional id.
@@ -264,10 +269,10 @@ impl TransactionMetadata {
     ///
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING`, `PRODUCER_FENCED` or `CONCURRENT_TRANSACTIONS`.
-    pub fn add(
+    pub fn add_partitions(
         &self,
         (producer_id, producer_epoch): (i64, i16),
-        partitions: &SortedSet<Partition>,
+        partitions: &SortedSet<TopicPartition>,
         client_version: i16,
         now_ms: i64,
     ) -> Result<Option<TransactionMetadata>, ErrorCode> {
@@ -292,8 +297,12 @@ impl TransactionMetadata {
     /// Checks that a partition is in the open transaction, else `TRANSACTION_ABORTABLE`.
     ///
     /// # Errors
-    /// As [`TransactionMetadata::add`].
-    pub fn verify(&self, (producer_id, producer_epoch): (i64, i16), partition: &Partition) -> Result<(), ErrorCode> {
+    /// As [`TransactionMetadata::add_partitions`].
+    pub fn verify(
+        &self,
+        (producer_id, producer_epoch): (i64, i16),
+        partition: &TopicPartition,
+    ) -> Result<(), ErrorCode> {
         self.check_producer(producer_id, producer_epoch)?;
         if self.partitions.contains(partition) { Ok(()) } else { Err(ErrorCode::TransactionAbortable) }
     }
@@ -304,15 +313,15 @@ impl TransactionMetadata {
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING`, `PRODUCER_FENCED`, `CONCURRENT_TRANSACTIONS`, `INVALID_TXN_STATE`, or
     /// `COORDINATOR_LOAD_IN_PROGRESS` while no producer id is available.
-    pub fn end(&self, end: End, now_ms: i64, next_id: NextId) -> Result<Ended, ErrorCode> {
-        if end.client_version >= BUMPS_FROM {
-            self.end_bumping(end, now_ms, next_id)
+    pub fn end(&self, end: EndTxnParams, now_ms: i64, next_id: ProducerIdSource) -> Result<EndTxnOutcome, ErrorCode> {
+        if end.client_version >= EPOCH_BUMP_VERSION {
+            self.end_v2(end, now_ms, next_id)
         } else {
-            self.end_plainly(end, now_ms)
+            self.end_v1(end, now_ms)
         }
     }
 
-    fn end_plainly(&self, end: End, now_ms: i64) -> Result<Ended, ErrorCode> {
+    fn end_v1(&self, end: EndTxnParams, now_ms: i64) -> Result<EndTxnOutcome, ErrorCode> {
         if self.producer_id != end.producer_id {
             return Err(ErrorCode::InvalidProducerIdMapping);
         }
@@ -321,9 +330,11 @@ impl TransactionMetadata {
         }
         match (self.status, end.commits) {
             (TransactionStatus::Ongoing, commits) => {
-                self.prepared(commits, end.client_version, now_ms, &mut || None).map(Ended::Begin)
+                self.prepare_end(commits, end.client_version, now_ms, &mut || None).map(EndTxnOutcome::Prepare)
             }
-            (TransactionStatus::CompleteCommit, true) | (TransactionStatus::CompleteAbort, false) => Ok(Ended::Already),
+            (TransactionStatus::CompleteCommit, true) | (TransactionStatus::CompleteAbort, false) => {
+                Ok(EndTxnOutcome::AlreadyEnded)
+            }
             (TransactionStatus::PrepareCommit, true) | (TransactionStatus::PrepareAbort, false) => {
                 Err(ErrorCode::ConcurrentTransactions)
             }
@@ -331,51 +342,53 @@ impl TransactionMetadata {
         }
     }
 
-    fn end_bumping(&self, end: End, now_ms: i64, next_id: NextId) -> Result<Ended, ErrorCode> {
+    fn end_v2(&self, end: EndTxnParams, now_ms: i64, next_id: ProducerIdSource) -> Result<EndTxnOutcome, ErrorCode> {
         use TransactionStatus::{CompleteAbort, CompleteCommit, Empty, Ongoing};
         self.check_not_prepared()?;
-        let is_overflow_again = self.previous_producer_id == end.producer_id
+        let is_overflow_retry = self.previous_producer_id == end.producer_id
             && end.producer_epoch == i16::MAX - 1
             && self.producer_epoch == 0;
-        let is_bump_again = i32::from(self.producer_epoch) == i32::from(end.producer_epoch) + 1;
-        let is_again = is_overflow_again || is_bump_again;
+        let is_bump_retry = i32::from(self.producer_epoch) == i32::from(end.producer_epoch) + 1;
+        let is_retry = is_overflow_retry || is_bump_retry;
         let is_current = self.producer_epoch == end.producer_epoch;
-        if self.producer_id != end.producer_id && !is_overflow_again {
+        if self.producer_id != end.producer_id && !is_overflow_retry {
             return Err(ErrorCode::InvalidProducerIdMapping);
         }
         let has_ended = matches!(self.status, CompleteCommit | CompleteAbort);
-        if !(is_current || has_ended && is_again) {
+        if !(is_current || has_ended && is_retry) {
             return Err(ErrorCode::ProducerFenced);
         }
         match (self.status, end.commits) {
-            (Ongoing, commits) => self.prepared(commits, end.client_version, now_ms, next_id).map(Ended::Begin),
-            (CompleteCommit, true) | (CompleteAbort, false) if is_again => Ok(Ended::Already),
-            (CompleteCommit, false) if is_again => Err(ErrorCode::InvalidTxnState),
+            (Ongoing, commits) => {
+                self.prepare_end(commits, end.client_version, now_ms, next_id).map(EndTxnOutcome::Prepare)
+            }
+            (CompleteCommit, true) | (CompleteAbort, false) if is_retry => Ok(EndTxnOutcome::AlreadyEnded),
+            (CompleteCommit, false) if is_retry => Err(ErrorCode::InvalidTxnState),
             // Only the coordinator can have aborted it, after its timeout (KAFKA-20785). Its client can initialize again.
-            (CompleteAbort, true) if is_again => Err(ErrorCode::ProducerFenced),
+            (CompleteAbort, true) if is_retry => Err(ErrorCode::ProducerFenced),
             // There is no transaction: the abort raises the epoch, so that late requests cannot join the next one.
             (CompleteCommit | CompleteAbort | Empty, false) => {
-                let prepared = self.prepared(false, end.client_version, now_ms, next_id)?;
-                Ok(Ended::Begin(TransactionMetadata { started_at_ms: now_ms, ..prepared }))
+                let prepared = self.prepare_end(false, end.client_version, now_ms, next_id)?;
+                Ok(EndTxnOutcome::Prepare(TransactionMetadata { started_at_ms: now_ms, ..prepared }))
             }
             _ => Err(ErrorCode::InvalidTxnState),
         }
     }
 
     /// `TransactionMetadata.prepareAbortOrCommit`.
-    fn prepared(
+    fn prepare_end(
         &self,
         commits: bool,
         client_version: i16,
         now_ms: i64,
-        next_id: NextId,
+        next_id: ProducerIdSource,
     ) -> Result<TransactionMetadata, ErrorCode> {
-        let bumps = client_version >= BUMPS_FROM;
+        let bumps = client_version >= EPOCH_BUMP_VERSION;
         let status = if commits { TransactionStatus::PrepareCommit } else { TransactionStatus::PrepareAbort };
-        let is_rotated = bumps && is_exhausted(self.producer_epoch);
+        let is_rotated = bumps && is_epoch_exhausted(self.producer_epoch);
         Ok(TransactionMetadata {
             status,
-            next_producer_id: if is_rotated { drawn(next_id)? } else { NO_PRODUCER },
+            next_producer_id: if is_rotated { next_producer_id_from(next_id)? } else { NO_PRODUCER },
             producer_epoch: if bumps { self.producer_epoch.saturating_add(1) } else { self.producer_epoch },
             last_producer_epoch: if bumps { self.producer_epoch } else { self.last_producer_epoch },
             updated_at_ms: now_ms,
@@ -394,7 +407,7 @@ impl TransactionMetadata {
             TransactionStatus::PrepareAbort => TransactionStatus::CompleteAbort,
             other => panic!("a transaction in {} has no markers", other.name()),
         };
-        let (producer_id, producer_epoch) = self.told();
+        let (producer_id, producer_epoch) = self.next_id_and_epoch();
         let is_rotated = producer_id != self.producer_id;
         TransactionMetadata {
             producer_id,
@@ -409,7 +422,7 @@ impl TransactionMetadata {
     }
 
     /// Whether its transaction has exceeded its timeout, after this time in milliseconds.
-    pub fn is_too_long(&self, open_ms: i64) -> bool {
+    pub fn is_timed_out(&self, open_ms: i64) -> bool {
         self.status == TransactionStatus::Ongoing && i64::from(self.timeout_ms) < open_ms
     }
 

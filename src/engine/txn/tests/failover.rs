@@ -9,21 +9,21 @@ fn states(world: &World) -> Vec<crate::engine::txn::snapshot::TransactionSnapsho
 }
 
 #[test]
-fn an_open_transaction_goes_on_under_the_next_coordinator() {
+fn an_open_transaction_continues_under_the_next_coordinator() {
     let mut world = World::new(3);
     let producer = world.init();
     assert_eq!(world.produce(12, producer, 0, 0, "a"), ErrorCode::None);
     let before = states(&world);
     let dead = world.coordinator();
     world.kill(dead);
-    world.pass(1_500);
+    world.run_for(1_500);
     let next = world.coordinator();
     assert!(next != dead);
     assert_eq!(states(&world), before, "the next coordinator knows what the last one knew");
     assert_eq!(world.produce(12, producer, 0, 1, "b"), ErrorCode::None);
-    assert_eq!(world.end(5, producer, true).0, ErrorCode::None);
-    world.settle();
-    assert_eq!(world.committed(0).1, ["a", "b"]);
+    assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::None);
+    world.wait_for_markers();
+    assert_eq!(world.read_committed(0).1, ["a", "b"]);
 }
 
 #[test]
@@ -42,16 +42,18 @@ fn the_next_coordinator_finishes_what_was_decided() {
             .with_producer_epoch(producer.epoch)
             .with_committed(commits);
         world.lose_markers = true;
-        let Response::EndTxn(answer) = world.ask(coordinator, 5, Request::EndTxn(end)) else { panic!("an answer") };
-        assert_eq!(answer.error_code, 0);
+        let Response::EndTxn(response) = world.request(coordinator, 5, Request::EndTxn(end)) else {
+            panic!("an answer")
+        };
+        assert_eq!(response.error_code, 0);
         assert!(world.status().is_prepared());
         world.kill(coordinator);
         world.lose_markers = false;
-        world.pass(1_500);
-        world.settle();
+        world.run_for(1_500);
+        world.wait_for_markers();
         let expected: &[&str] = if commits { &["a"] } else { &[] };
         for partition in [0, 1] {
-            assert_eq!(world.committed(partition), (2, expected.iter().map(ToString::to_string).collect()));
+            assert_eq!(world.read_committed(partition), (2, expected.iter().map(ToString::to_string).collect()));
         }
     }
 }
@@ -65,27 +67,27 @@ fn markers_reach_a_partition_whose_leader_was_dead_when_the_transaction_ended() 
     assert_eq!(world.produce(12, producer, partition, 0, "a"), ErrorCode::None);
     let leader = world.leader(TOPIC, partition);
     world.kill(leader);
-    assert_eq!(world.end(5, producer, true).0, ErrorCode::None);
-    world.pass(1_500);
-    world.settle();
-    assert_eq!(world.committed(partition), (2, vec!["a".to_owned()]));
+    assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::None);
+    world.run_for(1_500);
+    world.wait_for_markers();
+    assert_eq!(world.read_committed(partition), (2, vec!["a".to_owned()]));
     world.start(leader);
-    world.pass(2_000);
+    world.run_for(2_000);
     let dead = world.alive().into_iter().find(|id| *id != leader && *id != coordinator).expect("three");
     world.kill(dead);
-    world.pass(1_500);
-    assert_eq!(world.committed(partition).1, ["a"]);
+    world.run_for(1_500);
+    assert_eq!(world.read_committed(partition).1, ["a"]);
 }
 
 /// `Partition.fetchOffsetForTimestamp` waits for the high watermark, not for transactions.
 #[test]
-fn readers_of_committed_records_are_told_the_end_while_a_transaction_of_an_older_epoch_is_open() {
+fn read_committed_gets_the_end_offset_while_a_transaction_of_an_older_epoch_is_open() {
     let mut world = World::new(3);
     let producer = world.init();
     assert_eq!(world.produce(12, producer, 0, 0, "a"), ErrorCode::None);
     let dead = world.leader(TOPIC, 0);
     world.kill(dead);
-    world.pass(1_500);
+    world.run_for(1_500);
     let leader = world.leader(TOPIC, 0);
     assert!(leader != dead);
     let latest =
@@ -97,10 +99,10 @@ fn readers_of_committed_records_are_told_the_end_while_a_transaction_of_an_older
         .with_replica_id(m::BrokerId(-1))
         .with_isolation_level(1)
         .with_topics(vec![topic]);
-    let Response::ListOffsets(answer) = world.ask(leader, 7, Request::ListOffsets(request)) else {
+    let Response::ListOffsets(response) = world.request(leader, 7, Request::ListOffsets(request)) else {
         panic!("an answer")
     };
-    let found = &answer.topics[0].partitions[0];
+    let found = &response.topics[0].partitions[0];
     assert_eq!((error(found.error_code), found.offset), (ErrorCode::None, 0));
 }
 
@@ -119,15 +121,15 @@ fn the_marker_of_a_coordinator_that_was_replaced_is_refused() {
             .with_coordinator_epoch(coordinator_epoch)
             .with_topics(vec![topic]);
         let request = m::WriteTxnMarkersRequest::default().with_markers(vec![marker]);
-        let Response::WriteTxnMarkers(answer) = world.ask(1, 1, Request::WriteTxnMarkers(request)) else {
+        let Response::WriteTxnMarkers(response) = world.request(1, 1, Request::WriteTxnMarkers(request)) else {
             panic!("an answer")
         };
-        let results = &answer.markers[0].topics[0].partitions;
+        let results = &response.markers[0].topics[0].partitions;
         assert_eq!(error(results[1].error_code), ErrorCode::UnknownTopicOrPartition);
         error(results[0].error_code)
     };
     assert_eq!(write(&mut world, 0, 5), ErrorCode::None, "an administrator may end it");
-    assert_eq!(world.committed(0), (2, vec![]));
+    assert_eq!(world.read_committed(0), (2, vec![]));
     assert_eq!(write(&mut world, 0, 4), ErrorCode::TransactionCoordinatorFenced);
     assert_eq!(write(&mut world, -1, 6), ErrorCode::InvalidProducerEpoch);
 }
@@ -138,21 +140,21 @@ fn a_restarted_broker_has_its_transactions_as_they_were() {
     world.transaction_timeout_ms = 60_000;
     let producer = world.init();
     assert_eq!(world.produce(12, producer, 0, 0, "a"), ErrorCode::None);
-    let (_, second) = world.end(5, producer, true);
-    world.settle();
+    let (_, second) = world.end_txn(5, producer, true);
+    world.wait_for_markers();
     assert_eq!(world.produce(12, second, 1, 0, "b"), ErrorCode::None);
     let mut before = states(&world);
     world.kill(1);
     world.start(1);
-    world.pass(3_000);
+    world.run_for(3_000);
     assert_eq!(world.coordinator(), 1);
-    assert_eq!(world.committed(1), (0, vec![]), "it is still open");
+    assert_eq!(world.read_committed(1), (0, vec![]), "it is still open");
     // A field that only a repeated InitProducerId needs is not written (`TransactionMetadata.lastProducerEpoch`).
     before[0].state.last_producer_epoch = -1;
     assert_eq!(states(&world), before);
-    assert_eq!(world.end(5, second, true).0, ErrorCode::None);
-    world.settle();
-    assert_eq!(world.committed(1), (2, vec!["b".to_owned()]));
+    assert_eq!(world.end_txn(5, second, true).0, ErrorCode::None);
+    world.wait_for_markers();
+    assert_eq!(world.read_committed(1), (2, vec!["b".to_owned()]));
 }
 
 #[test]
@@ -161,8 +163,8 @@ fn a_marker_that_comes_late_or_twice_ends_nothing_of_the_next_transaction() {
     world.transaction_timeout_ms = 60_000;
     let first = world.init();
     assert_eq!(world.produce(12, first, 0, 0, "a"), ErrorCode::None);
-    let (_, second) = world.end(5, first, true);
-    world.settle();
+    let (_, second) = world.end_txn(5, first, true);
+    world.wait_for_markers();
     let marker = TxnMarker {
         producer_id: first.id,
         producer_epoch: second.epoch,
@@ -173,7 +175,7 @@ fn a_marker_that_comes_late_or_twice_ends_nothing_of_the_next_transaction() {
     };
     let write = |world: &mut World| {
         let markers = vec![marker.clone()];
-        match world.ask_as_peer(1, PeerRequest::WriteTxnMarkers(WriteTxnMarkersRequest { markers })) {
+        match world.request_as_peer(1, PeerRequest::WriteTxnMarkers(WriteTxnMarkersRequest { markers })) {
             PeerResponse::WriteTxnMarkers(response) => response.results[0][0],
             other => panic!("{other:?}"),
         }
@@ -181,8 +183,8 @@ fn a_marker_that_comes_late_or_twice_ends_nothing_of_the_next_transaction() {
     assert_eq!(write(&mut world), ErrorCode::None, "nothing is open: a coordinator that did not hear the answer");
     assert_eq!(world.produce(12, second, 0, 0, "b"), ErrorCode::None);
     assert_eq!(write(&mut world), ErrorCode::InvalidProducerEpoch);
-    assert_eq!(world.committed(0), (3, vec!["a".to_owned()]), "the second is open, and stays so");
-    assert_eq!(world.end(5, second, false).0, ErrorCode::None);
-    world.settle();
-    assert_eq!(world.committed(0), (5, vec!["a".to_owned()]));
+    assert_eq!(world.read_committed(0), (3, vec!["a".to_owned()]), "the second is open, and stays so");
+    assert_eq!(world.end_txn(5, second, false).0, ErrorCode::None);
+    world.wait_for_markers();
+    assert_eq!(world.read_committed(0), (5, vec!["a".to_owned()]));
 }

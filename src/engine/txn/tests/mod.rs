@@ -39,14 +39,14 @@ impl World {
         for _ in 0..100 {
             let any = self.alive()[0];
             let find = m::FindCoordinatorRequest::default().with_key(text(ID)).with_key_type(1);
-            let Response::FindCoordinator(found) = self.ask(any, 3, Request::FindCoordinator(find)) else {
+            let Response::FindCoordinator(found) = self.request(any, 3, Request::FindCoordinator(find)) else {
                 panic!("an answer")
             };
             let known = coordinator_of(self.image(), ID).map(|broker| broker.0);
             if found.error_code == 0 && known.is_some_and(|known| self.alive().contains(&known)) {
                 return known.expect("just seen");
             }
-            self.pass(50);
+            self.run_for(50);
         }
         panic!("no coordinator");
     }
@@ -59,11 +59,11 @@ impl World {
             .with_transaction_timeout_ms(self.transaction_timeout_ms)
             .with_producer_id(m::ProducerId(given.id))
             .with_producer_epoch(given.epoch);
-        let Response::InitProducerId(answer) = self.ask(coordinator, 4, Request::InitProducerId(init)) else {
+        let Response::InitProducerId(response) = self.request(coordinator, 4, Request::InitProducerId(init)) else {
             panic!("an answer")
         };
-        match answer.error_code {
-            0 => Ok(Producer { id: answer.producer_id.0, epoch: answer.producer_epoch }),
+        match response.error_code {
+            0 => Ok(Producer { id: response.producer_id.0, epoch: response.producer_epoch }),
             code => Err(error(code)),
         }
     }
@@ -78,16 +78,16 @@ impl World {
                     | ErrorCode::ConcurrentTransactions
                     | ErrorCode::NotCoordinator
                     | ErrorCode::CoordinatorNotAvailable,
-                ) => self.pass(20),
+                ) => self.run_for(20),
                 Err(other) => panic!("{other}"),
             }
         }
         panic!("no producer");
     }
 
-    fn add(&mut self, producer: Producer, partitions: &[i32]) -> ErrorCode {
+    fn add_partitions(&mut self, producer: Producer, partitions: &[i32]) -> ErrorCode {
         let token = self.send_add(producer, partitions);
-        self.added(token)
+        self.add_result(token)
     }
 
     fn send_add(&mut self, producer: Producer, partitions: &[i32]) -> u64 {
@@ -103,27 +103,27 @@ impl World {
         self.send(coordinator, 3, Request::AddPartitionsToTxn(add))
     }
 
-    fn added(&mut self, token: u64) -> ErrorCode {
-        let Response::AddPartitionsToTxn(answer) = self.answer(token) else { panic!("an answer") };
-        error(answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code)
+    fn add_result(&mut self, token: u64) -> ErrorCode {
+        let Response::AddPartitionsToTxn(response) = self.wait_for_response(token) else { panic!("an answer") };
+        error(response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code)
     }
 
-    fn end(&mut self, version: i16, producer: Producer, commits: bool) -> (ErrorCode, Producer) {
+    fn end_txn(&mut self, version: i16, producer: Producer, commits: bool) -> (ErrorCode, Producer) {
         let coordinator = self.coordinator();
         let end = m::EndTxnRequest::default()
             .with_transactional_id(transactional_id())
             .with_producer_id(m::ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
             .with_committed(commits);
-        let Response::EndTxn(answer) = self.ask(coordinator, version, Request::EndTxn(end)) else {
+        let Response::EndTxn(response) = self.request(coordinator, version, Request::EndTxn(end)) else {
             panic!("an answer")
         };
-        (error(answer.error_code), Producer { id: answer.producer_id.0, epoch: answer.producer_epoch })
+        (error(response.error_code), Producer { id: response.producer_id.0, epoch: response.producer_epoch })
     }
 
     fn produce(&mut self, version: i16, producer: Producer, partition: i32, sequence: i32, value: &str) -> ErrorCode {
         let token = self.send_batch(version, producer, partition, sequence, value);
-        self.produced(token)
+        self.produce_result(token)
     }
 
     fn send_batch(&mut self, version: i16, producer: Producer, partition: i32, sequence: i32, value: &str) -> u64 {
@@ -148,27 +148,28 @@ impl World {
         self.send(leader, version, Request::Produce(produce))
     }
 
-    fn produced(&mut self, token: u64) -> ErrorCode {
-        let Response::Produce(answer) = self.answer(token) else { panic!("an answer") };
-        error(answer.responses[0].partition_responses[0].error_code)
+    fn produce_result(&mut self, token: u64) -> ErrorCode {
+        let Response::Produce(response) = self.wait_for_response(token) else { panic!("an answer") };
+        error(response.responses[0].partition_responses[0].error_code)
     }
 
     /// A partition for a consumer with read_committed: the last stable offset, and the values that it does not skip.
-    fn committed(&mut self, partition: i32) -> (i64, Vec<String>) {
+    fn read_committed(&mut self, partition: i32) -> (i64, Vec<String>) {
         let leader = self.leader(TOPIC, partition);
-        let wanted = m::fetch_request::FetchPartition::default()
+        let requested = m::fetch_request::FetchPartition::default()
             .with_partition(partition)
             .with_fetch_offset(0)
             .with_partition_max_bytes(1 << 20);
-        let wanted =
-            m::fetch_request::FetchTopic::default().with_topic(m::TopicName(text(TOPIC))).with_partitions(vec![wanted]);
+        let requested = m::fetch_request::FetchTopic::default()
+            .with_topic(m::TopicName(text(TOPIC)))
+            .with_partitions(vec![requested]);
         let fetch = m::FetchRequest::default()
             .with_max_bytes(1 << 20)
             .with_isolation_level(1)
             .with_session_epoch(-1)
-            .with_topics(vec![wanted]);
-        let Response::Fetch(answer) = self.ask(leader, 11, Request::Fetch(fetch)) else { panic!("an answer") };
-        let part = &answer.topics[0].partitions[0];
+            .with_topics(vec![requested]);
+        let Response::Fetch(response) = self.request(leader, 11, Request::Fetch(fetch)) else { panic!("an answer") };
+        let part = &response.topics[0].partitions[0];
         assert!(part.error.is_none(), "{:?}", part.error);
         let mut aborted = part.aborted.clone().unwrap_or_default();
         aborted.sort_by_key(|transaction| transaction.first_offset);
@@ -197,18 +198,18 @@ impl World {
     fn status(&mut self) -> TransactionStatus {
         let coordinator = self.coordinator();
         let shards = self.broker(coordinator).transactions().shards();
-        shards.into_iter().find_map(|shard| shard.shown(ID).map(|state| state.status)).expect("a known id")
+        shards.into_iter().find_map(|shard| shard.committed_state(ID).map(|state| state.status)).expect("a known id")
     }
 
     /// Waits until a transaction's markers are all written.
-    fn settle(&mut self) {
+    fn wait_for_markers(&mut self) {
         for _ in 0..500 {
             let coordinator = self.coordinator();
             let found = self.broker(coordinator).transactions().snapshot();
             if found.iter().any(|known| &*known.id == ID && !known.is_open()) {
                 return;
             }
-            self.pass(10);
+            self.run_for(10);
         }
         panic!("the transaction hangs");
     }
@@ -219,61 +220,61 @@ fn version_one_commits_and_aborts_and_readers_of_committed_records_see_the_diffe
     let mut world = World::new(1);
     let producer = world.init();
     assert_eq!(producer.epoch, 0);
-    assert_eq!(world.add(producer, &[0, 1]), ErrorCode::None);
+    assert_eq!(world.add_partitions(producer, &[0, 1]), ErrorCode::None);
     assert_eq!(world.produce(9, producer, 0, 0, "a"), ErrorCode::None);
     assert_eq!(world.produce(9, producer, 1, 0, "b"), ErrorCode::None);
-    assert_eq!(world.committed(0), (0, vec![]), "nothing is decided");
-    assert_eq!(world.end(3, producer, true).0, ErrorCode::None);
-    world.settle();
-    assert_eq!(world.committed(0), (2, vec!["a".to_owned()]), "a record and a marker");
-    assert_eq!(world.committed(1), (2, vec!["b".to_owned()]));
-    assert_eq!(world.add(producer, &[0]), ErrorCode::None);
+    assert_eq!(world.read_committed(0), (0, vec![]), "nothing is decided");
+    assert_eq!(world.end_txn(3, producer, true).0, ErrorCode::None);
+    world.wait_for_markers();
+    assert_eq!(world.read_committed(0), (2, vec!["a".to_owned()]), "a record and a marker");
+    assert_eq!(world.read_committed(1), (2, vec!["b".to_owned()]));
+    assert_eq!(world.add_partitions(producer, &[0]), ErrorCode::None);
     assert_eq!(world.produce(9, producer, 0, 1, "c"), ErrorCode::None);
-    assert_eq!(world.end(3, producer, false).0, ErrorCode::None);
-    world.settle();
-    assert_eq!(world.committed(0), (4, vec!["a".to_owned()]), "what was aborted is skipped");
+    assert_eq!(world.end_txn(3, producer, false).0, ErrorCode::None);
+    world.wait_for_markers();
+    assert_eq!(world.read_committed(0), (4, vec!["a".to_owned()]), "what was aborted is skipped");
     assert_eq!(world.status(), TransactionStatus::CompleteAbort);
-    assert_eq!(world.end(3, producer, true).0, ErrorCode::InvalidTxnState);
+    assert_eq!(world.end_txn(3, producer, true).0, ErrorCode::InvalidTxnState);
 }
 
 #[test]
-fn a_leader_takes_no_record_of_a_transaction_that_nobody_vouches_for() {
+fn a_leader_rejects_records_of_an_unverified_transaction() {
     let mut world = World::new(1);
     let producer = world.init();
     assert_eq!(world.produce(9, producer, 0, 0, "a"), ErrorCode::InvalidTxnState, "the partition was not added");
     assert_eq!(world.produce(11, producer, 0, 0, "a"), ErrorCode::TransactionAbortable);
-    let stranger = Producer { id: producer.id + 1, epoch: 0 };
-    assert_eq!(world.produce(11, stranger, 0, 0, "a"), ErrorCode::InvalidProducerIdMapping);
-    assert_eq!(world.add(producer, &[0]), ErrorCode::None);
+    let unknown = Producer { id: producer.id + 1, epoch: 0 };
+    assert_eq!(world.produce(11, unknown, 0, 0, "a"), ErrorCode::InvalidProducerIdMapping);
+    assert_eq!(world.add_partitions(producer, &[0]), ErrorCode::None);
     assert_eq!(world.produce(11, producer, 0, 0, "a"), ErrorCode::None);
-    assert_eq!(world.add(producer, &[0, 9]), ErrorCode::OperationNotAttempted, "all partitions or none");
+    assert_eq!(world.add_partitions(producer, &[0, 9]), ErrorCode::OperationNotAttempted, "all partitions or none");
 }
 
 #[test]
 fn records_of_a_transaction_are_taken_while_its_next_partition_is_added() {
     let mut world = World::new(1);
     let producer = world.init();
-    assert_eq!(world.add(producer, &[0]), ErrorCode::None);
-    world.disks_answer = Some(0);
+    assert_eq!(world.add_partitions(producer, &[0]), ErrorCode::None);
+    world.persist_budget = Some(0);
     let added = world.send_add(producer, &[1]);
     let written = world.send_batch(9, producer, 0, 0, "a");
-    assert!(!world.answers.contains_key(&added), "it is not committed yet");
-    world.disks_answer = None;
-    assert_eq!(world.produced(written), ErrorCode::None);
-    assert_eq!(world.added(added), ErrorCode::None);
+    assert!(!world.responses.contains_key(&added), "it is not committed yet");
+    world.persist_budget = None;
+    assert_eq!(world.produce_result(written), ErrorCode::None);
+    assert_eq!(world.add_result(added), ErrorCode::None);
 }
 
 #[test]
-fn no_record_comes_before_one_that_its_coordinator_could_not_vouch_for() {
+fn no_record_overtakes_one_whose_verification_failed() {
     let mut world = World::new(3);
     let producer = world.init();
     let coordinator = world.coordinator();
     let partition = (0..2).find(|number| world.leader(TOPIC, *number) != coordinator).expect("two leaders");
-    assert_eq!(world.add(producer, &[partition]), ErrorCode::None);
+    assert_eq!(world.add_partitions(producer, &[partition]), ErrorCode::None);
     // The leader's verification request for the first batch is lost, but not the one for the second.
-    world.lose_questions = true;
+    world.lose_verifications = true;
     assert_eq!(world.produce(9, producer, partition, 0, "a"), ErrorCode::NotEnoughReplicas);
-    world.lose_questions = false;
+    world.lose_verifications = false;
     assert_eq!(world.produce(9, producer, partition, 1, "b"), ErrorCode::NotEnoughReplicas, "it would be the first");
     assert_eq!(world.produce(9, producer, partition, 0, "a"), ErrorCode::None);
     assert_eq!(world.produce(9, producer, partition, 1, "b"), ErrorCode::None);
@@ -285,99 +286,99 @@ fn version_two_adds_partitions_by_itself_and_bumps_the_epoch_at_each_end() {
     let first = world.init();
     assert_eq!(world.produce(12, first, 0, 0, "a"), ErrorCode::None);
     assert_eq!(world.status(), TransactionStatus::Ongoing);
-    let (result, second) = world.end(5, first, true);
+    let (result, second) = world.end_txn(5, first, true);
     assert_eq!((result, second), (ErrorCode::None, Producer { epoch: 1, ..first }));
-    world.settle();
-    assert_eq!(world.end(5, first, true), (ErrorCode::None, second), "the answer was lost, and is given again");
+    world.wait_for_markers();
+    assert_eq!(world.end_txn(5, first, true), (ErrorCode::None, second), "the answer was lost, and is given again");
     assert_eq!(world.produce(12, first, 0, 1, "late"), ErrorCode::InvalidProducerEpoch);
     assert_eq!(world.produce(12, second, 0, 0, "b"), ErrorCode::None);
-    assert_eq!(world.end(5, first, true).0, ErrorCode::ProducerFenced, "a late end ends nothing of what follows");
-    assert_eq!(world.committed(0), (2, vec!["a".to_owned()]));
-    let (result, third) = world.end(5, second, false);
+    assert_eq!(world.end_txn(5, first, true).0, ErrorCode::ProducerFenced, "a late end ends nothing of what follows");
+    assert_eq!(world.read_committed(0), (2, vec!["a".to_owned()]));
+    let (result, third) = world.end_txn(5, second, false);
     assert_eq!((result, third.epoch), (ErrorCode::None, 2));
-    world.settle();
-    assert_eq!(world.committed(0), (4, vec!["a".to_owned()]));
-    assert_eq!(world.end(5, third, false).1.epoch, 3, "nothing was begun, and the epoch is another all the same");
+    world.wait_for_markers();
+    assert_eq!(world.read_committed(0), (4, vec!["a".to_owned()]));
+    assert_eq!(world.end_txn(5, third, false).1.epoch, 3, "nothing was begun, and the epoch is another all the same");
 }
 
 #[test]
-fn a_transaction_can_begin_while_the_markers_of_the_one_before_are_on_their_way() {
+fn a_transaction_can_begin_while_the_previous_markers_are_in_flight() {
     let mut world = World::new(3);
     let first = world.init();
     let coordinator = world.coordinator();
     let partition = (0..2).find(|number| world.leader(TOPIC, *number) != coordinator).expect("two leaders");
     assert_eq!(world.produce(12, first, partition, 0, "a"), ErrorCode::None);
     world.late_markers = Some(Vec::new());
-    let (result, second) = world.end(5, first, true);
+    let (result, second) = world.end_txn(5, first, true);
     assert_eq!(result, ErrorCode::None);
     // The coordinator is busy, so the leader will repeat its verification request; the marker ends the guard of the first one.
     let token = world.send_batch(12, second, partition, 0, "b");
     assert_eq!(world.late_markers.as_ref().map(Vec::len), Some(1));
     world.deliver_markers();
-    assert_eq!(world.produced(token), ErrorCode::None);
-    assert_eq!(world.end(5, second, true).0, ErrorCode::None);
-    world.settle();
-    assert_eq!(world.committed(partition).1, ["a", "b"]);
+    assert_eq!(world.produce_result(token), ErrorCode::None);
+    assert_eq!(world.end_txn(5, second, true).0, ErrorCode::None);
+    world.wait_for_markers();
+    assert_eq!(world.read_committed(partition).1, ["a", "b"]);
 }
 
 #[test]
-fn the_next_life_of_a_producer_ends_what_the_last_one_left_open() {
+fn a_restarted_producer_aborts_the_transaction_of_its_predecessor() {
     let mut world = World::new(1);
     let zombie = world.init();
-    assert_eq!(world.add(zombie, &[0]), ErrorCode::None);
+    assert_eq!(world.add_partitions(zombie, &[0]), ErrorCode::None);
     assert_eq!(world.produce(9, zombie, 0, 0, "left"), ErrorCode::None);
     assert_eq!(world.try_init(None), Err(ErrorCode::ConcurrentTransactions), "it is aborted first");
     let next = world.init();
     assert_eq!((next.id, next.epoch), (zombie.id, 2));
-    assert_eq!(world.committed(0), (2, vec![]));
+    assert_eq!(world.read_committed(0), (2, vec![]));
     assert_eq!(world.produce(9, zombie, 0, 1, "late"), ErrorCode::InvalidProducerEpoch);
-    assert_eq!(world.end(3, zombie, true).0, ErrorCode::ProducerFenced);
-    assert_eq!(world.add(next, &[0]), ErrorCode::None);
+    assert_eq!(world.end_txn(3, zombie, true).0, ErrorCode::ProducerFenced);
+    assert_eq!(world.add_partitions(next, &[0]), ErrorCode::None);
     assert_eq!(world.produce(9, next, 0, 0, "new"), ErrorCode::None);
-    assert_eq!(world.end(3, next, true).0, ErrorCode::None);
-    world.settle();
-    assert_eq!(world.committed(0).1, ["new"]);
+    assert_eq!(world.end_txn(3, next, true).0, ErrorCode::None);
+    world.wait_for_markers();
+    assert_eq!(world.read_committed(0).1, ["new"]);
 }
 
 #[test]
-fn a_transaction_that_is_open_too_long_is_aborted_and_an_id_that_rests_is_forgotten() {
-    let mut world = World::with(1, |cluster| cluster.transactional_id_expiration_ms = 10_000);
+fn a_timed_out_transaction_is_aborted_and_an_idle_id_expires() {
+    let mut world = World::with_config(1, |cluster| cluster.transactional_id_expiration_ms = 10_000);
     let producer = world.init();
     assert_eq!(world.produce(12, producer, 0, 0, "a"), ErrorCode::None);
-    world.pass(1_500);
+    world.run_for(1_500);
     assert_eq!(world.status(), TransactionStatus::Ongoing);
-    world.pass(1_500);
+    world.run_for(1_500);
     assert_eq!(world.status(), TransactionStatus::CompleteAbort);
-    assert_eq!(world.committed(0), (2, vec![]));
-    assert_eq!(world.end(5, producer, true).0, ErrorCode::ProducerFenced);
-    world.pass(12_000);
+    assert_eq!(world.read_committed(0), (2, vec![]));
+    assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::ProducerFenced);
+    world.run_for(12_000);
     assert!(world.broker(1).transactions().snapshot().is_empty());
-    assert_eq!(world.end(5, producer, true).0, ErrorCode::InvalidProducerIdMapping);
+    assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::InvalidProducerIdMapping);
 }
 
 #[test]
 fn transactions_are_listed_and_described() {
     let mut world = World::new(1);
     let producer = world.init();
-    assert_eq!(world.add(producer, &[1]), ErrorCode::None);
+    assert_eq!(world.add_partitions(producer, &[1]), ErrorCode::None);
     let describe = m::DescribeTransactionsRequest::default()
         .with_transactional_ids(vec![transactional_id(), m::TransactionalId(text("nobody"))]);
-    let Response::DescribeTransactions(told) = world.ask(1, 0, Request::DescribeTransactions(describe)) else {
+    let Response::DescribeTransactions(response) = world.request(1, 0, Request::DescribeTransactions(describe)) else {
         panic!("an answer")
     };
-    let one = &told.transaction_states[0];
+    let one = &response.transaction_states[0];
     assert_eq!(
         (&*one.transaction_state, one.producer_id.0, one.transaction_timeout_ms),
         ("Ongoing", producer.id, 2_000)
     );
     assert_eq!((one.topics[0].topic.as_str(), &one.topics[0].partitions[..]), (TOPIC, &[1][..]));
-    assert_eq!(error(told.transaction_states[1].error_code), ErrorCode::TransactionalIdNotFound);
+    assert_eq!(error(response.transaction_states[1].error_code), ErrorCode::TransactionalIdNotFound);
     let list = |world: &mut World, request: m::ListTransactionsRequest| {
-        let Response::ListTransactions(told) = world.ask(1, 2, Request::ListTransactions(request)) else {
+        let Response::ListTransactions(response) = world.request(1, 2, Request::ListTransactions(request)) else {
             panic!("an answer")
         };
-        let ids = told.transaction_states.iter().map(|state| state.transactional_id.to_string());
-        (ids.collect::<Vec<_>>(), told.unknown_state_filters.len())
+        let ids = response.transaction_states.iter().map(|state| state.transactional_id.to_string());
+        (ids.collect::<Vec<_>>(), response.unknown_state_filters.len())
     };
     let ours = vec![ID.to_owned()];
     let all = || m::ListTransactionsRequest::default();
@@ -389,8 +390,8 @@ fn transactions_are_listed_and_described() {
     let named = |pattern: &str| all().with_transactional_id_pattern(Some(text(pattern)));
     assert_eq!(list(&mut world, named("other|pay[a-z]*-?[0-9]*")), (ours, 0));
     assert_eq!(list(&mut world, named("pa")), (vec![], 0));
-    let Response::ListTransactions(told) = world.ask(1, 2, Request::ListTransactions(named("pay("))) else {
+    let Response::ListTransactions(response) = world.request(1, 2, Request::ListTransactions(named("pay("))) else {
         panic!("an answer")
     };
-    assert_eq!(error(told.error_code), ErrorCode::InvalidRegularExpression);
+    assert_eq!(error(response.error_code), ErrorCode::InvalidRegularExpression);
 }

@@ -10,12 +10,12 @@ impl World {
         for _ in 0..100 {
             let any = self.alive()[0];
             let find = m::FindCoordinatorRequest::default().with_key(text(GROUP));
-            self.ask(any, 3, Request::FindCoordinator(find));
+            self.request(any, 3, Request::FindCoordinator(find));
             let known = group::coordinator_of(self.image(), GROUP).map(|broker| broker.0);
             if let Some(known) = known.filter(|known| self.alive().contains(known)) {
                 return known;
             }
-            self.pass(50);
+            self.run_for(50);
         }
         panic!("no coordinator");
     }
@@ -35,10 +35,11 @@ impl World {
             .with_producer_epoch(producer.epoch)
             .with_generation_id(-1)
             .with_topics(vec![topic]);
-        let Response::TxnOffsetCommit(answer) = self.ask(coordinator, version, Request::TxnOffsetCommit(commit)) else {
+        let Response::TxnOffsetCommit(response) = self.request(coordinator, version, Request::TxnOffsetCommit(commit))
+        else {
             panic!("an answer")
         };
-        error(answer.topics[0].partitions[0].error_code)
+        error(response.topics[0].partitions[0].error_code)
     }
 
     fn add_offsets(&mut self, producer: Producer) -> ErrorCode {
@@ -48,10 +49,10 @@ impl World {
             .with_producer_id(m::ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
             .with_group_id(m::GroupId(text(GROUP)));
-        let Response::AddOffsetsToTxn(answer) = self.ask(coordinator, 3, Request::AddOffsetsToTxn(add)) else {
+        let Response::AddOffsetsToTxn(response) = self.request(coordinator, 3, Request::AddOffsetsToTxn(add)) else {
             panic!("an answer")
         };
-        error(answer.error_code)
+        error(response.error_code)
     }
 
     fn fetch_offset(&mut self, require_stable: bool) -> Result<i64, ErrorCode> {
@@ -63,10 +64,10 @@ impl World {
             .with_group_id(m::GroupId(text(GROUP)))
             .with_topics(Some(vec![topic]));
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(require_stable);
-        let Response::OffsetFetch(answer) = self.ask(coordinator, 8, Request::OffsetFetch(fetch)) else {
+        let Response::OffsetFetch(response) = self.request(coordinator, 8, Request::OffsetFetch(fetch)) else {
             panic!("an answer")
         };
-        let partition = &answer.groups[0].topics[0].partitions[0];
+        let partition = &response.groups[0].topics[0].partitions[0];
         match partition.error_code {
             0 => Ok(partition.committed_offset),
             code => Err(error(code)),
@@ -84,25 +85,25 @@ fn offsets_are_in_force_once_their_transaction_has_committed() {
     assert_eq!(world.commit_offset(3, producer, 5), ErrorCode::None);
     assert_eq!(world.fetch_offset(false), Ok(-1));
     assert_eq!(world.fetch_offset(true), Err(ErrorCode::UnstableOffsetCommit));
-    assert_eq!(world.end(3, producer, true).0, ErrorCode::None);
-    world.settle();
+    assert_eq!(world.end_txn(3, producer, true).0, ErrorCode::None);
+    world.wait_for_markers();
     assert_eq!(world.fetch_offset(true), Ok(5));
     assert_eq!(world.add_offsets(producer), ErrorCode::None);
     assert_eq!(world.commit_offset(3, producer, 9), ErrorCode::None);
-    assert_eq!(world.end(3, producer, false).0, ErrorCode::None);
-    world.settle();
+    assert_eq!(world.end_txn(3, producer, false).0, ErrorCode::None);
+    world.wait_for_markers();
     assert_eq!(world.fetch_offset(true), Ok(5), "what was aborted never was");
 }
 
 #[test]
-fn offsets_can_be_added_before_anybody_has_asked_for_a_group() {
+fn offsets_can_be_added_before_the_offsets_topic_exists() {
     let mut world = World::new(1);
     let producer = world.init();
     assert_eq!(world.image().topic_by_name(group::OFFSETS_TOPIC).map(|topic| topic.partitions.len()), None);
     assert_eq!(world.add_offsets(producer), ErrorCode::None);
     assert_eq!(world.commit_offset(3, producer, 5), ErrorCode::None, "it is the partition that the topic has for it");
-    assert_eq!(world.end(3, producer, true).0, ErrorCode::None);
-    world.settle();
+    assert_eq!(world.end_txn(3, producer, true).0, ErrorCode::None);
+    world.wait_for_markers();
     assert_eq!(world.fetch_offset(true), Ok(5));
 }
 
@@ -115,31 +116,31 @@ fn offsets_join_a_transaction_of_version_two_by_themselves_and_survive_their_coo
     assert_eq!(world.commit_offset(5, producer, 5), ErrorCode::None);
     let dead = world.group_coordinator();
     world.kill(dead);
-    world.pass(1_500);
+    world.run_for(1_500);
     assert_eq!(world.fetch_offset(true), Err(ErrorCode::UnstableOffsetCommit), "the next coordinator knows of it");
     for _ in 0..50 {
-        match world.end(5, producer, true).0 {
+        match world.end_txn(5, producer, true).0 {
             ErrorCode::None => break,
             ErrorCode::CoordinatorLoadInProgress | ErrorCode::NotCoordinator | ErrorCode::ConcurrentTransactions => {
-                world.pass(50);
+                world.run_for(50);
             }
             other => panic!("{other}"),
         }
     }
-    world.settle();
+    world.wait_for_markers();
     assert_eq!(world.fetch_offset(true), Ok(5));
-    assert_eq!(world.committed(0).1, ["out"]);
+    assert_eq!(world.read_committed(0).1, ["out"]);
     world.start(dead);
-    world.pass(2_000);
+    world.run_for(2_000);
     let second = world.group_coordinator();
     world.kill(second);
-    world.pass(1_500);
+    world.run_for(1_500);
     assert_eq!(world.fetch_offset(true), Ok(5), "read anew from the log");
 }
 
 #[test]
-fn who_wants_stable_offsets_never_sees_an_old_one_while_a_transaction_ends() {
-    let mut seen = crate::sorted::LargeSet::new();
+fn a_stable_offset_fetch_never_returns_an_old_offset_while_a_transaction_ends() {
+    let mut outcomes = crate::sorted::LargeSet::new();
     for writes in 0..8 {
         let mut world = World::new(1);
         world.group_coordinator();
@@ -150,13 +151,13 @@ fn who_wants_stable_offsets_never_sees_an_old_one_while_a_transaction_ends() {
             .with_producer_id(m::ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
             .with_committed(true);
-        world.disks_answer = Some(writes);
+        world.persist_budget = Some(writes);
         world.send(1, 5, Request::EndTxn(end));
         let found = world.fetch_offset(true);
         assert!(matches!(found, Ok(5) | Err(ErrorCode::UnstableOffsetCommit)), "{writes} writes: {found:?}");
-        seen.insert(found.is_ok());
+        outcomes.insert(found.is_ok());
     }
-    assert_eq!(seen.len(), 2, "before the end, and after it");
+    assert_eq!(outcomes.len(), 2, "before the end, and after it");
 }
 
 #[test]
@@ -171,40 +172,44 @@ fn an_offset_that_was_deleted_does_not_come_back_with_its_transaction() {
         .with_name(m::TopicName(text(TOPIC)))
         .with_partitions(vec![partition]);
     let delete = m::OffsetDeleteRequest::default().with_group_id(m::GroupId(text(GROUP))).with_topics(vec![topic]);
-    let Response::OffsetDelete(told) = world.ask(coordinator, 0, Request::OffsetDelete(delete)) else {
+    let Response::OffsetDelete(response) = world.request(coordinator, 0, Request::OffsetDelete(delete)) else {
         panic!("an answer")
     };
-    assert_eq!((told.error_code, told.topics[0].partitions[0].error_code), (0, 0));
-    assert_eq!(world.end(3, producer, true).0, ErrorCode::None);
-    world.settle();
+    assert_eq!((response.error_code, response.topics[0].partitions[0].error_code), (0, 0));
+    assert_eq!(world.end_txn(3, producer, true).0, ErrorCode::None);
+    world.wait_for_markers();
     assert_eq!(world.fetch_offset(true), Ok(-1));
 }
 
 #[test]
-fn a_topic_made_again_while_nobody_coordinated_has_none_of_the_old_ones_offsets() {
+fn a_topic_recreated_without_a_coordinator_has_none_of_the_old_offsets() {
     let mut world = World::new(3);
     let dead = world.group_coordinator();
     let producer = world.init();
     assert_eq!(world.commit_offset(5, producer, 5), ErrorCode::None);
-    assert_eq!(world.end(5, producer, true).0, ErrorCode::None);
-    world.settle();
+    assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::None);
+    world.wait_for_markers();
     assert_eq!(world.fetch_offset(true), Ok(5));
     assert!(!world.broker(dead).is_active_controller(), "or nobody could delete anything");
     world.kill(dead);
     let any = world.alive()[0];
     let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text(TOPIC))]);
-    let Response::DeleteTopics(told) = world.ask(any, 5, Request::DeleteTopics(delete)) else { panic!("an answer") };
-    assert_eq!(told.responses[0].error_code, 0);
+    let Response::DeleteTopics(response) = world.request(any, 5, Request::DeleteTopics(delete)) else {
+        panic!("an answer")
+    };
+    assert_eq!(response.responses[0].error_code, 0);
     let created = m::create_topics_request::CreatableTopic::default()
         .with_name(m::TopicName(text(TOPIC)))
         .with_num_partitions(2)
         .with_replication_factor(2);
     let create = m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
-    let Response::CreateTopics(told) = world.ask(any, 7, Request::CreateTopics(create)) else { panic!("an answer") };
-    assert_eq!(told.topics[0].error_code, 0);
+    let Response::CreateTopics(response) = world.request(any, 7, Request::CreateTopics(create)) else {
+        panic!("an answer")
+    };
+    assert_eq!(response.topics[0].error_code, 0);
     let leader = |world: &World| group::coordinator_of(world.image(), GROUP).map(|broker| broker.0);
     assert_eq!(leader(&world), Some(dead), "nobody has taken over yet");
     world.group_coordinator();
-    world.pass(500);
+    world.run_for(500);
     assert_eq!(world.fetch_offset(false), Ok(-1));
 }

@@ -8,7 +8,7 @@ use crate::sorted::SortedSet;
 
 /// The outcome of a transfer, according to its producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Transferred {
+enum TransferOutcome {
     Committed,
     Aborted,
     Unknown,
@@ -21,7 +21,7 @@ struct Bank {
     producer: Option<Producer>,
     sequences: [i32; 2],
     /// Version 2 of the protocol, else 1.
-    bumps: bool,
+    uses_v2: bool,
 }
 
 impl Bank {
@@ -29,21 +29,21 @@ impl Bank {
         let mut world = World::new(3);
         world.transaction_timeout_ms = 60_000;
         let rng = Prng::new(seed);
-        Bank { world, rng, dead: None, producer: None, sequences: [0, 0], bumps: !seed.is_multiple_of(3) }
+        Bank { world, rng, dead: None, producer: None, sequences: [0, 0], uses_v2: !seed.is_multiple_of(3) }
     }
 
     /// Crashes or restarts a broker, or loses markers for a while.
-    fn disturb(&mut self) {
+    fn inject_fault(&mut self) {
         match (self.rng.below(6), self.dead.take()) {
             (0 | 1, None) => {
                 let victim = i32::try_from(self.rng.range(1, 3)).expect("one of three");
                 self.world.kill(victim);
                 self.dead = Some(victim);
-                self.world.pass(1_500);
+                self.world.run_for(1_500);
             }
             (2 | 3, Some(dead)) => {
                 self.world.start(dead);
-                self.world.pass(2_500);
+                self.world.run_for(2_500);
             }
             (4, dead) => {
                 self.world.lose_markers = !self.world.lose_markers;
@@ -52,7 +52,7 @@ impl Bank {
             (_, dead) => self.dead = dead,
         }
         let pause = self.rng.range(0, 60);
-        self.world.pass(pause);
+        self.world.run_for(pause);
     }
 
     fn producer(&mut self) -> Producer {
@@ -60,7 +60,7 @@ impl Bank {
             return producer;
         }
         self.world.lose_markers = false;
-        self.world.pass(1_500);
+        self.world.run_for(1_500);
         let producer = self.world.init();
         self.sequences = [0, 0];
         self.producer = Some(producer);
@@ -68,13 +68,13 @@ impl Bank {
     }
 
     fn begin(&mut self, producer: Producer) -> Result<(), ErrorCode> {
-        if self.bumps {
+        if self.uses_v2 {
             return Ok(());
         }
         for _ in 0..20 {
-            match self.world.add(producer, &[0, 1]) {
+            match self.world.add_partitions(producer, &[0, 1]) {
                 ErrorCode::None => return Ok(()),
-                ErrorCode::ConcurrentTransactions => self.world.pass(50),
+                ErrorCode::ConcurrentTransactions => self.world.run_for(50),
                 error => return Err(error),
             }
         }
@@ -82,7 +82,7 @@ impl Bank {
     }
 
     fn write(&mut self, producer: Producer, partition: usize, value: &str) -> Result<(), ErrorCode> {
-        let version = if self.bumps { 12 } else { 11 };
+        let version = if self.uses_v2 { 12 } else { 11 };
         let number = i32::try_from(partition).expect("few");
         for _ in 0..30 {
             let error = self.world.produce(version, producer, number, self.sequences[partition], value);
@@ -95,23 +95,23 @@ impl Bank {
                 | ErrorCode::NotEnoughReplicas
                 | ErrorCode::NotEnoughReplicasAfterAppend
                 | ErrorCode::RequestTimedOut
-                | ErrorCode::ConcurrentTransactions => self.world.pass(100),
+                | ErrorCode::ConcurrentTransactions => self.world.run_for(100),
                 other => return Err(other),
             }
         }
         Err(ErrorCode::RequestTimedOut)
     }
 
-    fn finish(&mut self, producer: Producer, commits: bool) -> Transferred {
-        let fate = if commits { Transferred::Committed } else { Transferred::Aborted };
+    fn finish(&mut self, producer: Producer, commits: bool) -> TransferOutcome {
+        let outcome = if commits { TransferOutcome::Committed } else { TransferOutcome::Aborted };
         for _ in 0..30 {
-            match self.world.end(if self.bumps { 5 } else { 3 }, producer, commits) {
+            match self.world.end_txn(if self.uses_v2 { 5 } else { 3 }, producer, commits) {
                 (ErrorCode::None, next) => {
-                    if self.bumps {
+                    if self.uses_v2 {
                         self.producer = Some(next);
                         self.sequences = [0, 0];
                     }
-                    return fate;
+                    return outcome;
                 }
                 (
                     ErrorCode::ConcurrentTransactions
@@ -119,25 +119,25 @@ impl Bank {
                     | ErrorCode::CoordinatorNotAvailable
                     | ErrorCode::CoordinatorLoadInProgress,
                     _,
-                ) => self.world.pass(50),
+                ) => self.world.run_for(50),
                 _ => break,
             }
         }
         self.producer = None;
-        Transferred::Unknown
+        TransferOutcome::Unknown
     }
 
-    fn transfer(&mut self, number: usize) -> Transferred {
+    fn transfer(&mut self, number: usize) -> TransferOutcome {
         let producer = self.producer();
         let value = format!("transfer {number}");
         let halves = self.begin(producer).and_then(|()| self.write(producer, 0, &value));
         if self.rng.below(3) == 0 {
-            self.disturb();
+            self.inject_fault();
         }
         if halves.and_then(|()| self.write(producer, 1, &value)).is_err() {
             // The restarted producer will abort this transaction.
             self.producer = None;
-            return Transferred::Aborted;
+            return TransferOutcome::Aborted;
         }
         let commits = self.rng.below(4) > 0;
         self.finish(producer, commits)
@@ -149,11 +149,11 @@ impl Bank {
         if let Some(dead) = self.dead.take() {
             self.world.start(dead);
         }
-        self.world.pass(4_000);
+        self.world.run_for(4_000);
         self.producer = None;
         self.producer();
-        self.world.settle();
-        self.world.pass(500);
+        self.world.wait_for_markers();
+        self.world.run_for(500);
     }
 
     fn assert_nothing_hangs(&self, seed: u64) {
@@ -171,33 +171,33 @@ impl Bank {
 }
 
 #[test]
-fn both_halves_of_a_transfer_are_there_or_none_whoever_dies() {
+fn a_transfer_is_atomic_whichever_broker_crashes() {
     for seed in 0..12 {
         let mut bank = Bank::new(seed);
-        let mut fates = Vec::new();
+        let mut outcomes = Vec::new();
         for number in 0..15 {
-            fates.push(bank.transfer(number));
-            bank.disturb();
+            outcomes.push(bank.transfer(number));
+            bank.inject_fault();
         }
         bank.heal();
         let mut accounts = Vec::new();
         for partition in [0, 1] {
-            let (_, values) = bank.world.committed(partition);
+            let (_, values) = bank.world.read_committed(partition);
             let found: SortedSet<String> = values.iter().cloned().collect();
             assert_eq!(found.len(), values.len(), "seed {seed}: a half is there twice: {values:?}");
             accounts.push(found);
         }
         assert_eq!(accounts[0], accounts[1], "seed {seed}: money was made or lost");
-        for (number, fate) in fates.iter().enumerate() {
+        for (number, outcome) in outcomes.iter().enumerate() {
             let is_there = accounts[0].contains(&format!("transfer {number}"));
-            let expected = match fate {
-                Transferred::Committed => true,
-                Transferred::Aborted => false,
-                Transferred::Unknown => is_there,
+            let expected = match outcome {
+                TransferOutcome::Committed => true,
+                TransferOutcome::Aborted => false,
+                TransferOutcome::Unknown => is_there,
             };
-            assert_eq!(is_there, expected, "seed {seed}: transfer {number} was {fate:?}");
+            assert_eq!(is_there, expected, "seed {seed}: transfer {number} was {outcome:?}");
         }
-        assert!(fates.contains(&Transferred::Committed), "seed {seed}: nothing was ever committed");
+        assert!(outcomes.contains(&TransferOutcome::Committed), "seed {seed}: nothing was ever committed");
         bank.assert_nothing_hangs(seed);
     }
 }

@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 pub(in crate::engine) const TOPIC: &str = "orders";
 
 /// A broker that is not in the cluster.
-const STRANGER: BrokerId = BrokerId(9);
+const FAKE_PEER: BrokerId = BrokerId(9);
 
 pub(in crate::engine) fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
@@ -27,14 +27,14 @@ struct Node {
     broker: Option<Broker>,
     harness: Harness,
     config: BrokerConfig,
-    unsafe_writes: VecDeque<u64>,
+    unpersisted_writes: VecDeque<u64>,
 }
 
-/// See the module.
+/// A cluster of simulated brokers, with their stores and the messages between them.
 pub(in crate::engine) struct World {
     nodes: LargeMap<i32, Node>,
-    mail: VecDeque<(i32, BrokerId, PeerMessage)>,
-    pub(in crate::engine) answers: LargeMap<u64, Response>,
+    messages: VecDeque<(i32, BrokerId, PeerMessage)>,
+    pub(in crate::engine) responses: LargeMap<u64, Response>,
     headers: LargeMap<u64, RequestHeader>,
     last_token: u64,
     /// The connection of the clients' requests.
@@ -42,25 +42,25 @@ pub(in crate::engine) struct World {
     /// Requests with transaction markers are lost.
     pub(in crate::engine) lose_markers: bool,
     /// Verification requests of leaders to the coordinator are lost.
-    pub(in crate::engine) lose_questions: bool,
+    pub(in crate::engine) lose_verifications: bool,
     /// Delayed requests with markers, while this is `Some`.
     pub(in crate::engine) late_markers: Option<Vec<(i32, BrokerId, PeerMessage)>>,
     /// The number of writes that are persisted; `None` for all.
-    pub(in crate::engine) disks_answer: Option<usize>,
+    pub(in crate::engine) persist_budget: Option<usize>,
     /// The transaction timeout of the producers.
     pub(in crate::engine) transaction_timeout_ms: i32,
-    lives: u128,
-    /// The responses to the stranger.
-    letters: Vec<PeerBody>,
+    last_incarnation: u128,
+    /// The responses to the fake peer.
+    peer_responses: Vec<PeerBody>,
 }
 
 impl World {
     /// A cluster with a topic of two partitions.
     pub(in crate::engine) fn new(brokers: i32) -> World {
-        World::with(brokers, |_| {})
+        World::with_config(brokers, |_| {})
     }
 
-    pub(in crate::engine) fn with(brokers: i32, change: impl FnOnce(&mut ClusterConfig)) -> World {
+    pub(in crate::engine) fn with_config(brokers: i32, change: impl FnOnce(&mut ClusterConfig)) -> World {
         let count = usize::try_from(brokers).expect("few");
         let mut cluster = ClusterConfig::preset(Timing::Lab, "test", count);
         cluster.offsets_topic_num_partitions = 2;
@@ -70,18 +70,18 @@ impl World {
         let initial_voters: SortedMap<_, _> = (1..=brokers).map(|id| (BrokerId(id), directory(id))).collect();
         let mut world = World {
             nodes: LargeMap::new(),
-            mail: VecDeque::new(),
-            answers: LargeMap::new(),
+            messages: VecDeque::new(),
+            responses: LargeMap::new(),
             headers: LargeMap::new(),
             last_token: 0,
             connection: 1,
             lose_markers: false,
-            lose_questions: false,
+            lose_verifications: false,
             late_markers: None,
-            disks_answer: None,
+            persist_budget: None,
             transaction_timeout_ms: 2_000,
-            lives: 100,
-            letters: Vec::new(),
+            last_incarnation: 100,
+            peer_responses: Vec::new(),
         };
         for id in 1..=brokers {
             let config = BrokerConfig {
@@ -95,44 +95,44 @@ impl World {
                 cluster: cluster.clone(),
             };
             let harness = Harness::new(id);
-            world.nodes.insert(id, Node { broker: None, harness, config, unsafe_writes: VecDeque::new() });
+            world.nodes.insert(id, Node { broker: None, harness, config, unpersisted_writes: VecDeque::new() });
         }
         for id in 1..=brokers {
             world.start(id);
         }
-        world.pass(3_000);
+        world.run_for(3_000);
         let created = m::create_topics_request::CreatableTopic::default()
             .with_name(m::TopicName(text(TOPIC)))
             .with_num_partitions(2)
             .with_replication_factor(i16::try_from(brokers.min(3)).expect("few"));
         let create = m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
-        world.ask(1, 7, Request::CreateTopics(create));
-        world.pass(500);
+        world.request(1, 7, Request::CreateTopics(create));
+        world.run_for(500);
         world
     }
 
     /// Starts a broker from its store.
     pub(in crate::engine) fn start(&mut self, id: i32) {
-        self.lives += 1;
-        let lives = self.lives;
+        self.last_incarnation += 1;
+        let last_incarnation = self.last_incarnation;
         let node = self.nodes.get_mut(&id).expect("a broker");
-        node.config.incarnation = uuid::Uuid::from_u128(lives);
+        node.config.incarnation = uuid::Uuid::from_u128(last_incarnation);
         let config = node.config.clone();
         let out = node.run(|cx, broker| *broker = Some(Broker::recover(config, cx).expect("a readable store")));
-        self.carry_out(id, out);
-        self.run();
+        self.execute_effects(id, out);
+        self.run_until_idle();
     }
 
     /// Crashes a broker; its store stays.
     pub(in crate::engine) fn kill(&mut self, id: i32) {
         let node = self.nodes.get_mut(&id).expect("a broker");
         node.broker = None;
-        node.unsafe_writes.clear();
-        self.mail.retain(|(to, from, _)| *to != id && from.0 != id);
+        node.unpersisted_writes.clear();
+        self.messages.retain(|(to, from, _)| *to != id && from.0 != id);
         for other in self.alive() {
             self.step(other, Input::LinkDown { peer: BrokerId(id) });
         }
-        self.run();
+        self.run_until_idle();
     }
 
     pub(in crate::engine) fn alive(&self) -> Vec<i32> {
@@ -165,61 +165,61 @@ impl World {
             return;
         }
         let out = node.run(|cx, broker| broker.as_mut().expect("just seen").step(cx, input));
-        self.carry_out(id, out);
+        self.execute_effects(id, out);
     }
 
-    fn carry_out(&mut self, id: i32, effects: Vec<Effect>) {
+    fn execute_effects(&mut self, id: i32, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Persist { seq, .. } => {
-                    self.nodes.get_mut(&id).expect("a broker").unsafe_writes.push_back(seq);
+                    self.nodes.get_mut(&id).expect("a broker").unpersisted_writes.push_back(seq);
                 }
                 Effect::Respond { token, response } => {
                     let header = &self.headers[&token.0];
                     let frame = encode_response(header, &response).expect("encodes").to_bytes();
                     let (_, read) = decode_response(header.api, header.version, frame.slice(4..)).expect("readable");
-                    assert!(self.answers.insert(token.0, read).is_none(), "one answer a request");
+                    assert!(self.responses.insert(token.0, read).is_none(), "one answer a request");
                 }
-                Effect::Send { to, message } if to == STRANGER => self.letters.push(message.body),
-                Effect::Send { to, message } => self.mail.push_back((to.0, BrokerId(id), message)),
+                Effect::Send { to, message } if to == FAKE_PEER => self.peer_responses.push(message.body),
+                Effect::Send { to, message } => self.messages.push_back((to.0, BrokerId(id), message)),
                 _ => {}
             }
         }
     }
 
     /// Handles everything that does not have to wait for a timer.
-    pub(in crate::engine) fn run(&mut self) {
+    pub(in crate::engine) fn run_until_idle(&mut self) {
         loop {
-            if let Some((to, from, message)) = self.mail.pop_front() {
+            if let Some((to, from, message)) = self.messages.pop_front() {
                 let is_marker = matches!(&message.body, PeerBody::Request(PeerRequest::WriteTxnMarkers(_)));
-                let is_question = matches!(&message.body, PeerBody::Request(PeerRequest::AddPartitionsToTxn(_)));
+                let is_verification = matches!(&message.body, PeerBody::Request(PeerRequest::AddPartitionsToTxn(_)));
                 match &mut self.late_markers {
                     Some(late) if is_marker => late.push((to, from, message)),
-                    _ if is_marker && self.lose_markers || is_question && self.lose_questions => {}
+                    _ if is_marker && self.lose_markers || is_verification && self.lose_verifications => {}
                     _ => self.step(to, Input::Peer { from, message }),
                 }
                 continue;
             }
-            if self.disks_answer == Some(0) {
+            if self.persist_budget == Some(0) {
                 return;
             }
-            let written = |node: &Node| node.unsafe_writes.front().copied();
+            let written = |node: &Node| node.unpersisted_writes.front().copied();
             let Some((id, seq)) = self.nodes.iter().find_map(|(id, node)| Some((*id, written(node)?))) else { return };
-            self.disks_answer = self.disks_answer.map(|left| left - 1);
-            self.nodes.get_mut(&id).expect("just seen").unsafe_writes.pop_front();
+            self.persist_budget = self.persist_budget.map(|left| left - 1);
+            self.nodes.get_mut(&id).expect("just seen").unpersisted_writes.pop_front();
             self.step(id, Input::Persisted { seq });
         }
     }
 
     /// Delivers the delayed markers.
     pub(in crate::engine) fn deliver_markers(&mut self) {
-        self.mail.extend(self.late_markers.take().into_iter().flatten());
-        self.run();
+        self.messages.extend(self.late_markers.take().into_iter().flatten());
+        self.run_until_idle();
     }
 
     /// Advances the time.
-    pub(in crate::engine) fn pass(&mut self, milliseconds: u64) {
-        self.run();
+    pub(in crate::engine) fn run_for(&mut self, milliseconds: u64) {
+        self.run_until_idle();
         let now = self.nodes[&1].harness.now;
         let until = now.plus_millis(milliseconds);
         loop {
@@ -227,15 +227,15 @@ impl World {
             let next = self.nodes.iter().filter_map(|(id, node)| Some((wake(node)?, *id))).min();
             let Some((at, id)) = next.filter(|(at, _)| *at <= until) else { break };
             let later = at.since(self.nodes[&1].harness.now).as_nanos().div_ceil(1_000_000);
-            self.advance(u64::try_from(later).expect("short"));
+            self.advance_clocks(u64::try_from(later).expect("short"));
             self.step(id, Input::Wake);
-            self.run();
+            self.run_until_idle();
         }
         let left = until.since(self.nodes[&1].harness.now).as_millis();
-        self.advance(u64::try_from(left).expect("short"));
+        self.advance_clocks(u64::try_from(left).expect("short"));
     }
 
-    fn advance(&mut self, milliseconds: u64) {
+    fn advance_clocks(&mut self, milliseconds: u64) {
         self.nodes.values_mut().for_each(|node| node.harness.advance(milliseconds));
     }
 
@@ -253,40 +253,40 @@ impl World {
         self.headers.insert(token, header.clone());
         let connection = ConnectionId(self.connection);
         self.step(to, Input::Request { token: RequestToken(token), connection, header, request });
-        self.run();
+        self.run_until_idle();
         token
     }
 
     /// Closes a client's connection to a broker.
     pub(in crate::engine) fn close(&mut self, to: i32, connection: u64) {
         self.step(to, Input::ConnectionClosed(ConnectionId(connection)));
-        self.run();
+        self.run_until_idle();
     }
 
-    /// Sends a request to a broker as the stranger.
-    pub(in crate::engine) fn ask_as_peer(&mut self, to: i32, request: PeerRequest) -> PeerResponse {
+    /// Sends a request to a broker as the fake peer.
+    pub(in crate::engine) fn request_as_peer(&mut self, to: i32, request: PeerRequest) -> PeerResponse {
         let message = PeerMessage { correlation_id: 1, cause: None, body: PeerBody::Request(request) };
-        self.step(to, Input::Peer { from: STRANGER, message });
-        self.run();
-        match self.letters.pop() {
+        self.step(to, Input::Peer { from: FAKE_PEER, message });
+        self.run_until_idle();
+        match self.peer_responses.pop() {
             Some(PeerBody::Response(response)) => response,
             other => panic!("{other:?}"),
         }
     }
 
     /// Sends a request and waits for its response.
-    pub(in crate::engine) fn ask(&mut self, to: i32, version: i16, request: Request) -> Response {
+    pub(in crate::engine) fn request(&mut self, to: i32, version: i16, request: Request) -> Response {
         let token = self.send(to, version, request);
-        self.answer(token)
+        self.wait_for_response(token)
     }
 
     /// Waits for the response to a request.
-    pub(in crate::engine) fn answer(&mut self, token: u64) -> Response {
+    pub(in crate::engine) fn wait_for_response(&mut self, token: u64) -> Response {
         for _ in 0..500 {
-            if let Some(answer) = self.answers.remove(&token) {
-                return answer;
+            if let Some(response) = self.responses.remove(&token) {
+                return response;
             }
-            self.pass(10);
+            self.run_for(10);
         }
         panic!("no answer within five seconds");
     }

@@ -12,15 +12,15 @@
 //! Invariants: a form with an invalid field is not sent, and the button names the field. The validation is pure
 //! (`verdict`). A form that alters a topic sends only the changes.
 
-mod picture;
-mod verdict;
+mod validation;
+mod view;
 
-use super::fields::{Content, Field};
-use super::{Outcome, edit, insert, lines_of, one_line};
-use crate::common::language::TailRecord;
-use crate::common::language::values::duration_text;
+use super::fields::{FieldValue, FormField};
+use super::{DialogOutcome, edit_input, insert_text, normalize_newlines, one_line};
+use crate::common::language::DisplayRecord;
+use crate::common::language::values::duration_argument;
 use crate::common::language::{Acks, ProduceDraft};
-use crate::common::picture::view::{ClusterView, PlacementRequest, TailFrom, TopicDetail, TopicSummary};
+use crate::common::picture::view::{ClusterView, PlacementRequest, TailStart, TopicDetail, TopicSummary};
 use crate::tui::msg::Cmd;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use std::time::Duration;
@@ -40,31 +40,31 @@ pub enum FormKind {
 
 /// The topic before the change.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Subject {
+struct TopicState {
     name: String,
     partitions: u32,
     replicas: u32,
-    short: u32,
+    under_replicated: u32,
     min_isr: String,
     cleanup: String,
     retention: String,
 }
 
-/// The state of a form.
+/// The state of a form that produces, consumes, creates a topic or alters one.
 #[derive(Debug, Clone)]
-pub struct Form {
+pub struct TopicForm {
     pub kind: FormKind,
-    fields: Vec<Field>,
+    fields: Vec<FormField>,
     focus: usize,
     topics: Vec<TopicSummary>,
-    subject: Option<Subject>,
+    current: Option<TopicState>,
     /// The record that is sent again: fields that the user does not edit keep their value, also if text cannot show it (empty, or null).
-    again: Option<ProduceDraft>,
+    resend: Option<ProduceDraft>,
     brokers: usize,
     alive: usize,
     bootstrap: String,
     /// The setting that the form was opened with.
-    shown: String,
+    initial_setting: String,
     sent: u32,
 }
 
@@ -81,109 +81,112 @@ const FOREVER: &str = "forever";
 const PREVIEW_MAX: u32 = 12;
 
 const CLEANUP_HELP: &str = "delete removes old records, compact keeps the newest of each key.";
-const KEEP_HELP: &str = "How long records are kept: 90m, 7d, forever. Empty: the cluster's.";
+const RETENTION_HELP: &str = "How long records are kept: 90m, 7d, forever. Empty: the cluster's.";
 const MIN_ISR_HELP: &str = "In-sync replicas that acks=all needs. Empty: the cluster's.";
 const SETTINGS_HELP: &str = "Any other setting: segment.bytes=1048576 max.message.bytes=2000000 …";
 
-fn fields(kind: FormKind, topic: &str, brokers: usize, subject: Option<&Subject>) -> Vec<Field> {
-    match (kind, subject) {
+fn fields(kind: FormKind, topic: &str, brokers: usize, current: Option<&TopicState>) -> Vec<FormField> {
+    match (kind, current) {
         (FormKind::Produce, _) => vec![
-            Field::text("topic", topic, "The topic. Tab: next field. ↑ ↓ change a choice."),
-            Field::text("key", "", "Records with the same key go to the same partition, in order. Empty: no key."),
-            Field::text("value", "", "The record. Empty: a tombstone, which deletes its key in a compacted topic."),
-            Field::text("partition", "", "Empty: by the key's hash; without a key, in turn."),
-            Field::text("times", "1", "How many times to send it."),
-            Field::choice(
+            FormField::text("topic", topic, "The topic. Tab: next field. ↑ ↓ change a choice."),
+            FormField::text("key", "", "Records with the same key go to the same partition, in order. Empty: no key."),
+            FormField::text("value", "", "The record. Empty: a tombstone, which deletes its key in a compacted topic."),
+            FormField::text("partition", "", "Empty: by the key's hash; without a key, in turn."),
+            FormField::text("times", "1", "How many times to send it."),
+            FormField::choice(
                 "acks",
                 ACKS,
                 0,
                 "all: every in-sync replica has it. 1: the leader has it. 0: no acknowledgement.",
             ),
-            Field::text("headers", "", "Names and values: trace=7f3a source=web"),
+            FormField::text("headers", "", "Names and values: trace=7f3a source=web"),
         ],
         (FormKind::Consume, _) => {
-            vec![Field::text("topic", topic, "The topic."), Field::choice("from", FROM, 0, "Where to start reading.")]
-        }
-        (FormKind::AlterTopic, Some(subject)) => {
-            let cleanup = CLEANUP.iter().position(|policy| *policy == subject.cleanup).unwrap_or(0);
             vec![
-                Field::text("partitions", subject.partitions.to_string(), "It can grow, never shrink."),
-                Field::text(MIN_ISR, &subject.min_isr, MIN_ISR_HELP),
-                Field::choice(POLICY, CLEANUP, cleanup, CLEANUP_HELP),
-                Field::text(RETENTION, &subject.retention, KEEP_HELP),
-                Field::text("settings", "", SETTINGS_HELP),
+                FormField::text("topic", topic, "The topic."),
+                FormField::choice("from", FROM, 0, "Where to start reading."),
+            ]
+        }
+        (FormKind::AlterTopic, Some(current)) => {
+            let cleanup = CLEANUP.iter().position(|policy| *policy == current.cleanup).unwrap_or(0);
+            vec![
+                FormField::text("partitions", current.partitions.to_string(), "It can grow, never shrink."),
+                FormField::text(MIN_ISR, &current.min_isr, MIN_ISR_HELP),
+                FormField::choice(POLICY, CLEANUP, cleanup, CLEANUP_HELP),
+                FormField::text(RETENTION, &current.retention, RETENTION_HELP),
+                FormField::text("settings", "", SETTINGS_HELP),
             ]
         }
         (FormKind::NewTopic | FormKind::AlterTopic, _) => vec![
-            Field::text("name", topic, "Letters, digits, dot, dash, underscore."),
-            Field::text("partitions", "6", "The number of partitions. It can grow later, never shrink."),
-            Field::text(
+            FormField::text("name", topic, "Letters, digits, dot, dash, underscore."),
+            FormField::text("partitions", "6", "The number of partitions. It can grow later, never shrink."),
+            FormField::text(
                 "replicas",
                 brokers.clamp(1, 3).to_string(),
                 "How many brokers have a replica of each partition.",
             ),
-            Field::text(MIN_ISR, "", MIN_ISR_HELP),
-            Field::choice(POLICY, CLEANUP, 0, CLEANUP_HELP),
-            Field::text(RETENTION, "", KEEP_HELP),
-            Field::text("settings", "", SETTINGS_HELP),
+            FormField::text(MIN_ISR, "", MIN_ISR_HELP),
+            FormField::choice(POLICY, CLEANUP, 0, CLEANUP_HELP),
+            FormField::text(RETENTION, "", RETENTION_HELP),
+            FormField::text("settings", "", SETTINGS_HELP),
         ],
     }
 }
 
-impl Subject {
-    fn of(detail: &TopicDetail) -> Subject {
-        let known = |text: String| if detail.row.tells_settings { text } else { String::new() };
+impl TopicState {
+    fn from_detail(detail: &TopicDetail) -> TopicState {
+        let known = |text: String| if detail.row.has_settings { text } else { String::new() };
         let retention = detail.value("retention.ms").unwrap_or_default();
-        Subject {
+        TopicState {
             name: detail.row.name.to_string(),
             partitions: detail.row.partitions,
             replicas: detail.row.replicas,
-            short: detail.row.under_replicated,
+            under_replicated: detail.row.under_replicated,
             min_isr: known(detail.row.min_isr.to_string()),
             cleanup: detail.row.cleanup.clone(),
             retention: known(
-                retention.parse().map_or(FOREVER.to_owned(), |ms| duration_text(Duration::from_millis(ms))),
+                retention.parse().map_or(FOREVER.to_owned(), |ms| duration_argument(Duration::from_millis(ms))),
             ),
         }
     }
 }
 
-impl Form {
+impl TopicForm {
     /// A form for a topic (empty: none chosen yet).
-    pub fn new(kind: FormKind, topic: &str, view: &ClusterView) -> Form {
-        Form::about(kind, topic, None, view)
+    pub fn new(kind: FormKind, topic: &str, view: &ClusterView) -> TopicForm {
+        TopicForm::with_state(kind, topic, None, view)
     }
 
     /// The form that alters a topic; with a setting (`segment.bytes=…`) the cursor is there.
-    pub fn alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> Form {
-        let mut form = Form::about(FormKind::AlterTopic, "", Some(Subject::of(detail)), view);
+    pub fn alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> TopicForm {
+        let mut form = TopicForm::with_state(FormKind::AlterTopic, "", Some(TopicState::from_detail(detail)), view);
         if let Some(setting) = setting {
             form.focus = form.fields.len() - 1;
-            form.fields[form.focus].content = Content::Text(Input::new(setting.to_owned()));
-            setting.clone_into(&mut form.shown);
+            form.fields[form.focus].content = FieldValue::Text(Input::new(setting.to_owned()));
+            setting.clone_into(&mut form.initial_setting);
         }
         form
     }
 
     /// The form that sends a record again. The user may edit it.
-    pub fn again(topic: &str, record: &TailRecord, view: &ClusterView) -> Form {
-        let mut form = Form::about(FormKind::Produce, topic, None, view);
-        let shown = |part: &Option<String>| part.clone().unwrap_or_default();
+    pub fn resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicForm {
+        let mut form = TopicForm::with_state(FormKind::Produce, topic, None, view);
+        let text_of = |part: &Option<String>| part.clone().unwrap_or_default();
         let headers: Vec<String> = record.headers.iter().map(|(name, value)| format!("{name}={value}")).collect();
         // A negative partition means: by the key.
         let partition = if record.partition < 0 { String::new() } else { record.partition.to_string() };
         for (label, value) in [
-            ("key", shown(&record.key)),
-            ("value", shown(&record.value)),
+            ("key", text_of(&record.key)),
+            ("value", text_of(&record.value)),
             ("partition", partition),
             ("headers", headers.join(" ")),
         ] {
             if let Some(field) = form.fields.iter_mut().find(|field| field.label == label) {
-                field.content = Content::Text(Input::new(value));
+                field.content = FieldValue::Text(Input::new(value));
             }
         }
         form.focus = 2;
-        form.again = Some(ProduceDraft {
+        form.resend = Some(ProduceDraft {
             key: record.key.clone(),
             value: record.value.clone(),
             headers: record.headers.clone(),
@@ -192,24 +195,24 @@ impl Form {
         form
     }
 
-    fn about(kind: FormKind, topic: &str, subject: Option<Subject>, view: &ClusterView) -> Form {
-        Form {
+    fn with_state(kind: FormKind, topic: &str, current: Option<TopicState>, view: &ClusterView) -> TopicForm {
+        TopicForm {
             kind,
-            fields: fields(kind, topic, view.brokers.len(), subject.as_ref()),
+            fields: fields(kind, topic, view.brokers.len(), current.as_ref()),
             focus: usize::from(kind == FormKind::Produce && !topic.is_empty()),
             topics: Vec::new(),
-            subject,
-            again: None,
+            current,
+            resend: None,
             brokers: view.brokers.len(),
-            alive: view.brokers.iter().filter(|card| card.state.answers()).count(),
-            bootstrap: view.host.options_of_tools(),
-            shown: String::new(),
+            alive: view.brokers.iter().filter(|card| card.state.is_responsive()).count(),
+            bootstrap: view.host.kafka_tool_options(),
+            initial_setting: String::new(),
             sent: 0,
         }
     }
 
     /// Whether its first field is an existing topic.
-    fn asks_for_topic(&self) -> bool {
+    fn has_topic_field(&self) -> bool {
         matches!(self.kind, FormKind::Produce | FormKind::Consume)
     }
 
@@ -218,10 +221,10 @@ impl Form {
         // Only the first time: a user who empties the field types another one.
         if self.topics.is_empty()
             && self.value(0).is_empty()
-            && self.asks_for_topic()
+            && self.has_topic_field()
             && let Some(first) = topics.iter().find(|topic| !topic.internal)
         {
-            self.fields[0].content = Content::Text(Input::new(first.name.to_string()));
+            self.fields[0].content = FieldValue::Text(Input::new(first.name.to_string()));
         }
         self.topics = topics;
     }
@@ -229,69 +232,71 @@ impl Form {
     /// The placement for the preview: that of the new partitions.
     pub fn placement(&self) -> Option<PlacementRequest> {
         let partitions: u32 = self.get("partitions").parse().ok()?;
-        let (more, replicas) = match (self.kind, &self.subject) {
+        let (more, replicas) = match (self.kind, &self.current) {
             (FormKind::NewTopic, _) => (partitions, self.get("replicas").parse().ok().filter(|count| *count > 0)?),
-            (FormKind::AlterTopic, Some(subject)) => (partitions.checked_sub(subject.partitions)?, subject.replicas),
+            (FormKind::AlterTopic, Some(current)) => (partitions.checked_sub(current.partitions)?, current.replicas),
             _ => return None,
         };
-        (more > 0 && partitions <= verdict::PARTITIONS_MAX)
+        (more > 0 && partitions <= validation::PARTITIONS_MAX)
             .then_some(PlacementRequest { partitions: more.min(PREVIEW_MAX), replicas })
     }
 
     /// The value of a field; empty if the form has no such field.
     fn get(&self, label: &str) -> &str {
-        self.fields.iter().position(|field| field.label == label).map_or("", |place| self.value(place))
+        self.fields.iter().position(|field| field.label == label).map_or("", |index| self.value(index))
     }
 
-    fn value(&self, place: usize) -> &str {
-        self.fields[place].value()
+    fn value(&self, index: usize) -> &str {
+        self.fields[index].value()
     }
 
     fn topic(&self) -> Option<&TopicSummary> {
         self.topics.iter().find(|topic| *topic.name == *self.value(0))
     }
 
-    pub fn key(&mut self, key: &KeyEvent) -> Outcome {
+    pub fn on_key(&mut self, key: &KeyEvent) -> DialogOutcome {
         let count = self.fields.len();
         let shift = key.modifiers.contains(KeyModifiers::SHIFT);
         match key.code {
-            KeyCode::Esc => return Outcome::close(),
+            KeyCode::Esc => return DialogOutcome::close(),
             KeyCode::Enter => return self.send(),
             KeyCode::BackTab => self.focus = (self.focus + count - 1) % count,
             KeyCode::Tab if shift => self.focus = (self.focus + count - 1) % count,
             KeyCode::Tab => self.focus = (self.focus + 1) % count,
             _ => {}
         }
-        let on_topic = self.focus == 0 && self.asks_for_topic();
+        let on_topic = self.focus == 0 && self.has_topic_field();
         match (&mut self.fields[self.focus].content, key.code) {
-            (Content::Choice(options, place), KeyCode::Up | KeyCode::Left) => {
-                *place = (*place + options.len() - 1) % options.len();
+            (FieldValue::Choice(options, index), KeyCode::Up | KeyCode::Left) => {
+                *index = (*index + options.len() - 1) % options.len();
             }
-            (Content::Choice(options, place), KeyCode::Down | KeyCode::Right | KeyCode::Char(' ')) => {
-                *place = (*place + 1) % options.len();
+            (FieldValue::Choice(options, index), KeyCode::Down | KeyCode::Right | KeyCode::Char(' ')) => {
+                *index = (*index + 1) % options.len();
             }
-            (Content::Text(_), KeyCode::Up | KeyCode::Down) if on_topic => self.next_topic(key.code == KeyCode::Down),
-            (Content::Text(_), KeyCode::Up) => self.focus = self.focus.saturating_sub(1),
-            (Content::Text(_), KeyCode::Down) => self.focus = (self.focus + 1).min(count - 1),
-            (Content::Text(_), KeyCode::Tab | KeyCode::BackTab) => {}
-            (Content::Text(input), _) => {
-                if edit(input, key) && on_topic {
-                    return Outcome::ask(Cmd::AskTopics(String::new()));
+            (FieldValue::Text(_), KeyCode::Up | KeyCode::Down) if on_topic => {
+                self.next_topic(key.code == KeyCode::Down)
+            }
+            (FieldValue::Text(_), KeyCode::Up) => self.focus = self.focus.saturating_sub(1),
+            (FieldValue::Text(_), KeyCode::Down) => self.focus = (self.focus + 1).min(count - 1),
+            (FieldValue::Text(_), KeyCode::Tab | KeyCode::BackTab) => {}
+            (FieldValue::Text(input), _) => {
+                if edit_input(input, key) && on_topic {
+                    return DialogOutcome::stay_with(Cmd::RequestTopics(String::new()));
                 }
             }
             // These forms have no such fields.
-            (Content::Choice(..) | Content::Secret(_), _) => {}
+            (FieldValue::Choice(..) | FieldValue::Secret(_), _) => {}
         }
-        Outcome::stay()
+        DialogOutcome::stay()
     }
 
     /// Pasted text goes into the field with the focus; only a value has several lines.
-    pub fn paste(&mut self, pasted: &str) -> Outcome {
+    pub fn on_paste(&mut self, pasted: &str) -> DialogOutcome {
         let has_lines = self.fields[self.focus].label == "value";
-        if let Content::Text(input) = &mut self.fields[self.focus].content {
-            insert(input, &if has_lines { lines_of(pasted) } else { one_line(pasted) });
+        if let FieldValue::Text(input) = &mut self.fields[self.focus].content {
+            insert_text(input, &if has_lines { normalize_newlines(pasted) } else { one_line(pasted) });
         }
-        Outcome::stay()
+        DialogOutcome::stay()
     }
 
     fn next_topic(&mut self, forward: bool) {
@@ -302,35 +307,35 @@ impl Form {
         }
         let next = match (now, forward) {
             (None, _) => 0,
-            (Some(place), true) => (place + 1) % count,
-            (Some(place), false) => (place + count - 1) % count,
+            (Some(index), true) => (index + 1) % count,
+            (Some(index), false) => (index + count - 1) % count,
         };
-        self.fields[0].content = Content::Text(Input::new(self.topics[next].name.to_string()));
+        self.fields[0].content = FieldValue::Text(Input::new(self.topics[next].name.to_string()));
     }
 
-    fn send(&mut self) -> Outcome {
-        if let Some(place) = self.blocked() {
-            self.focus = place;
-            return Outcome::stay();
+    fn send(&mut self) -> DialogOutcome {
+        if let Some(index) = self.first_invalid() {
+            self.focus = index;
+            return DialogOutcome::stay();
         }
         match self.kind {
             FormKind::Produce => {
                 self.sent += 1;
                 let cmd = Cmd::Produce(self.draft());
                 // Sending one record again closes the form; otherwise the user can produce more.
-                if self.again.is_some() { Outcome::done(cmd) } else { Outcome::ask(cmd) }
+                if self.resend.is_some() { DialogOutcome::close_with(cmd) } else { DialogOutcome::stay_with(cmd) }
             }
             FormKind::Consume => {
                 let from = match self.get("from") {
-                    choice if choice == FROM[1] => TailFrom::Start,
-                    choice if choice == FROM[2] => TailFrom::End,
-                    _ => TailFrom::Last(20),
+                    choice if choice == FROM[1] => TailStart::Start,
+                    choice if choice == FROM[2] => TailStart::End,
+                    _ => TailStart::Last(20),
                 };
-                Outcome::done(Cmd::OpenTail(self.value(0).to_string(), from))
+                DialogOutcome::close_with(Cmd::OpenTail(self.value(0).to_string(), from))
             }
             FormKind::NewTopic | FormKind::AlterTopic => {
-                let cmds: Vec<Cmd> = self.lines().into_iter().map(Cmd::Run).collect();
-                Outcome { close: !cmds.is_empty(), cmds }
+                let cmds: Vec<Cmd> = self.command_lines().into_iter().map(Cmd::Run).collect();
+                DialogOutcome { close: !cmds.is_empty(), cmds }
             }
         }
     }
@@ -339,7 +344,7 @@ impl Form {
         // A field that was not edited is sent unchanged, with its blanks.
         let part = |label: &str, before: fn(&ProduceDraft) -> &Option<String>| {
             let typed = self.get(label);
-            match self.again.as_ref().map(before) {
+            match self.resend.as_ref().map(before) {
                 Some(before) if before.as_deref().unwrap_or_default().trim() == typed => before.clone(),
                 _ => (!typed.is_empty()).then(|| typed.to_string()),
             }
@@ -364,7 +369,7 @@ impl Form {
         let joined = |headers: &[(String, String)]| {
             headers.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
         };
-        match &self.again {
+        match &self.resend {
             Some(before) if joined(&before.headers).trim() == typed => before.headers.clone(),
             _ => {
                 let pairs = typed.split_whitespace().filter_map(|word| word.split_once('='));
@@ -375,31 +380,31 @@ impl Form {
 
     /// The new and changed settings, as `KEY=VALUE`.
     fn settings(&self) -> Vec<String> {
-        let before = |of: fn(&Subject) -> &str| self.subject.as_ref().map_or("", of).to_owned();
+        let before = |of: fn(&TopicState) -> &str| self.current.as_ref().map_or("", of).to_owned();
         let default_cleanup =
-            if self.subject.is_some() { before(|subject| &subject.cleanup) } else { "delete".to_owned() };
+            if self.current.is_some() { before(|current| &current.cleanup) } else { "delete".to_owned() };
         let mut settings = Vec::new();
         let mut add = |key: &str, value: &str, before: &str| {
             if !value.is_empty() && value != before {
                 settings.push(format!("{key}={value}"));
             }
         };
-        add(MIN_ISR, self.get(MIN_ISR), &before(|subject| &subject.min_isr));
+        add(MIN_ISR, self.get(MIN_ISR), &before(|current| &current.min_isr));
         add(POLICY, self.get(POLICY), &default_cleanup);
-        let kept = self.get(RETENTION);
-        if kept != before(|subject| &subject.retention) {
-            add(RETENTION, &verdict::retention_ms(kept).unwrap_or_default(), "");
+        let retention = self.get(RETENTION);
+        if retention != before(|current| &current.retention) {
+            add(RETENTION, &validation::retention_ms(retention).unwrap_or_default(), "");
         }
         // A setting that the form only showed is not sent.
-        let typed = self.get("settings").split_whitespace().filter(|setting| *setting != self.shown);
+        let typed = self.get("settings").split_whitespace().filter(|setting| *setting != self.initial_setting);
         settings.extend(typed.map(str::to_owned));
         settings
     }
 
     /// The settings that return to the cluster's defaults: the fields that the user has emptied.
-    fn given_back(&self) -> Vec<&'static str> {
-        let Some(subject) = &self.subject else { return Vec::new() };
-        let of_fields = [(MIN_ISR, &subject.min_isr), (RETENTION, &subject.retention)];
+    fn reset_settings(&self) -> Vec<&'static str> {
+        let Some(current) = &self.current else { return Vec::new() };
+        let of_fields = [(MIN_ISR, &current.min_isr), (RETENTION, &current.retention)];
         // A field that was empty at first had an unknown value.
         let emptied = of_fields.into_iter().filter(|(key, before)| !before.is_empty() && self.get(key).is_empty());
         emptied.map(|(key, _)| key).collect()
@@ -407,18 +412,18 @@ impl Form {
 
     /// The new number of partitions, if it changes.
     fn more_partitions(&self) -> Option<u32> {
-        let before = self.subject.as_ref()?.partitions;
+        let before = self.current.as_ref()?.partitions;
         self.get("partitions").parse().ok().filter(|count| *count > before)
     }
 
     /// The commands of a topic's form; none without changes.
-    fn lines(&self) -> Vec<String> {
-        let mut line = match &self.subject {
+    fn command_lines(&self) -> Vec<String> {
+        let mut line = match &self.current {
             None => {
                 let (name, partitions, replicas) = (self.get("name"), self.get("partitions"), self.get("replicas"));
                 format!("topic create {name} --partitions {partitions} --replicas {replicas}")
             }
-            Some(subject) => format!("topic alter {}", subject.name),
+            Some(current) => format!("topic alter {}", current.name),
         };
         let more = self.more_partitions();
         if let Some(count) = more {
@@ -428,22 +433,23 @@ impl Form {
         for setting in &settings {
             line.push_str(&format!(" --config {setting}"));
         }
-        let is_said = self.subject.is_none() || more.is_some() || !settings.is_empty();
-        let given_back = self.given_back().join(" --delete ");
-        let subject = self.subject.as_ref().filter(|_| !given_back.is_empty());
-        let giving_back = subject.map(|subject| format!("config alter topic {} --delete {given_back}", subject.name));
-        is_said.then_some(line).into_iter().chain(giving_back).collect()
+        let has_changes = self.current.is_none() || more.is_some() || !settings.is_empty();
+        let reset_settings = self.reset_settings().join(" --delete ");
+        let current = self.current.as_ref().filter(|_| !reset_settings.is_empty());
+        let reset_line =
+            current.map(|current| format!("config alter topic {} --delete {reset_settings}", current.name));
+        has_changes.then_some(line).into_iter().chain(reset_line).collect()
     }
 
     /// The same commands of Kafka's own tools.
-    fn same_as(&self) -> Vec<String> {
+    fn kafka_commands(&self) -> Vec<String> {
         if self.bootstrap.is_empty() {
             // Kafka's tools cannot connect to a simulated cluster.
             return Vec::new();
         }
         let server = &self.bootstrap;
         let topic = if self.value(0).is_empty() { "NAME" } else { self.value(0) };
-        match (self.kind, &self.subject) {
+        match (self.kind, &self.current) {
             (FormKind::Produce, _) => vec![format!(
                 "kafka-console-producer.sh --bootstrap-server {server} --topic {topic} --producer-property acks={}",
                 self.get("acks")
@@ -452,20 +458,21 @@ impl Form {
                 "kafka-console-consumer.sh --bootstrap-server {server} --topic {topic}{}",
                 if self.get("from") == FROM[1] { " --from-beginning" } else { "" }
             )],
-            (FormKind::AlterTopic, Some(subject)) => {
+            (FormKind::AlterTopic, Some(current)) => {
                 let topics = self.more_partitions().map(|count| {
                     format!(
                         "kafka-topics.sh --bootstrap-server {server} --alter --topic {} --partitions {count}",
-                        subject.name
+                        current.name
                     )
                 });
                 let option = |name: &str, settings: String| match &settings[..] {
                     "" => String::new(),
                     settings => format!(" --{name}-config {settings}"),
                 };
-                let changes = option("add", self.settings().join(",")) + &option("delete", self.given_back().join(","));
+                let changes =
+                    option("add", self.settings().join(",")) + &option("delete", self.reset_settings().join(","));
                 let configs = (!changes.is_empty()).then(|| {
-                    format!("kafka-configs.sh --bootstrap-server {server} --alter --topic {}{changes}", subject.name)
+                    format!("kafka-configs.sh --bootstrap-server {server} --alter --topic {}{changes}", current.name)
                 });
                 topics.into_iter().chain(configs).collect()
             }
@@ -488,44 +495,44 @@ impl Form {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tui::msg::TOPICS_TOLD;
-    use crate::tui::overlays::fields::FieldVerdict;
+    use crate::tui::msg::TOPICS_MAX;
+    use crate::tui::overlays::fields::FieldValidation;
 
-    fn press(form: &mut Form, code: KeyCode) -> Outcome {
-        form.key(&KeyEvent::new(code, KeyModifiers::NONE))
+    fn press(form: &mut TopicForm, code: KeyCode) -> DialogOutcome {
+        form.on_key(&KeyEvent::new(code, KeyModifiers::NONE))
     }
 
     #[test]
-    fn a_blocked_form_is_not_sent_and_the_focus_goes_to_the_field() {
-        let mut form = Form::new(FormKind::NewTopic, "", &ClusterView::default());
+    fn an_invalid_form_is_not_sent_and_the_focus_goes_to_the_field() {
+        let mut form = TopicForm::new(FormKind::NewTopic, "", &ClusterView::default());
         form.focus = 2;
-        assert_eq!(press(&mut form, KeyCode::Enter), Outcome::stay());
+        assert_eq!(press(&mut form, KeyCode::Enter), DialogOutcome::stay());
         assert_eq!(form.focus, 0);
         for character in "or ders".chars() {
             press(&mut form, KeyCode::Char(character));
         }
-        assert!(matches!(form.verdict(0), FieldVerdict::Blocks(_)));
+        assert!(matches!(form.validate(0), FieldValidation::Invalid(_)));
         press(&mut form, KeyCode::Backspace);
     }
 
     #[test]
     fn a_new_topic_is_a_line_of_the_command_language() {
-        let mut form = Form::new(FormKind::NewTopic, "orders", &ClusterView::default());
+        let mut form = TopicForm::new(FormKind::NewTopic, "orders", &ClusterView::default());
         form.brokers = 3;
-        form.fields[2] = Field::text("replicas", "3", "");
-        form.fields[3] = Field::text(MIN_ISR, "2", "");
+        form.fields[2] = FormField::text("replicas", "3", "");
+        form.fields[3] = FormField::text(MIN_ISR, "2", "");
         let line = "topic create orders --partitions 6 --replicas 3 --config min.insync.replicas=2";
-        assert_eq!(press(&mut form, KeyCode::Enter), Outcome::done(Cmd::Run(line.into())));
-        form.fields[5] = Field::text(RETENTION, "1h 30m", "");
-        form.fields[6] = Field::text("settings", "segment.bytes=1048576", "");
+        assert_eq!(press(&mut form, KeyCode::Enter), DialogOutcome::close_with(Cmd::Run(line.into())));
+        form.fields[5] = FormField::text(RETENTION, "1h 30m", "");
+        form.fields[6] = FormField::text("settings", "segment.bytes=1048576", "");
         let line = format!("{line} --config retention.ms=5400000 --config segment.bytes=1048576");
-        assert_eq!(press(&mut form, KeyCode::Enter), Outcome::done(Cmd::Run(line.clone())));
+        assert_eq!(press(&mut form, KeyCode::Enter), DialogOutcome::close_with(Cmd::Run(line.clone())));
         assert!(line.parse::<crate::common::language::Command>().is_ok());
     }
 
-    fn altered(form: &mut Form, values: [&str; 4]) -> Option<String> {
-        for (place, value) in [0, 1, 3, 4].into_iter().zip(values) {
-            form.fields[place].content = Content::Text(Input::new(value.to_owned()));
+    fn submit_values(form: &mut TopicForm, values: [&str; 4]) -> Option<String> {
+        for (index, value) in [0, 1, 3, 4].into_iter().zip(values) {
+            form.fields[index].content = FieldValue::Text(Input::new(value.to_owned()));
         }
         match press(form, KeyCode::Enter).cmds.pop() {
             Some(Cmd::Run(line)) => Some(line),
@@ -533,30 +540,30 @@ mod tests {
         }
     }
 
-    const GIVEN_BACK: &str = "config alter topic orders --delete min.insync.replicas --delete retention.ms";
+    const RESET_LINE: &str = "config alter topic orders --delete min.insync.replicas --delete retention.ms";
 
     #[test]
     fn a_form_that_alters_names_what_it_changes_and_nothing_else() {
-        let mut form = Form::about(
+        let mut form = TopicForm::with_state(
             FormKind::AlterTopic,
             "",
-            Some(Subject {
+            Some(TopicState {
                 name: "orders".into(),
                 partitions: 6,
                 replicas: 3,
-                short: 0,
+                under_replicated: 0,
                 min_isr: "2".into(),
                 cleanup: "delete".into(),
                 retention: "7days".into(),
             }),
             &ClusterView::default(),
         );
-        let mut line = |values| altered(&mut form, values);
+        let mut line = |values| submit_values(&mut form, values);
         assert_eq!(line(["6", "2", "7days", ""]), None, "nothing is changed");
         assert_eq!(line(["5", "2", "7days", ""]), None, "partitions cannot go");
         assert_eq!(line(["8", "2", "7days", ""]).as_deref(), Some("topic alter orders --partitions 8"));
         assert_eq!(line(["6", "2", "forever", ""]).as_deref(), Some("topic alter orders --config retention.ms=-1"));
-        assert_eq!(line(["6", "", "", ""]).as_deref(), Some(GIVEN_BACK), "an emptied field is the cluster's");
+        assert_eq!(line(["6", "", "", ""]).as_deref(), Some(RESET_LINE), "an emptied field is the cluster's");
         assert_eq!(line(["6", "2", "7days", "no.such.setting=1"]), None);
         assert_eq!(line(["6", "2", "7days", "segment.bytes=x"]), None);
         let all = line(["8", "1", "2d", "segment.bytes=1048576"]).expect("all of it is right");
@@ -564,47 +571,47 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_is_refused_only_if_all_there_are_were_told() {
-        let mut form = Form::new(FormKind::Consume, "zebra", &ClusterView::default());
-        let told = |count: usize| -> Vec<TopicSummary> {
+    fn an_unknown_topic_is_invalid_only_if_the_topic_list_is_complete() {
+        let mut form = TopicForm::new(FormKind::Consume, "zebra", &ClusterView::default());
+        let summaries = |count: usize| -> Vec<TopicSummary> {
             let name = |number| format!("topic-{number}").into();
             let topic = |number| TopicSummary { name: name(number), partitions: 1, replicas: 1, internal: false };
             (0..count).map(topic).collect()
         };
-        form.topics(told(TOPICS_TOLD - 1));
-        assert!(matches!(form.verdict(0), FieldVerdict::Blocks(_)));
-        form.topics(told(TOPICS_TOLD));
-        assert_eq!(form.verdict(0), FieldVerdict::Fine);
+        form.topics(summaries(TOPICS_MAX - 1));
+        assert!(matches!(form.validate(0), FieldValidation::Invalid(_)));
+        form.topics(summaries(TOPICS_MAX));
+        assert_eq!(form.validate(0), FieldValidation::Valid);
     }
 
     /// Text cannot show the difference between an empty key and null, or blanks at the end, so fields that were not edited are sent unchanged.
     #[test]
     fn a_record_is_sent_again_as_it_was() {
-        let record = TailRecord {
+        let record = DisplayRecord {
             partition: 2,
             key: Some(String::new()),
             value: Some(" {\"a\":1}\n".into()),
             headers: vec![("trace id".into(), "7 f".into()), ("none".into(), String::new())],
-            ..TailRecord::default()
+            ..DisplayRecord::default()
         };
-        let mut form = Form::again("orders", &record, &ClusterView::default());
+        let mut form = TopicForm::resend("orders", &record, &ClusterView::default());
         let draft = form.draft();
         assert_eq!((draft.key, draft.value, draft.headers), (record.key.clone(), record.value.clone(), record.headers));
         assert_eq!((draft.partition, draft.count), (Some(2), 1));
         press(&mut form, KeyCode::Char('x'));
         assert_ne!(form.draft().value, record.value, "what is typed counts");
-        let tombstone = TailRecord { key: Some("k".into()), ..TailRecord::default() };
-        assert_eq!(Form::again("orders", &tombstone, &ClusterView::default()).draft().value, None);
-        let empty = TailRecord { value: Some(String::new()), ..tombstone };
-        assert_eq!(Form::again("orders", &empty, &ClusterView::default()).draft().value, Some(String::new()));
+        let tombstone = DisplayRecord { key: Some("k".into()), ..DisplayRecord::default() };
+        assert_eq!(TopicForm::resend("orders", &tombstone, &ClusterView::default()).draft().value, None);
+        let empty = DisplayRecord { value: Some(String::new()), ..tombstone };
+        assert_eq!(TopicForm::resend("orders", &empty, &ClusterView::default()).draft().value, Some(String::new()));
     }
 
     #[test]
     fn an_empty_value_with_a_key_is_a_tombstone() {
-        let mut form = Form::new(FormKind::Produce, "orders", &ClusterView::default());
-        assert!(matches!(form.verdict(2), FieldVerdict::Blocks(_)));
-        form.fields[1] = Field::text("key", "k", "");
-        assert!(matches!(form.verdict(2), FieldVerdict::Warns(_)));
+        let mut form = TopicForm::new(FormKind::Produce, "orders", &ClusterView::default());
+        assert!(matches!(form.validate(2), FieldValidation::Invalid(_)));
+        form.fields[1] = FormField::text("key", "k", "");
+        assert!(matches!(form.validate(2), FieldValidation::Warning(_)));
         assert_eq!(form.draft().value, None);
     }
 }

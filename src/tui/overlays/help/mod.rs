@@ -7,18 +7,18 @@
 pub mod sheets;
 mod terms;
 
-use super::{Around, dialog, edit, field, scrolled};
+use super::{DialogContext, draw_dialog, draw_input, edit_input, scroll_for_key};
 use crate::common::language::CommandDoc;
-use crate::common::lessons::{Term, lessons};
+use crate::common::lessons::{GlossaryTerm, lessons};
 use crate::common::picture::view::ClusterView;
 use crate::tui::glyphs;
-use crate::tui::keymap::{Binding, Group, KEYMAP, find};
+use crate::tui::keymap::{KEYMAP, KeyBinding, KeyGroup, find_binding};
 use crate::tui::model::Model;
-use crate::tui::msg::Outcome;
-use crate::tui::pen::{Pen, Piece, piece, width, wrap};
-use crate::tui::screens::{Parts, Screen};
-use crate::tui::search::{fits, is_about};
-use crate::tui::theme::{Role, Theme};
+use crate::tui::msg::DialogOutcome;
+use crate::tui::pen::{Pen, StyledText, styled, width, wrap};
+use crate::tui::screens::{Screen, ScreenSpec};
+use crate::tui::search::{lesson_matches, matches_search};
+use crate::tui::theme::{ColorRole, Theme};
 use crossterm::event::{KeyCode, KeyEvent};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -27,76 +27,76 @@ use tui_input::Input;
 
 /// The state of the help.
 #[derive(Debug, Clone)]
-pub struct Help {
-    sheet: &'static Parts,
+pub struct HelpDialog {
+    sheet: &'static ScreenSpec,
     /// The terms that the open lesson has used.
-    terms: Vec<&'static Term>,
+    terms: Vec<&'static GlossaryTerm>,
     commands: Arc<[CommandDoc]>,
     search: Input,
     scroll: usize,
 }
 
 /// The symbols, with their roles.
-const SIGNS: &[(&str, Role, &str)] = &[
-    (glyphs::LEADER, Role::Lead, "leader"),
-    (glyphs::ALIVE, Role::Sync, "in sync, alive"),
-    (glyphs::OUT_OF_SYNC, Role::Lag, "out of sync"),
-    (glyphs::DEAD, Role::Dead, "dead, cut or refused"),
-    (glyphs::HALTED, Role::Lag, "suspended, stalled"),
-    (glyphs::ATTENTION, Role::Lag, "needs a look"),
-    (glyphs::FENCED, Role::Dead, "fenced by the controller"),
-    (glyphs::STARTING, Role::Lag, "starting, catching up"),
-    (glyphs::LAST_COPY, Role::Dead, "eligible leader (ELR)"),
-    (glyphs::SLOW, Role::Lag, "slow disk or link"),
-    (glyphs::LOSSY, Role::Lag, "loses messages"),
-    (glyphs::CONTROLLER, Role::Lead, "active controller"),
-    (glyphs::VOTER, Role::Faint, "voter, candidate"),
-    (glyphs::COMMITTED, Role::Text, "log: committed"),
-    (glyphs::ABOVE_HW, Role::Text, "log: above high watermark"),
-    (glyphs::MISSING, Role::Text, "log: missing"),
-    (glyphs::CUT, Role::Dead, "log: will be cut"),
+const GLYPH_LEGEND: &[(&str, ColorRole, &str)] = &[
+    (glyphs::LEADER, ColorRole::Lead, "leader"),
+    (glyphs::ALIVE, ColorRole::Sync, "in sync, alive"),
+    (glyphs::OUT_OF_SYNC, ColorRole::Lag, "out of sync"),
+    (glyphs::DEAD, ColorRole::Dead, "dead, cut or refused"),
+    (glyphs::HALTED, ColorRole::Lag, "suspended, stalled"),
+    (glyphs::ATTENTION, ColorRole::Lag, "needs a look"),
+    (glyphs::FENCED, ColorRole::Dead, "fenced by the controller"),
+    (glyphs::STARTING, ColorRole::Lag, "starting, catching up"),
+    (glyphs::LAST_COPY, ColorRole::Dead, "eligible leader (ELR)"),
+    (glyphs::SLOW, ColorRole::Lag, "slow disk or link"),
+    (glyphs::LOSSY, ColorRole::Lag, "loses messages"),
+    (glyphs::CONTROLLER, ColorRole::Lead, "active controller"),
+    (glyphs::VOTER, ColorRole::Faint, "voter, candidate"),
+    (glyphs::COMMITTED, ColorRole::Text, "log: committed"),
+    (glyphs::ABOVE_HW, ColorRole::Text, "log: above high watermark"),
+    (glyphs::MISSING, ColorRole::Text, "log: missing"),
+    (glyphs::CUT, ColorRole::Dead, "log: will be cut"),
 ];
 
 /// A row of a list: a key or a glyph, and what it means.
-type Entry = ((String, Style), &'static str);
+type HelpEntry = ((String, Style), &'static str);
 
-impl Help {
+impl HelpDialog {
     /// The help of the open screen.
-    pub fn on(model: &Model) -> Help {
+    pub fn for_model(model: &Model) -> HelpDialog {
         let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
-        let terms = lesson.map(terms::of_lesson).unwrap_or_default();
+        let terms = lesson.map(terms::lesson_terms).unwrap_or_default();
         let commands = Arc::clone(&model.commands);
-        Help { sheet: model.parts(), terms, commands, search: Input::default(), scroll: 0 }
+        HelpDialog { sheet: model.parts(), terms, commands, search: Input::default(), scroll: 0 }
     }
 
-    pub fn key(&mut self, key: &KeyEvent, around: Around<'_>) -> Outcome {
-        let (cells, room) = self.inside(around.body());
-        let lines = self.lines(around.theme, around.view, cells).len();
-        if let Some(to) = scrolled(self.scroll, key, lines, room) {
+    pub fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogOutcome {
+        let (cells, visible_rows) = self.page_size(context.body());
+        let lines = self.lines(context.theme, context.view, cells).len();
+        if let Some(to) = scroll_for_key(self.scroll, key, lines, visible_rows) {
             self.scroll = to;
-            return Outcome::stay();
+            return DialogOutcome::stay();
         }
         match key.code {
             KeyCode::Esc if !self.search.value().is_empty() => {
                 (self.search, self.scroll) = (Input::default(), 0);
-                Outcome::stay()
+                DialogOutcome::stay()
             }
-            KeyCode::Esc | KeyCode::Enter | KeyCode::F(1) => Outcome::close(),
-            KeyCode::Char('?' | 'q') if self.search.value().is_empty() => Outcome::close(),
+            KeyCode::Esc | KeyCode::Enter | KeyCode::F(1) => DialogOutcome::close(),
+            KeyCode::Char('?' | 'q') if self.search.value().is_empty() => DialogOutcome::close(),
             // `/`, which starts a search elsewhere, has no effect here.
-            KeyCode::Char('/') if self.search.value().is_empty() => Outcome::stay(),
+            KeyCode::Char('/') if self.search.value().is_empty() => DialogOutcome::stay(),
             _ => {
-                if edit(&mut self.search, key) {
+                if edit_input(&mut self.search, key) {
                     self.scroll = 0;
                 }
-                Outcome::stay()
+                DialogOutcome::stay()
             }
         }
     }
 
     /// The width of the page and its number of visible lines: the border, the keys, a blank row and the search text take the others.
-    fn inside(&self, area: Rect) -> (u16, usize) {
-        let (cells, rows) = size(area);
+    fn page_size(&self, area: Rect) -> (u16, usize) {
+        let (cells, rows) = dialog_size(area);
         let typed = u16::from(!self.search.value().is_empty());
         (cells.saturating_sub(4), usize::from(rows.saturating_sub(4 + typed)))
     }
@@ -104,58 +104,60 @@ impl Help {
     /// Draws the help.
     pub fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         let keys = [("type", "to search"), ("↑ ↓ PgUp PgDn", "scroll"), ("Esc", "close")];
-        let (cells, rows) = size(area);
+        let (cells, rows) = dialog_size(area);
         let title = format!("Keys on {}", self.sheet.name);
-        let inside = dialog(pen, area, cells, rows, Role::Focus, &title, &keys);
+        let inside = draw_dialog(pen, area, cells, rows, ColorRole::Focus, &title, &keys);
         let mut y = inside.y;
         if !self.search.value().is_empty() {
-            let x = pen.text(inside.x, y, 10, "search ", pen.theme.fg(Role::Dim));
-            field(pen, x, y, 24.min(inside.width), &self.search, true);
+            let x = pen.text(inside.x, y, 10, "search ", pen.theme.fg(ColorRole::Dim));
+            draw_input(pen, x, y, 24.min(inside.width), &self.search, true);
             y += 1;
         }
         let lines = self.lines(pen.theme, view, inside.width);
-        let room = self.inside(area).1.min(lines.len());
+        let visible_rows = self.page_size(area).1.min(lines.len());
         // The terminal may have become larger since.
-        let first = self.scroll.min(lines.len() - room);
-        for (y, line) in (y..).zip(&lines[first..first + room]) {
-            pen.pieces(inside.x, y, inside.width, line);
+        let first = self.scroll.min(lines.len() - visible_rows);
+        for (y, line) in (y..).zip(&lines[first..first + visible_rows]) {
+            pen.styled_text(inside.x, y, inside.width, line);
         }
-        pen.more(inside.x, inside.bottom().saturating_sub(1), inside.width, lines.len() - room - first);
+        pen.more_line(inside.x, inside.bottom().saturating_sub(1), inside.width, lines.len() - visible_rows - first);
     }
 
     /// All lines, at most `cells` wide.
-    fn lines(&self, theme: &Theme, view: &ClusterView, cells: u16) -> Vec<Vec<Piece<'static>>> {
+    fn lines(&self, theme: &Theme, view: &ClusterView, cells: u16) -> Vec<Vec<StyledText<'static>>> {
         let typed = self.search.value().trim();
-        let key = |shown: &str| (shown.to_owned(), theme.bold(Role::Focus));
-        let is_found = |shown: &str, help: &str| fits(typed, &[shown, help]);
-        let of_sheet = |sheet: &Parts| -> Vec<Entry> {
-            let wanted = sheet.keys.iter().filter(|(need, shown, help)| need.met(&view.host) && is_found(shown, help));
-            wanted.map(|(_, shown, help)| (key(shown), help)).collect()
+        let key = |shown: &str| (shown.to_owned(), theme.bold(ColorRole::Focus));
+        let is_found = |shown: &str, help: &str| matches_search(typed, &[shown, help]);
+        let of_sheet = |sheet: &ScreenSpec| -> Vec<HelpEntry> {
+            let matching =
+                sheet.keys.iter().filter(|(need, shown, help)| need.is_met(&view.host) && is_found(shown, help));
+            matching.map(|(_, shown, help)| (key(shown), help)).collect()
         };
         // The help lists a key that this screen replaces above.
-        let is_replaced = |shown: &str| self.sheet.keys.0.iter().any(|row| row.is_instead && row.has(shown));
-        let of_group = |group: Group| -> Vec<Entry> {
-            let rows = KEYMAP.iter().filter(|row| row.group == group && row.need.met(&view.host));
+        let is_replaced = |shown: &str| self.sheet.keys.0.iter().any(|row| row.overrides_shared && row.has_key(shown));
+        let of_group = |group: KeyGroup| -> Vec<HelpEntry> {
+            let rows = KEYMAP.iter().filter(|row| row.group == group && row.need.is_met(&view.host));
             // A key that has an effect only on some screens is listed only there.
-            let is_bound =
-                |row: &Binding| row.does.is_some() || row.shown.split(' ').any(|key| find(self.sheet, key).is_some());
-            let rows = rows.filter(|row| is_bound(row) && !is_replaced(row.shown) && is_found(row.shown, row.help));
-            rows.map(|row| (key(row.shown), row.help)).collect()
+            let is_bound = |row: &KeyBinding| {
+                row.action.is_some() || row.keys.split(' ').any(|key| find_binding(self.sheet, key).is_some())
+            };
+            let rows = rows.filter(|row| is_bound(row) && !is_replaced(row.keys) && is_found(row.keys, row.help));
+            rows.map(|row| (key(row.keys), row.help)).collect()
         };
         let mut lines = Vec::new();
-        list(&mut lines, theme, self.sheet.name, &of_sheet(self.sheet), cells);
+        push_list(&mut lines, theme, self.sheet.name, &of_sheet(self.sheet), cells);
         let (title, terms) = match typed {
             "" => ("Terms on this page", self.terms.clone()),
             typed => ("Terms", terms::search(typed)),
         };
-        explained(&mut lines, theme, title, terms.iter().map(|term| terms::told(term)), cells);
+        push_definitions(&mut lines, theme, title, terms.iter().map(|term| terms::describe_term(term)), cells);
         if !typed.is_empty() {
-            let found = lessons().iter().filter(|demo| is_about(demo, typed));
-            let told =
-                found.map(|demo| (demo.title.clone(), format!("You learn {}. :learn {}", demo.teaches, demo.name)));
-            explained(&mut lines, theme, "Lessons", told, cells);
-            let found = self.commands.iter().filter(|doc| fits(typed, &[&doc.name, &doc.summary, &doc.long]));
-            explained(
+            let found = lessons().iter().filter(|lesson| lesson_matches(lesson, typed));
+            let entries = found
+                .map(|lesson| (lesson.title.clone(), format!("You learn {}. :learn {}", lesson.teaches, lesson.name)));
+            push_definitions(&mut lines, theme, "Lessons", entries, cells);
+            let found = self.commands.iter().filter(|doc| matches_search(typed, &[&doc.name, &doc.summary, &doc.long]));
+            push_definitions(
                 &mut lines,
                 theme,
                 "Commands",
@@ -164,37 +166,38 @@ impl Help {
             );
         }
         if typed.is_empty() {
-            heading(&mut lines, theme, "How to read this screen", cells);
-            for paragraph in self.sheet.reading {
+            push_heading(&mut lines, theme, "How to read this screen", cells);
+            for paragraph in self.sheet.help {
                 let rows = wrap(paragraph, cells.min(110)).into_iter();
-                lines.extend(rows.map(|text| vec![piece(text, theme.fg(Role::Text))]));
+                lines.extend(rows.map(|text| vec![styled(text, theme.fg(ColorRole::Text))]));
                 lines.push(Vec::new());
             }
-            let sign = |&(glyph, role, word): &(&str, Role, &'static str)| ((glyph.to_owned(), theme.fg(role)), word);
-            list(&mut lines, theme, "What you see", &SIGNS.iter().map(sign).collect::<Vec<_>>(), cells);
+            let sign =
+                |&(glyph, role, word): &(&str, ColorRole, &'static str)| ((glyph.to_owned(), theme.fg(role)), word);
+            push_list(&mut lines, theme, "What you see", &GLYPH_LEGEND.iter().map(sign).collect::<Vec<_>>(), cells);
         } else {
             for sheet in sheets::ALL.into_iter().filter(|sheet| sheet.name != self.sheet.name) {
-                list(&mut lines, theme, sheet.name, &of_sheet(sheet), cells);
+                push_list(&mut lines, theme, sheet.name, &of_sheet(sheet), cells);
             }
         }
-        list(&mut lines, theme, "Everywhere", &of_group(Group::Everywhere), cells);
-        list(&mut lines, theme, "Time", &of_group(Group::Time), cells);
+        push_list(&mut lines, theme, "Everywhere", &of_group(KeyGroup::Everywhere), cells);
+        push_list(&mut lines, theme, "Time", &of_group(KeyGroup::Time), cells);
         if lines.is_empty() {
             let text = format!("Nothing here is about “{typed}”: no key, no term, no lesson and no command.");
-            lines.extend(wrap(&text, cells).into_iter().map(|row| vec![piece(row, theme.fg(Role::Text))]));
+            lines.extend(wrap(&text, cells).into_iter().map(|row| vec![styled(row, theme.fg(ColorRole::Text))]));
         }
         lines
     }
 }
 
 /// The width and height of the dialog.
-fn size(area: Rect) -> (u16, u16) {
+fn dialog_size(area: Rect) -> (u16, u16) {
     (136.min(area.width.saturating_sub(2)), 38.min(area.height))
 }
 
 /// Names with explanations, under a heading; nothing if there are none.
-fn explained(
-    lines: &mut Vec<Vec<Piece<'static>>>,
+fn push_definitions(
+    lines: &mut Vec<Vec<StyledText<'static>>>,
     theme: &Theme,
     title: &str,
     entries: impl Iterator<Item = (String, String)>,
@@ -204,33 +207,35 @@ fn explained(
     if entries.peek().is_none() {
         return;
     }
-    heading(lines, theme, title, cells);
+    push_heading(lines, theme, title, cells);
     for (name, text) in entries {
         let text = format!("{name}: {text}");
-        for (place, row) in wrap(&text, cells.min(110).saturating_sub(2)).into_iter().enumerate() {
+        for (index, row) in wrap(&text, cells.min(110).saturating_sub(2)).into_iter().enumerate() {
             // The first row begins with the name, the others are indented.
-            let named = if place == 0 { name.len().min(row.len()) } else { 0 };
-            let indent = if place == 0 { "" } else { "  " };
+            let named = if index == 0 { name.len().min(row.len()) } else { 0 };
+            let indent = if index == 0 { "" } else { "  " };
             let rest = format!("{indent}{}", &row[named..]);
-            lines
-                .push(vec![piece(row[..named].to_owned(), theme.bold(Role::Focus)), piece(rest, theme.fg(Role::Text))]);
+            lines.push(vec![
+                styled(row[..named].to_owned(), theme.bold(ColorRole::Focus)),
+                styled(rest, theme.fg(ColorRole::Text)),
+            ]);
         }
     }
     lines.push(Vec::new());
 }
 
-fn heading(lines: &mut Vec<Vec<Piece<'static>>>, theme: &Theme, title: &str, cells: u16) {
+fn push_heading(lines: &mut Vec<Vec<StyledText<'static>>>, theme: &Theme, title: &str, cells: u16) {
     let rule = usize::from(cells.saturating_sub(width(title) + 1));
-    let title = piece(format!("{title} "), theme.bold(Role::Text));
-    lines.push(vec![title, piece("─".repeat(rule), theme.fg(Role::Line))]);
+    let title = styled(format!("{title} "), theme.bold(ColorRole::Text));
+    lines.push(vec![title, styled("─".repeat(rule), theme.fg(ColorRole::Line))]);
 }
 
 /// A list under its heading, in as many columns as its longest entry leaves room for, read downwards.
-fn list(lines: &mut Vec<Vec<Piece<'static>>>, theme: &Theme, title: &str, entries: &[Entry], cells: u16) {
+fn push_list(lines: &mut Vec<Vec<StyledText<'static>>>, theme: &Theme, title: &str, entries: &[HelpEntry], cells: u16) {
     if entries.is_empty() {
         return;
     }
-    heading(lines, theme, title, cells);
+    push_heading(lines, theme, title, cells);
     let key_cells = entries.iter().map(|((key, _), _)| width(key)).max().unwrap_or(0) + 2;
     let each = key_cells + entries.iter().map(|(_, help)| width(help)).max().unwrap_or(0) + 2;
     let across = usize::from(((cells + 2) / each).clamp(1, 4));
@@ -240,8 +245,8 @@ fn list(lines: &mut Vec<Vec<Piece<'static>>>, theme: &Theme, title: &str, entrie
     for row in 0..rows {
         let mut line = Vec::new();
         for ((key, style), help) in entries.iter().skip(row).step_by(rows) {
-            line.push(piece(padded(key, key_cells), *style));
-            line.push(piece(padded(help, each - key_cells), theme.fg(Role::Text)));
+            line.push(styled(padded(key, key_cells), *style));
+            line.push(styled(padded(help, each - key_cells), theme.fg(ColorRole::Text)));
         }
         lines.push(line);
     }
@@ -251,14 +256,14 @@ fn list(lines: &mut Vec<Vec<Piece<'static>>>, theme: &Theme, title: &str, entrie
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::lessons::TERMS;
+    use crate::common::lessons::GLOSSARY;
     use crate::common::picture::view::Capabilities;
     use crate::tui::theme::ThemeName;
 
     #[test]
     fn a_term_is_found_by_a_part_of_it() {
         let theme = Theme::new(ThemeName::Dark);
-        let help = Help {
+        let help = HelpDialog {
             sheet: sheets::ALL[0],
             terms: Vec::new(),
             commands: [].into(),
@@ -272,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn every_key_stands_whole_at_every_width() {
+    fn no_line_is_cut_at_any_width() {
         let mut view = ClusterView::default();
         view.host.can = Capabilities {
             pause: true,
@@ -286,8 +291,8 @@ mod tests {
         };
         let theme = Theme::new(ThemeName::Dark);
         for sheet in sheets::ALL {
-            let terms = TERMS.iter().collect();
-            let help = Help { sheet, terms, commands: [].into(), search: Input::default(), scroll: 0 };
+            let terms = GLOSSARY.iter().collect();
+            let help = HelpDialog { sheet, terms, commands: [].into(), search: Input::default(), scroll: 0 };
             // Inside a dialog on 80, 120 and 160 columns.
             for cells in [74, 114, 132] {
                 for line in help.lines(&theme, &view, cells) {

@@ -1,10 +1,10 @@
 //! The pages of the help, one for each screen: its keys and its explanation.
 
-use crate::tui::screens::{Parts, Screen, messages};
+use crate::tui::screens::{Screen, ScreenSpec, records};
 
 /// Every page, in the order of the tabs; that of records follows that of topics.
-pub const ALL: [&Parts; Screen::ALL.len() + 1] = {
-    let mut all = [&messages::PARTS; Screen::ALL.len() + 1];
+pub const ALL: [&ScreenSpec; Screen::ALL.len() + 1] = {
+    let mut all = [&records::PARTS; Screen::ALL.len() + 1];
     let (mut screen, mut place) = (0, 0);
     while screen < Screen::ALL.len() {
         all[place] = Screen::ALL[screen].parts();

@@ -2,32 +2,32 @@
 //!
 //! Not here: their definitions (`common::lessons`).
 
-use crate::common::lessons::{TERMS, Term};
-use crate::common::picture::story::Passage;
+use crate::common::lessons::{GLOSSARY, GlossaryTerm};
+use crate::common::picture::lesson_model::ShownPart;
 use crate::common::picture::view::LessonView;
-use crate::tui::search::fits;
+use crate::tui::search::matches_search;
 
 /// The terms in the present scene of a lesson, so far.
-pub(super) fn of_lesson(lesson: &LessonView) -> Vec<&'static Term> {
-    let text = |told: &Passage| match told {
-        Passage::Text(paragraph) => paragraph.text(),
-        Passage::Asked(question) => {
+pub(super) fn lesson_terms(lesson: &LessonView) -> Vec<&'static GlossaryTerm> {
+    let text = |passage: &ShownPart| match passage {
+        ShownPart::Text(paragraph) => paragraph.text(),
+        ShownPart::Question(question) => {
             question.choices.iter().fold(question.text.clone(), |text, choice| text + "\n" + &choice.text)
         }
-        Passage::Scene(title) => title.clone(),
-        Passage::Did { .. } => String::new(),
+        ShownPart::Scene(title) => title.clone(),
+        ShownPart::Command { .. } => String::new(),
     };
-    let text: Vec<String> = lesson.told.iter().map(|page| text(&page.told)).collect();
+    let text: Vec<String> = lesson.pages.iter().map(|page| text(&page.part)).collect();
     let text = text.join("\n");
-    TERMS.iter().filter(|term| term.place_in(&text).is_some()).collect()
+    GLOSSARY.iter().filter(|term| term.find_in(&text).is_some()).collect()
 }
 
 /// The terms that match the typed text.
-pub(super) fn search(typed: &str) -> Vec<&'static Term> {
-    TERMS.iter().filter(|term| fits(typed, &[term.name, term.sentence])).collect()
+pub(super) fn search(typed: &str) -> Vec<&'static GlossaryTerm> {
+    GLOSSARY.iter().filter(|term| matches_search(typed, &[term.name, term.sentence])).collect()
 }
 
 /// A term, and its sentence with the lesson that explains it.
-pub(super) fn told(term: &Term) -> (String, String) {
+pub(super) fn describe_term(term: &GlossaryTerm) -> (String, String) {
     (term.name.to_owned(), format!("{} Lesson: {}", term.sentence, term.lesson_title()))
 }

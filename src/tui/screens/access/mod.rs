@@ -7,32 +7,32 @@ mod update;
 mod view;
 
 pub use state::{AccessPane, AccessScreen};
-pub(in crate::tui) use update::{ask_when_due, on_answer, on_reply};
+pub(in crate::tui) use update::{on_reply, on_response, request_if_due};
 
-use super::{Parts, Screen, none};
-use crate::tui::keymap::{Keys, key};
-use crate::tui::layout::Share;
+use super::{Screen, ScreenSpec, defaults};
+use crate::tui::keymap::{KeyTable, key};
+use crate::tui::layout::TimelineShare;
 
-/// What the screen brings.
-pub const PARTS: Parts = Parts {
+/// The name, keys and handlers of the Access screen.
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Access",
     tab: key("0", "ACLs, users, quotas", |model| {
         model.screen = Screen::Access;
         Vec::new()
     }),
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Least,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Least,
     request: |_, _| {},
-    on_view: none::on_view,
-    on_other_cluster: |model| model.access = AccessScreen::default(),
-    typed: update::typed,
-    pasted: |model, text| model.access.filter.on_paste(text),
-    filtering: view::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: none::wheeled,
-    headline: none::headline,
+    on_view: defaults::on_view,
+    on_cluster_change: |model| model.access = AccessScreen::default(),
+    on_key: update::on_typed,
+    on_paste: |model, text| model.access.filter.on_paste(text),
+    filter_prompt: view::filtering,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: defaults::on_wheel,
+    headline: defaults::headline,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };

@@ -1,11 +1,11 @@
 //! The state of the Access screen: the responses of the cluster, and the selection.
 
-use crate::common::language::access::{AclChange, AclData, CredentialData, QuotaData, Whose, kind_word};
+use crate::common::language::access::{AclChange, AclJson, CredentialJson, QuotaJson, QuotaTarget, resource_type_name};
 use crate::common::language::{AclCommand, Command, CredentialCommand, QuotaCommand, Reply, UserCommand};
 use crate::engine::access::acl::ResourceType;
 use crate::tui::list::ListState;
-use crate::tui::numbers::{bytes, count};
-use crate::tui::search::fits;
+use crate::tui::numbers::{format_bytes, format_count};
+use crate::tui::search::matches_search;
 use serde::de::DeserializeOwned;
 
 /// The list that gets the keys.
@@ -23,7 +23,7 @@ impl AccessPane {
     pub const ALL: [AccessPane; 3] = [AccessPane::Acls, AccessPane::Users, AccessPane::Quotas];
 
     /// The line of the command language that lists it.
-    pub fn question(self) -> Command {
+    pub fn list_command(self) -> Command {
         match self {
             AccessPane::Acls => {
                 Command::Acl(AclCommand::List { resource: Default::default(), principal: None, operation: None })
@@ -36,27 +36,27 @@ impl AccessPane {
 
 /// One row of a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Row {
+pub struct AccessRow {
     /// The text of each column.
     pub cells: Vec<String>,
     /// The command that deletes it, which also identifies it.
-    pub removal: String,
+    pub remove_command: String,
     /// It denies something.
     pub denies: bool,
     /// The ACL, where it is one.
-    pub acl: Option<AclData>,
+    pub acl: Option<AclJson>,
 }
 
 /// The data of one list.
 #[derive(Debug, Clone, Default)]
-pub struct Table {
+pub struct AccessTable {
     /// The rows, or why there are none; `None`: the cluster has not answered yet.
-    pub told: Option<Result<Vec<Row>, String>>,
+    pub response: Option<Result<Vec<AccessRow>, String>>,
     /// The selection.
     pub list: ListState<String>,
 }
 
-/// See the module.
+/// The state of the Access screen: the lists of ACLs, users and quotas, their filter, and the pending request.
 #[derive(Debug, Clone, Default)]
 pub struct AccessScreen {
     /// The list that gets the keys.
@@ -64,87 +64,90 @@ pub struct AccessScreen {
     /// The filter for the rows of all lists.
     pub filter: ListState<()>,
     /// The lists, in the order of [`AccessPane::ALL`].
-    pub tables: [Table; 3],
+    pub tables: [AccessTable; 3],
     /// The request without a response, and its start, in real time.
-    pub(super) awaited: Option<(AccessPane, u64)>,
+    pub(super) pending: Option<(AccessPane, u64)>,
     /// When the lists are requested next, in real time; 0: at once.
     pub(super) due_ms: u64,
 }
 
-impl Table {
+impl AccessTable {
     /// The rows that match the filter.
-    pub fn rows(&self, filter: &str) -> Vec<&Row> {
-        let rows = self.told.iter().flatten().flatten();
-        let is_wanted = |row: &&Row| fits(filter, &row.cells.iter().map(String::as_str).collect::<Vec<_>>());
-        rows.filter(is_wanted).collect()
+    pub fn rows(&self, filter: &str) -> Vec<&AccessRow> {
+        let rows = self.response.iter().flatten().flatten();
+        let is_match =
+            |row: &&AccessRow| matches_search(filter, &row.cells.iter().map(String::as_str).collect::<Vec<_>>());
+        rows.filter(is_match).collect()
     }
 }
 
 impl AccessScreen {
     /// The list of a pane.
-    pub fn table(&self, pane: AccessPane) -> &Table {
+    pub fn table(&self, pane: AccessPane) -> &AccessTable {
         &self.tables[pane as usize]
     }
 
     /// The selected row of the list that gets the keys.
-    pub fn selected(&self) -> Option<&Row> {
+    pub fn selected(&self) -> Option<&AccessRow> {
         let table = self.table(self.pane);
-        let rows = table.rows(self.filter.wanted());
-        let place = table.list.place_among(rows.iter().map(|row| &row.removal));
-        rows.get(place).copied()
+        let rows = table.rows(self.filter.active_filter());
+        let index = table.list.index_among(rows.iter().map(|row| &row.remove_command));
+        rows.get(index).copied()
     }
 
     /// Takes a response.
-    pub(super) fn take(&mut self, pane: AccessPane, reply: Reply) {
-        let told = match reply {
+    pub(super) fn on_response(&mut self, pane: AccessPane, reply: Reply) {
+        let response = match reply {
             Reply::Done { data, .. } => match pane {
-                AccessPane::Acls => read(data, of_acl),
-                AccessPane::Users => read(data, of_user),
-                AccessPane::Quotas => read(data, of_quota),
+                AccessPane::Acls => parse_rows(data, acl_row),
+                AccessPane::Users => parse_rows(data, user_row),
+                AccessPane::Quotas => parse_rows(data, quota_row),
             },
             Reply::Failed { reason, .. } => Err(reason),
         };
-        self.tables[pane as usize].told = Some(told);
+        self.tables[pane as usize].response = Some(response);
     }
 }
 
-fn read<T: DeserializeOwned>(data: serde_json::Value, row: fn(T) -> Row) -> Result<Vec<Row>, String> {
+fn parse_rows<T: DeserializeOwned>(data: serde_json::Value, row: fn(T) -> AccessRow) -> Result<Vec<AccessRow>, String> {
     let all: Vec<T> = serde_json::from_value(data).map_err(|error| error.to_string())?;
     Ok(all.into_iter().map(row).collect())
 }
 
-fn of_acl(acl: AclData) -> Row {
-    let removal = acl.acl().map(|acl| Command::Acl(AclCommand::Remove(AclChange::of(&acl))).to_string());
+fn acl_row(acl: AclJson) -> AccessRow {
+    let remove_command =
+        acl.to_acl().map(|acl| Command::Acl(AclCommand::Remove(AclChange::from_acl(&acl))).to_string());
     let rest = if acl.pattern_type == "Prefixed" { "…" } else { "" };
     let on = match acl.resource_type.parse() {
         Ok(ResourceType::Cluster) => "the cluster".to_owned(),
-        Ok(kind) => format!("{} {}{rest}", kind_word(kind), acl.resource_name),
+        Ok(kind) => format!("{} {}{rest}", resource_type_name(kind), acl.resource_name),
         Err(_) => format!("{} {}{rest}", acl.resource_type, acl.resource_name),
     };
     let host = if acl.host == "*" { "any host".to_owned() } else { acl.host.clone() };
-    Row {
+    AccessRow {
         cells: vec![acl.principal.clone(), acl.permission.clone(), acl.operation.clone(), on, host],
-        removal: removal.unwrap_or_default(),
+        remove_command: remove_command.unwrap_or_default(),
         denies: acl.permission == "Deny",
         acl: Some(acl),
     }
 }
 
-fn of_user(one: CredentialData) -> Row {
-    let removal = Command::User(UserCommand::Scram(CredentialCommand::Remove { name: one.user.clone() })).to_string();
+fn user_row(one: CredentialJson) -> AccessRow {
+    let remove_command =
+        Command::User(UserCommand::Scram(CredentialCommand::Remove { name: one.user.clone() })).to_string();
     let times = u64::try_from(one.iterations).unwrap_or(0);
-    Row { cells: vec![one.user, one.mechanism, count(times)], removal, denies: false, acl: None }
+    AccessRow { cells: vec![one.user, one.mechanism, format_count(times)], remove_command, denies: false, acl: None }
 }
 
-fn of_quota(one: QuotaData) -> Row {
-    let whose = Whose { user: one.user, client: one.client_id, ip: one.ip };
+fn quota_row(one: QuotaJson) -> AccessRow {
+    let entity = QuotaTarget { user: one.user, client: one.client_id, ip: one.ip };
     let value = match one.key.strip_suffix("_byte_rate") {
         // A quota in bytes is a whole number, although its type is a float.
-        Some(_) => format!("{}/s", bytes(one.value as u64)),
+        Some(_) => format!("{}/s", format_bytes(one.value as u64)),
         None if one.key == "request_percentage" => format!("{} %", one.value),
         None => format!("{}/s", one.value),
     };
-    let cells = vec![whose.to_string(), one.key.clone(), value];
-    let removal = Command::Quota(QuotaCommand::Remove { whose, keys: vec![one.key] }).to_string();
-    Row { cells, removal, denies: false, acl: None }
+    let cells = vec![entity.to_string(), one.key.clone(), value];
+    let remove_command = Command::Quota(QuotaCommand::Remove { whose: entity, keys: vec![one.key] }).to_string();
+    AccessRow { cells, remove_command, denies: false, acl: None }
 }

@@ -3,55 +3,55 @@
 //! Invariants: one request at a time, and none while no broker answers or the login is refused, because clusters can
 //! lock accounts. A change is a line of the command language, or a password.
 
-use super::view::{place_at, rows_in_view};
+use super::view::{row_at, visible_row_count};
 use super::{AccessPane, AccessScreen};
 use crate::common::language::{Command, Reply, parse_line};
-use crate::tui::layout::Frame;
-use crate::tui::list::Move;
+use crate::tui::layout::FrameLayout;
+use crate::tui::list::ListMove;
 use crate::tui::model::Model;
 use crate::tui::msg::Cmd;
 use crate::tui::overlays::Overlay;
-use crate::tui::overlays::fault_form::{FaultForm, Subject};
+use crate::tui::overlays::fault_form::{FaultForm, FormSubject};
 use crate::tui::screens::{Click, Screen};
 use crate::tui::update::dismiss;
 use crossterm::event::KeyEvent;
 
 /// The interval between requests of the lists, in milliseconds.
-const EVERY_MS: u64 = 15_000;
+const REFRESH_INTERVAL_MS: u64 = 15_000;
 /// After a change brokers need a moment to apply it, in milliseconds.
 const AFTER_CHANGE_MS: u64 = 400;
 /// The timeout of a request, in milliseconds.
-const PATIENCE_MS: u64 = 60_000;
+const REQUEST_TIMEOUT_MS: u64 = 60_000;
 
 /// Requests the first list, if it is time.
-pub(in crate::tui) fn ask_when_due(model: &mut Model) -> Vec<Cmd> {
+pub(in crate::tui) fn request_if_due(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
     let host = &model.view.host;
-    let is_reached = host.attached.as_ref().is_none_or(|attached| attached.heard_ms_ago.is_some());
+    let is_reached = host.attached.as_ref().is_none_or(|attached| attached.last_response_age_ms.is_some());
     let is_open = model.screen == Screen::Access && model.past.is_none() && !host.is_recording() && is_reached;
     let access = &mut model.access;
-    let is_asking = access.awaited.is_some_and(|(_, since_ms)| now_ms < since_ms + PATIENCE_MS);
-    if !is_open || is_asking || now_ms < access.due_ms {
+    let is_pending = access.pending.is_some_and(|(_, since_ms)| now_ms < since_ms + REQUEST_TIMEOUT_MS);
+    if !is_open || is_pending || now_ms < access.due_ms {
         return Vec::new();
     }
-    ask(access, AccessPane::Acls, now_ms)
+    request_list(access, AccessPane::Acls, now_ms)
 }
 
-fn ask(access: &mut AccessScreen, pane: AccessPane, now_ms: u64) -> Vec<Cmd> {
-    access.awaited = Some((pane, now_ms));
-    access.due_ms = now_ms + EVERY_MS;
-    vec![Cmd::Tap(pane.question().to_string())]
+fn request_list(access: &mut AccessScreen, pane: AccessPane, now_ms: u64) -> Vec<Cmd> {
+    access.pending = Some((pane, now_ms));
+    access.due_ms = now_ms + REFRESH_INTERVAL_MS;
+    vec![Cmd::Query(pane.list_command().to_string())]
 }
 
 /// Takes a list, and requests the next one.
-pub(in crate::tui) fn on_answer(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
-    let is_it = |pane: &AccessPane| pane.question().to_string() == line;
+pub(in crate::tui) fn on_response(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
+    let is_it = |pane: &AccessPane| pane.list_command().to_string() == line;
     let Some(pane) = AccessPane::ALL.into_iter().find(is_it) else { return Vec::new() };
     let access = &mut model.access;
-    access.take(pane, reply);
-    access.awaited = None;
+    access.on_response(pane, reply);
+    access.pending = None;
     match AccessPane::ALL.get(pane as usize + 1) {
-        Some(next) => ask(access, *next, model.now_ms),
+        Some(next) => request_list(access, *next, model.now_ms),
         None => Vec::new(),
     }
 }
@@ -65,13 +65,13 @@ pub(in crate::tui) fn on_reply(model: &mut Model, line: &str) {
 }
 
 /// Requests all lists at once.
-pub(super) fn ask_again(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn refresh(model: &mut Model) -> Vec<Cmd> {
     model.access.due_ms = 0;
     vec![Cmd::Refresh]
 }
 
 /// The next list, or the one before.
-pub(super) fn turn(model: &mut Model, is_next: bool) -> Vec<Cmd> {
+pub(super) fn cycle_pane(model: &mut Model, is_next: bool) -> Vec<Cmd> {
     let count = AccessPane::ALL.len();
     let step = if is_next { 1 } else { count - 1 };
     model.access.pane = AccessPane::ALL[(model.access.pane as usize + step) % count];
@@ -79,34 +79,34 @@ pub(super) fn turn(model: &mut Model, is_next: bool) -> Vec<Cmd> {
 }
 
 /// A key of movement.
-pub(super) fn moved(model: &mut Model, to: Move) -> Vec<Cmd> {
-    let room = model.frame().map_or(10, |frame| rows_in_view(model, frame, model.access.pane)).max(1);
+pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+    let page_rows = model.frame().map_or(10, |frame| visible_row_count(model, frame, model.access.pane)).max(1);
     let access = &mut model.access;
-    let filter = access.filter.wanted().to_owned();
+    let filter = access.filter.active_filter().to_owned();
     let table = &mut access.tables[access.pane as usize];
-    let names: Vec<String> = table.rows(&filter).iter().map(|row| row.removal.clone()).collect();
-    if !matches!(to, Move::Left | Move::Right) {
+    let names: Vec<String> = table.rows(&filter).iter().map(|row| row.remove_command.clone()).collect();
+    if !matches!(to, ListMove::Left | ListMove::Right) {
         let total = names.len();
-        table.list.go_among(to, names, room);
-        table.list.keep_in_sight(total, room, |_| true);
+        table.list.move_among(to, names, page_rows);
+        table.list.scroll_to_selection(total, page_rows, |_| true);
     }
     Vec::new()
 }
 
 /// A click selects.
-pub(super) fn clicked(model: &mut Model, frame: Frame, click: Click) -> Option<Vec<Cmd>> {
-    let (pane, place) = place_at(model, frame, click.at)?;
+pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+    let (pane, index) = row_at(model, frame, click.at)?;
     model.access.pane = pane;
-    let name = model.access.table(pane).rows(model.access.filter.wanted()).get(place)?.removal.clone();
-    model.access.tables[pane as usize].list.select(place, Some(name));
+    let name = model.access.table(pane).rows(model.access.filter.active_filter()).get(index)?.remove_command.clone();
+    model.access.tables[pane as usize].list.select(index, Some(name));
     Some(Vec::new())
 }
 
-pub(super) fn typed(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
+pub(super) fn on_typed(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
     model.access.filter.on_key(key).then(Vec::new)
 }
 
-pub(super) fn filter(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
     model.access.filter.open_filter();
     Vec::new()
 }
@@ -122,31 +122,31 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-fn open(model: &mut Model, subject: Subject) -> Vec<Cmd> {
-    let acl = model.access.selected().and_then(|row| row.acl.as_ref()?.acl());
-    let form = FaultForm::about_access(subject, acl.as_ref(), &model.view);
-    let asks = form.asks();
+fn open_form(model: &mut Model, subject: FormSubject) -> Vec<Cmd> {
+    let acl = model.access.selected().and_then(|row| row.acl.as_ref()?.to_acl());
+    let form = FaultForm::for_access(subject, acl.as_ref(), &model.view);
+    let requests = form.forecast_requests();
     model.overlays.push(Overlay::Fault(Box::new(form)));
-    asks
+    requests
 }
 
 /// Opens the form that checks a right, filled with the selected ACL.
 pub(super) fn explain(model: &mut Model) -> Vec<Cmd> {
-    open(model, Subject::Explain)
+    open_form(model, FormSubject::Explain)
 }
 
 /// Opens the form for another row of the list.
 pub(super) fn add(model: &mut Model) -> Vec<Cmd> {
     let subject = match model.access.pane {
-        AccessPane::Acls => Subject::Acl,
-        AccessPane::Users => Subject::Password,
-        AccessPane::Quotas => Subject::Quota,
+        AccessPane::Acls => FormSubject::Acl,
+        AccessPane::Users => FormSubject::Password,
+        AccessPane::Quotas => FormSubject::Quota,
     };
-    open(model, subject)
+    open_form(model, subject)
 }
 
 /// Removes the selected row, after a question.
 pub(super) fn remove(model: &mut Model) -> Vec<Cmd> {
-    let removal = model.access.selected().map(|row| row.removal.clone()).filter(|line| !line.is_empty());
+    let removal = model.access.selected().map(|row| row.remove_command.clone()).filter(|line| !line.is_empty());
     removal.map(Cmd::Run).into_iter().collect()
 }

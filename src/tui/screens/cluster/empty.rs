@@ -3,8 +3,8 @@
 use super::keys::DEMO;
 use crate::common::picture::view::ClusterView;
 use crate::tui::keymap::NEW_TOPIC;
-use crate::tui::pen::{Pen, piece, width};
-use crate::tui::theme::Role;
+use crate::tui::pen::{Pen, styled, width};
+use crate::tui::theme::ColorRole;
 use crate::tui::widgets::mark;
 use ratatui::layout::Rect;
 
@@ -16,7 +16,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     let height = 2 + 1 + spread * choices.len() as u16 + 2;
     let mut y = body.y + body.height.saturating_sub(height) / 2;
     let bottom = body.bottom();
-    brokers(pen, view, body, y);
+    draw_brokers(pen, view, body, y);
     y += 3;
     let name_cells = 14;
     let text_cells = choices.iter().map(|(_, _, text)| width(text)).max().unwrap_or(0);
@@ -26,33 +26,33 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
         if y >= bottom {
             return;
         }
-        let at = pen.text(x, y, 3, &format!(" {key} "), theme.chip(Role::Focus));
-        pen.text(at + 2, y, name_cells, name, theme.bold(Role::Text));
+        let at = pen.text(x, y, 3, &format!(" {key} "), theme.chip(ColorRole::Focus));
+        pen.text(at + 2, y, name_cells, name, theme.bold(ColorRole::Text));
         let from = x + 5 + name_cells;
-        pen.text(from, y, body.right().saturating_sub(from), text, theme.fg(Role::Dim));
+        pen.text(from, y, body.right().saturating_sub(from), text, theme.fg(ColorRole::Dim));
         y += spread;
     }
     y += 1;
     if y < bottom {
         let help = [
-            piece("Lost? ", theme.fg(Role::Dim)),
-            piece("?", theme.bold(Role::Focus)),
-            piece(" lists every key, ", theme.fg(Role::Dim)),
-            piece(":", theme.bold(Role::Focus)),
-            piece(" finds every command.", theme.fg(Role::Dim)),
+            styled("Lost? ", theme.fg(ColorRole::Dim)),
+            styled("?", theme.bold(ColorRole::Focus)),
+            styled(" lists every key, ", theme.fg(ColorRole::Dim)),
+            styled(":", theme.bold(ColorRole::Focus)),
+            styled(" finds every command.", theme.fg(ColorRole::Dim)),
         ];
         pen.centred(body, y, &help);
     }
 }
 
-/// Key, name and what it leads to.
+/// The first steps: the key, name and description of each.
 fn choices(view: &ClusterView) -> Vec<(&'static str, &'static str, String)> {
     let mut choices = Vec::new();
     if view.host.can.demo {
         let text = "A stream of orders with keys, and its consumers.".to_string();
-        choices.push((DEMO.shown, "Demo data", text));
+        choices.push((DEMO.keys, "Demo data", text));
     }
-    choices.push((NEW_TOPIC.shown, "New topic", "Then p sends a record and c reads it back.".into()));
+    choices.push((NEW_TOPIC.keys, "New topic", "Then p sends a record and c reads it back.".into()));
     let servers = &view.host.bootstrap_servers;
     let first = servers.split(',').next().unwrap_or_default();
     let text = format!("bootstrap.servers={first}  (y copies all of them)");
@@ -61,25 +61,25 @@ fn choices(view: &ClusterView) -> Vec<(&'static str, &'static str, String)> {
 }
 
 /// The brokers in a line, each over its address.
-fn brokers(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, y: u16) {
+fn draw_brokers(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, y: u16) {
     let theme = pen.theme;
     let each = 22;
     let fit = usize::from((body.width / each).max(1));
     let shown = &view.brokers[..view.brokers.len().min(fit)];
     let mut x = body.x + body.width.saturating_sub(each * shown.len() as u16) / 2;
-    for (place, card) in shown.iter().enumerate() {
-        let mark = mark::broker(card);
-        let mut name = vec![piece(format!("{} broker {}", mark.glyph, card.id), theme.bold(mark.role))];
-        if let Some(quorum) = mark::quorum(card.quorum) {
-            name.push(piece(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
+    for (index, card) in shown.iter().enumerate() {
+        let mark = mark::for_broker(card);
+        let mut name = vec![styled(format!("{} broker {}", mark.glyph, card.id), theme.bold(mark.role))];
+        if let Some(quorum) = mark::for_quorum_role(card.quorum) {
+            name.push(styled(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
         }
-        let at = pen.pieces(x + 2, y, each, &name);
-        if place + 1 < shown.len() {
+        let at = pen.styled_text(x + 2, y, each, &name);
+        if index + 1 < shown.len() {
             let until = x + each + 1;
-            pen.repeat(at + 1, y, until.saturating_sub(at + 1), "─", theme.fg(Role::Line));
+            pen.repeat(at + 1, y, until.saturating_sub(at + 1), "─", theme.fg(ColorRole::Line));
         }
         if view.host.world.is_none() {
-            pen.text(x + 2, y + 1, each, &format!("localhost:{}", card.port), theme.fg(Role::Dim));
+            pen.text(x + 2, y + 1, each, &format!("localhost:{}", card.port), theme.fg(ColorRole::Dim));
         }
         x += each;
     }

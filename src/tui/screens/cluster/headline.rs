@@ -1,29 +1,29 @@
 //! The headline of a healthy cluster: its load, and faults that have no effect.
 
-use crate::common::picture::view::{BrokerId, BrokerState, ClusterView, WhyAbout};
-use crate::tui::headline::{Headline, Mood, headline, keys, plain, strong};
-use crate::tui::numbers::{count, plural};
+use crate::common::picture::view::{BrokerId, BrokerState, ClusterView, ExplainSubject};
+use crate::tui::headline::{Headline, HeadlineLevel, headline, keys, plain, strong};
+use crate::tui::numbers::{format_count, plural};
 
 /// The rate of an attached cluster is known after this time, in milliseconds.
 const MEASURED_MS: u64 = 10_000;
 
 /// The broker that has just returned and leads nothing yet, while others lead.
-fn follows_only(view: &ClusterView) -> Option<BrokerId> {
-    let back = view.situation.last_death.as_ref().filter(|death| death.back_at_ms.is_some() && death.elected > 0)?;
+fn follower_only_broker(view: &ClusterView) -> Option<BrokerId> {
+    let back = view.health.last_outage.as_ref().filter(|death| death.back_at_ms.is_some() && death.elected > 0)?;
     let card = view.brokers.iter().find(|card| card.id == back.broker)?;
     (card.leaders == 0 && card.state == BrokerState::Running).then_some(card.id)
 }
 
 /// Nothing is wrong.
-pub(in crate::tui) fn healthy(view: &ClusterView) -> Headline {
+pub(in crate::tui) fn healthy_headline(view: &ClusterView) -> Headline {
     let partitions = plural(u64::from(view.totals.partitions), "partition");
-    let rate = count(view.totals.records_in_per_s);
+    let rate = format_count(view.totals.records_in_per_s);
     let faults = view.faults.len() as u64;
     if faults > 0 {
         let faults = plural(faults, "fault");
         return headline(
             "COPES",
-            Mood::Notice,
+            HeadlineLevel::Notice,
             [
                 vec![strong(format!("All in sync, with {faults} active.")), keys(" H heals.")],
                 vec![
@@ -38,12 +38,12 @@ pub(in crate::tui) fn healthy(view: &ClusterView) -> Headline {
                 ],
             ],
         )
-        .about(WhyAbout::Faults);
+        .about(ExplainSubject::Faults);
     }
-    if let Some(back) = follows_only(view) {
+    if let Some(back) = follower_only_broker(view) {
         return headline(
             "HEALTHY",
-            Mood::Good,
+            HeadlineLevel::Good,
             [
                 vec![strong(format!("All in sync. Broker {back} is back and leads none."))],
                 vec![
@@ -56,18 +56,18 @@ pub(in crate::tui) fn healthy(view: &ClusterView) -> Headline {
                 ],
             ],
         )
-        .about(WhyAbout::Broker(back));
+        .about(ExplainSubject::Broker(back));
     }
     if view.totals.records_in_per_s == 0 {
         // The rate of an attached cluster is known after the second query of the offsets.
         let is_measured = view.host.attached.is_none() || view.at_ms >= MEASURED_MS;
         let writes = if is_measured { "No producer writes now." } else { "" };
         let sentence = vec![strong(format!("{partitions}, all replicas in sync. ")), plain(writes)];
-        return headline("HEALTHY", Mood::Good, [sentence.clone(), sentence.clone(), sentence]);
+        return headline("HEALTHY", HeadlineLevel::Good, [sentence.clone(), sentence.clone(), sentence]);
     }
     headline(
         "HEALTHY",
-        Mood::Good,
+        HeadlineLevel::Good,
         [
             vec![plain(format!("{partitions} in sync, {rate} records/s in."))],
             vec![plain(format!("{partitions}, all replicas in sync. {rate} records/s in."))],

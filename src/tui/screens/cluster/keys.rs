@@ -2,20 +2,21 @@
 
 use super::update;
 use crate::tui::keymap::{
-    Binding, CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, Need, POWER_LOSS, PRODUCE, RESTART, SUSPEND, hinted, key,
-    told,
+    CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND,
+    help_only, hint_only, key,
 };
 use crate::tui::update::changes;
-use crate::tui::widgets::hints::space;
+use crate::tui::widgets::hints::space_hint;
 
 /// The demo workload.
-pub(super) const DEMO: Binding = key("d", "start the demo workload", update::demo).needs(Need::Demo).in_present();
+pub(super) const DEMO: KeyBinding =
+    key("d", "start the demo workload", update::start_demo).needs(Requirement::Demo).present_only();
 
-/// The table.
-pub(super) const KEYS: &[Binding] = &[
-    told("j k ↓ ↑", "partition (g G: ends)"),
-    told("h l ← →", "broker"),
-    key("↵", "open the partition", update::look_inside),
+/// The key bindings of the screen.
+pub(super) const KEYS: &[KeyBinding] = &[
+    help_only("j k ↓ ↑", "partition (g G: ends)"),
+    help_only("h l ← →", "broker"),
+    key("↵", "open the partition", update::open_partition),
     KILL.hint(1, "K", |_| "kill −9"),
     RESTART.hint(2, "R", |_| "restart"),
     SUSPEND.hint(3, "S", |_| "suspend"),
@@ -26,12 +27,12 @@ pub(super) const KEYS: &[Binding] = &[
     NEW_TOPIC.hint(6, "n", |_| "new topic"),
     DELETE_TOPIC,
     DEMO,
-    key("s", "sort", update::sort).runs(&["sort"]).hint(10, "s", |_| "sort"),
-    key("z", "show all, or fewer", update::show_all),
-    hinted("Space", 7, |model| space(&model.view)).needs(Need::Pause),
-    key("/", "", update::filter).hint(8, "/", |_| "filter"),
-    key("Tab", "", update::other_pane),
-    key("⇧Tab", "", update::other_pane),
+    key("s", "sort", update::cycle_sort).runs(&["sort"]).hint(10, "s", |_| "sort"),
+    key("z", "show all, or fewer", update::toggle_dense),
+    hint_only("Space", 7, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    key("/", "", update::open_filter).hint(8, "/", |_| "filter"),
+    key("Tab", "", update::toggle_pane),
+    key("⇧Tab", "", update::toggle_pane),
     key("Esc", "", update::back),
-    key("x", "", changes::open_actions).needs(Need::Cluster).in_present(),
+    key("x", "", changes::open_actions).needs(Requirement::Cluster).present_only(),
 ];

@@ -8,33 +8,33 @@ mod state;
 mod update;
 mod view;
 
-pub use state::{ClusterScreen, Pane, WINDOW_MS};
-pub use view::{headed, layout};
+pub use state::{ClusterPane, ClusterScreen, WINDOW_MS};
+pub use view::{has_first_heading, layout};
 
-pub(in crate::tui) use update::{move_event, show, sort_by};
+pub(in crate::tui) use update::{move_event, select_partition, sort_by};
 
-use super::{Parts, none};
-use crate::tui::keymap::{Keys, key};
-use crate::tui::layout::Share;
+use super::{ScreenSpec, defaults};
+use crate::tui::keymap::{KeyTable, key};
+use crate::tui::layout::TimelineShare;
 
-/// What the screen brings.
-pub const PARTS: Parts = Parts {
+/// The name, keys and handlers of the Cluster screen.
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Cluster",
     tab: key("1", "the cluster", update::open),
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Usual,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Usual,
     // Every screen requests its rows, because all act on the selected one.
     request: |_, _| {},
     on_view: update::on_view,
-    on_other_cluster: |model| model.cluster = ClusterScreen::default(),
-    typed: |model, key| model.cluster.list.on_key(key).then(Vec::new),
-    pasted: |model, text| model.cluster.list.on_paste(text),
-    filtering: view::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: none::wheeled,
-    headline: none::headline,
+    on_cluster_change: |model| model.cluster = ClusterScreen::default(),
+    on_key: |model, key| model.cluster.list.on_key(key).then(Vec::new),
+    on_paste: |model, text| model.cluster.list.on_paste(text),
+    filter_prompt: view::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: defaults::on_wheel,
+    headline: defaults::headline,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };

@@ -10,14 +10,15 @@ pub const WINDOW_MS: u64 = 60_000;
 
 /// The pane that gets the keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Pane {
+pub enum ClusterPane {
     /// Brokers and partitions.
     #[default]
     Matrix,
     Timeline,
 }
 
-/// See the module.
+/// The state of the Cluster screen: the selected partition, broker and event, the order of the rows, and the
+/// timeline.
 #[derive(Debug, Clone)]
 pub struct ClusterScreen {
     pub list: ListState<PartitionName>,
@@ -33,7 +34,7 @@ pub struct ClusterScreen {
     /// Length of the timeline.
     pub window_ms: u64,
     /// The pane that gets the keys.
-    pub pane: Pane,
+    pub pane: ClusterPane,
     /// The selected event.
     pub event: Option<u64>,
 }
@@ -48,7 +49,7 @@ impl Default for ClusterScreen {
             sort: RowSort::default(),
             dense: false,
             window_ms: WINDOW_MS,
-            pane: Pane::default(),
+            pane: ClusterPane::default(),
             event: None,
         }
     }
@@ -57,6 +58,6 @@ impl Default for ClusterScreen {
 impl ClusterScreen {
     /// Gives the keys back to the partitions. Until then `w` explains the selected event.
     pub fn leave_timeline(&mut self) {
-        (self.pane, self.event) = (Pane::Matrix, None);
+        (self.pane, self.event) = (ClusterPane::Matrix, None);
     }
 }

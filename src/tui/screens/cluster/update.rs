@@ -2,15 +2,15 @@
 //!
 //! Invariant: the other screens act on the partition and the broker that are selected here.
 
-use super::Pane;
-use super::view::{Hit, hit};
+use super::ClusterPane;
+use super::view::{Hit, hit_test};
 use crate::common::picture::view::{ClusterView, PartitionName, RowSort};
-use crate::tui::layout::Frame;
-use crate::tui::list::Move;
+use crate::tui::layout::FrameLayout;
+use crate::tui::list::ListMove;
 use crate::tui::model::Model;
 use crate::tui::msg::Cmd;
 use crate::tui::screens::{Click, Screen, partition};
-use crate::tui::update::{changes, dismiss, press};
+use crate::tui::update::{changes, dismiss, press_key};
 use std::sync::Arc;
 
 /// Opens the screen as it was; if it is open already, goes one step back.
@@ -28,11 +28,11 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     let cluster = &mut model.cluster;
-    if cluster.pane == Pane::Timeline || cluster.event.is_some() {
+    if cluster.pane == ClusterPane::Timeline || cluster.event.is_some() {
         cluster.leave_timeline();
     } else if !cluster.list.filter.is_empty() {
         cluster.list.filter.clear();
-        cluster.list.is_unplaced = true;
+        cluster.list.is_index_pending = true;
     } else if model.cluster.dense {
         model.cluster.dense = false;
         model.keep_selection_in_view();
@@ -43,26 +43,26 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Selects a partition in the list, which may be filtered.
-pub(in crate::tui) fn show(model: &mut Model, name: PartitionName, filter: &str) {
+pub(in crate::tui) fn select_partition(model: &mut Model, name: PartitionName, filter: &str) {
     model.screen = Screen::Cluster;
     model.cluster.list.filter_by(filter);
-    model.cluster.list.jump(name);
+    model.cluster.list.jump_to(name);
 }
 
 /// The name of the row at an index, if the view has it.
 fn name_at(view: &ClusterView, index: usize) -> Option<PartitionName> {
-    let place = index.checked_sub(view.rows.first)?;
-    view.rows.rows.get(place).map(|row| row.name.clone())
+    let position = index.checked_sub(view.rows.first)?;
+    view.rows.rows.get(position).map(|row| row.name.clone())
 }
 
 /// A key of movement: along the partitions and the brokers, or the events of the timeline.
-pub(super) fn moved(model: &mut Model, to: Move) -> Vec<Cmd> {
-    if matches!(to, Move::Left | Move::Right) {
-        if model.cluster.pane == Pane::Timeline {
-            move_event(model, to == Move::Right);
+pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+    if matches!(to, ListMove::Left | ListMove::Right) {
+        if model.cluster.pane == ClusterPane::Timeline {
+            move_event(model, to == ListMove::Right);
             return Vec::new();
         }
-        return changes::move_column(model, to == Move::Right);
+        return changes::select_adjacent_broker(model, to == ListMove::Right);
     }
     let view = Arc::clone(&model.view);
     if view.rows.total == 0 {
@@ -71,7 +71,7 @@ pub(super) fn moved(model: &mut Model, to: Move) -> Vec<Cmd> {
     let page = model.frame().map_or(10, |frame| usize::from(frame.body.height / 2).max(1));
     model.cluster.leave_timeline();
     model.cluster.is_chosen = true;
-    model.cluster.list.go(to, view.rows.total, page, |index| name_at(&view, index));
+    model.cluster.list.move_selection(to, view.rows.total, page, |index| name_at(&view, index));
     model.keep_selection_in_view();
     Vec::new()
 }
@@ -83,46 +83,46 @@ pub(in crate::tui) fn move_event(model: &mut Model, is_forward: bool) {
     let next = match (now, is_forward) {
         (None, true) => return,
         (None, false) => events.len().checked_sub(1),
-        (Some(place), true) => Some((place + 1).min(events.len() - 1)),
-        (Some(place), false) => Some(place.saturating_sub(1)),
+        (Some(position), true) => Some((position + 1).min(events.len() - 1)),
+        (Some(position), false) => Some(position.saturating_sub(1)),
     };
-    model.cluster.event = next.map(|place| events[place].id);
+    model.cluster.event = next.map(|position| events[position].id);
 }
 
 /// Opens the selected partition. A topic with a single row is expanded first.
-pub(super) fn look_inside(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_partition(model: &mut Model) -> Vec<Cmd> {
     let selected = &mut model.cluster.list.selected;
-    if model.cluster.pane == Pane::Timeline || selected.is_none() {
+    if model.cluster.pane == ClusterPane::Timeline || selected.is_none() {
         return changes::open_actions(model);
     }
-    if let Some(whole) = selected.take_if(|name| name.is_whole()) {
+    if let Some(topic_row) = selected.take_if(|name| name.is_all_of_topic()) {
         // Its partitions replace it, and the first of them is selected.
-        model.cluster.opened.insert(whole.topic);
+        model.cluster.opened.insert(topic_row.topic);
         return Vec::new();
     }
     partition::open(model)
 }
 
 /// Moves between the partitions and the timeline.
-pub(super) fn other_pane(model: &mut Model) -> Vec<Cmd> {
-    if model.cluster.pane == Pane::Timeline {
+pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
+    if model.cluster.pane == ClusterPane::Timeline {
         model.cluster.leave_timeline();
         return Vec::new();
     }
-    model.cluster.pane = Pane::Timeline;
+    model.cluster.pane = ClusterPane::Timeline;
     if model.cluster.event.is_none() {
         move_event(model, false);
     }
     Vec::new()
 }
 
-pub(super) fn filter(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
     model.cluster.list.open_filter();
     Vec::new()
 }
 
 /// Changes the order.
-pub(super) fn sort(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn cycle_sort(model: &mut Model) -> Vec<Cmd> {
     let next = match model.cluster.sort {
         RowSort::WorstFirst => RowSort::Name,
         RowSort::Name => RowSort::RecordsBehind,
@@ -136,39 +136,39 @@ pub(super) fn sort(model: &mut Model) -> Vec<Cmd> {
 /// Changes the order. The selected row stays visible at its new place.
 pub(in crate::tui) fn sort_by(model: &mut Model, sort: RowSort) {
     model.cluster.sort = sort;
-    model.cluster.list.is_unplaced = true;
+    model.cluster.list.is_index_pending = true;
 }
 
 /// Gives all rows to partitions, or takes them back.
-pub(super) fn show_all(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_dense(model: &mut Model) -> Vec<Cmd> {
     model.cluster.dense = !model.cluster.dense;
     model.keep_selection_in_view();
     Vec::new()
 }
 
 /// Starts the demo workload in an empty cluster.
-pub(super) fn demo(model: &mut Model) -> Vec<Cmd> {
-    if model.is_empty() { vec![Cmd::Run("demo".into())] } else { Vec::new() }
+pub(super) fn start_demo(model: &mut Model) -> Vec<Cmd> {
+    if model.is_cluster_empty() { vec![Cmd::Run("demo".into())] } else { Vec::new() }
 }
 
 /// A click on a partition, a broker, or the line that counts the others.
-pub(super) fn clicked(model: &mut Model, frame: Frame, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let (x, y) = click.at;
-    Some(match hit(model, &view, frame, x, y) {
+    Some(match hit_test(model, &view, frame, x, y) {
         Hit::Row(name, broker) => {
             model.cluster.leave_timeline();
-            let place = view.rows.rows.iter().position(|row| row.name == name);
-            let index = place.map_or(model.cluster.list.index, |place| view.rows.first + place);
+            let position = view.rows.rows.iter().position(|row| row.name == name);
+            let index = position.map_or(model.cluster.list.index, |position| view.rows.first + position);
             model.cluster.list.select(index, Some(name));
             model.cluster.is_chosen = true;
             if click.is_double {
-                return Some(press(model, "↵"));
+                return Some(press_key(model, "↵"));
             }
             match broker {
                 Some(broker) if model.cluster.broker != Some(broker) => {
                     model.cluster.broker = Some(broker);
-                    changes::select_consequence(model)
+                    changes::preview_selected(model)
                 }
                 _ => Vec::new(),
             }
@@ -176,9 +176,9 @@ pub(super) fn clicked(model: &mut Model, frame: Frame, click: Click) -> Option<V
         Hit::Card(broker) => {
             model.cluster.leave_timeline();
             model.cluster.broker = Some(broker);
-            if click.is_double { press(model, "x") } else { changes::select_consequence(model) }
+            if click.is_double { press_key(model, "x") } else { changes::preview_selected(model) }
         }
-        Hit::More => show_all(model),
+        Hit::More => toggle_dense(model),
         Hit::Nothing => return None,
     })
 }
@@ -192,13 +192,13 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
         model.cluster.broker = view.brokers.first().map(|card| card.id);
     }
     let list = &mut model.cluster.list;
-    let is_gone = !list.is_unnamed && list.selected.is_some() && rows.selected_index.is_none();
+    let is_gone = !list.is_item_pending && list.selected.is_some() && rows.selected_index.is_none();
     if is_gone && model.screen == Screen::Partition {
         // The Partition screen reports itself that the partition does not exist, and must not show another one.
-    } else if let Some(whole) = one_row_of(model).filter(|_| is_gone) {
+    } else if let Some(topic_row) = folded_topic_row(model).filter(|_| is_gone) {
         // Its topic has a single row again.
-        model.cluster.list.jump(whole);
-    } else if model.cluster.list.follow(rows.total, rows.selected_index, |index| name_at(&view, index)) {
+        model.cluster.list.jump_to(topic_row);
+    } else if model.cluster.list.sync_selection(rows.total, rows.selected_index, |index| name_at(&view, index)) {
         model.keep_selection_in_view();
     }
     if model.cluster.list.first >= rows.total {
@@ -208,8 +208,8 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// The row of the topic, if the selected partition has no row of its own.
-fn one_row_of(model: &Model) -> Option<PartitionName> {
-    let name = model.cluster.list.selected.as_ref().filter(|name| name.is_internal() && !name.is_whole())?;
+fn folded_topic_row(model: &Model) -> Option<PartitionName> {
+    let name = model.cluster.list.selected.as_ref().filter(|name| name.is_internal() && !name.is_all_of_topic())?;
     let is_folded = model.cluster.list.filter.is_empty() && !model.cluster.opened.contains(&name.topic);
-    is_folded.then(|| PartitionName::whole(&name.topic))
+    is_folded.then(|| PartitionName::all_of_topic(&name.topic))
 }

@@ -11,18 +11,18 @@
 //! Invariants: the cost depends on the visible rows, also with 10,000 partitions. Healthy rows are dimmed, below those
 //! that need attention.
 
-use super::{Pane, empty, keys};
+use super::{ClusterPane, empty, keys};
 use crate::common::picture::view::{BrokerId, ClusterView, PartitionName, PartitionRow, PartitionSeverity, RowSort};
-use crate::tui::draw::armed_hint;
+use crate::tui::draw::draw_confirm_hint;
 use crate::tui::glyphs;
-use crate::tui::keymap::Keys;
-use crate::tui::layout::{ClusterLayout, Contents, Frame, Height, TableLine, Width, table_lines};
+use crate::tui::keymap::KeyTable;
+use crate::tui::layout::{ClusterLayout, FrameLayout, HeightClass, LayoutInput, TableLine, WidthClass, table_lines};
 use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, bytes, bytes_narrow, count, offset, span_ms};
-use crate::tui::pen::{Pen, Piece, cut_name, piece, width};
-use crate::tui::screens::Filtering;
-use crate::tui::theme::{Ground, Role};
-use crate::tui::widgets::{card, logbar, mark};
+use crate::tui::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_offset, format_span};
+use crate::tui::pen::{Pen, StyledText, styled, truncate_name, width};
+use crate::tui::screens::FilterPrompt;
+use crate::tui::theme::{Background, ColorRole};
+use crate::tui::widgets::{broker_card, logbar, mark};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 
@@ -30,13 +30,13 @@ use ratatui::style::Modifier;
 const FLASH_MS: u64 = 450;
 
 /// The layout for what the model shows now.
-pub fn layout(model: &Model, view: &ClusterView, frame: Frame) -> ClusterLayout {
-    ClusterLayout::of(frame, contents(model, view))
+pub fn layout(model: &Model, view: &ClusterView, frame: FrameLayout) -> ClusterLayout {
+    ClusterLayout::new(frame, contents(model, view))
 }
 
-fn contents<'a>(model: &Model, view: &'a ClusterView) -> Contents<'a> {
+fn contents<'a>(model: &Model, view: &'a ClusterView) -> LayoutInput<'a> {
     let selected = model.cluster.list.selected.as_ref();
-    Contents {
+    LayoutInput {
         brokers: &view.brokers,
         selected_broker: model.cluster.broker,
         selected_row: selected.and_then(|name| view.rows.rows.iter().find(|row| row.name == *name)),
@@ -46,63 +46,74 @@ fn contents<'a>(model: &Model, view: &'a ClusterView) -> Contents<'a> {
 }
 
 /// The lines of the table.
-fn lines(layout: &ClusterLayout, model: &Model, view: &ClusterView) -> Vec<TableLine> {
+fn visible_lines(layout: &ClusterLayout, model: &Model, view: &ClusterView) -> Vec<TableLine> {
     let rows = &view.rows;
-    table_lines(model.cluster.list.first, rows.total, rows.attention_total, layout.table.height, headed(layout))
+    table_lines(
+        model.cluster.list.first,
+        rows.total,
+        rows.attention_total,
+        layout.table.height,
+        has_first_heading(layout),
+    )
 }
 
 /// Whether the first group has a heading: not if rows are scarce.
-pub fn headed(layout: &ClusterLayout) -> bool {
-    layout.frame.height != Height::Short
+pub fn has_first_heading(layout: &ClusterLayout) -> bool {
+    layout.frame.height != HeightClass::Short
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame) {
-    if model.is_empty() {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+    if model.is_cluster_empty() {
         return empty::draw(pen, view, frame.body);
     }
     let layout = layout(model, view, frame);
-    heads(pen, &layout, model, view);
+    draw_cards(pen, &layout, model, view);
     if let Some(y) = layout.headings {
-        headings(pen, &layout, model, y);
+        draw_headings(pen, &layout, model, y);
     }
-    table(pen, &layout, model, view);
+    draw_table(pen, &layout, model, view);
     if let Some(y) = layout.legend {
-        legend(pen, &layout, view, y);
+        draw_legend(pen, &layout, view, y);
     }
 }
 
-fn heads(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView) {
+fn draw_cards(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView) {
     if layout.has_cards() {
-        totals(pen, layout, view);
+        draw_totals(pen, layout, view);
     } else {
-        short_totals(pen, layout, view);
+        draw_short_totals(pen, layout, view);
     }
     for column in &layout.columns {
         let card = &view.brokers[column.index];
-        let selected = model.cluster.broker == Some(card.id) && model.cluster.pane == Pane::Matrix;
+        let selected = model.cluster.broker == Some(card.id) && model.cluster.pane == ClusterPane::Matrix;
         if layout.has_cards() {
-            card::draw(pen, layout.card(column), view, card, selected);
+            broker_card::draw(pen, layout.card(column), view, card, selected);
         } else {
             let area = Rect { width: layout.stride(), ..layout.card(column) };
-            card::draw_short(pen, area, view, card, selected);
+            broker_card::draw_short(pen, area, view, card, selected);
         }
     }
     if layout.hidden > 0 {
         let text = format!("+{} ›", layout.hidden);
         let end = layout.frame.area.right();
-        pen.right(end.saturating_sub(6), end, layout.heads.y, &text, pen.theme.bold(Role::Focus));
+        pen.text_right(end.saturating_sub(6), end, layout.heads.y, &text, pen.theme.bold(ColorRole::Focus));
     }
 }
 
-fn totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
+fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
     let theme = pen.theme;
     let (x, mut y) = (layout.heads.x + 1, layout.heads.y);
     let cells = layout.columns.first().map_or(18, |column| column.x.saturating_sub(x + 1));
     let totals = &view.totals;
     let all = u64::from(totals.partitions);
     let word = if all == 1 { " partition" } else { " partitions" };
-    pen.pieces(x, y, cells, &[piece(count(all), theme.bold(Role::Text)), piece(word, theme.fg(Role::Text))]);
+    pen.styled_text(
+        x,
+        y,
+        cells,
+        &[styled(format_count(all), theme.bold(ColorRole::Text)), styled(word, theme.fg(ColorRole::Text))],
+    );
     let kinds = [
         (PartitionSeverity::NoLeader, totals.no_leader),
         (PartitionSeverity::Stalled, totals.stalled),
@@ -111,61 +122,61 @@ fn totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
     ];
     let bottom = layout.heads.bottom();
     for (severity, number) in kinds {
-        let mark = mark::severity(severity);
+        let mark = mark::for_severity(severity);
         if number == 0 || y + 1 >= bottom {
             continue;
         }
         y += 1;
-        let is_short = cells < width(mark.word) + 3 + width(&count(u64::from(number)));
-        let word = if is_short && severity == PartitionSeverity::MissingCopy { "URP" } else { mark.word };
-        pen.pieces(
+        let is_short = cells < width(mark.label) + 3 + width(&format_count(u64::from(number)));
+        let word = if is_short && severity == PartitionSeverity::MissingCopy { "URP" } else { mark.label };
+        pen.styled_text(
             x,
             y,
             cells,
             &[
-                piece(format!("{} {}", mark.glyph, count(u64::from(number))), theme.bold(mark.role)),
-                piece(format!(" {word}"), theme.fg(Role::Dim)),
+                styled(format!("{} {}", mark.glyph, format_count(u64::from(number))), theme.bold(mark.role)),
+                styled(format!(" {word}"), theme.fg(ColorRole::Dim)),
             ],
         );
     }
     if y + 1 < bottom {
         let (Some(bytes_in), Some(bytes_out)) = (totals.bytes_in_per_s, totals.bytes_out_per_s) else {
-            let rate = format!("{}/s", count(totals.records_in_per_s));
-            let pieces = [piece("records ", theme.fg(Role::Dim)), piece(rate, theme.bold(Role::Text))];
-            pen.pieces(x, bottom - 1, cells, &pieces);
+            let rate = format!("{}/s", format_count(totals.records_in_per_s));
+            let pieces = [styled("records ", theme.fg(ColorRole::Dim)), styled(rate, theme.bold(ColorRole::Text))];
+            pen.styled_text(x, bottom - 1, cells, &pieces);
             return;
         };
-        let narrow = layout.frame.width < Width::Full;
-        let short = |rate| if narrow { bytes_narrow(rate) } else { bytes(rate) };
+        let narrow = layout.frame.width < WidthClass::Full;
+        let short = |rate| if narrow { format_bytes_narrow(rate) } else { format_bytes(rate) };
         let (bytes_in, bytes_out) = (short(bytes_in), short(bytes_out));
         let unit = if width(&bytes_in) + width(&bytes_out) + 10 <= cells { "/s" } else { "" };
-        pen.pieces(
+        pen.styled_text(
             x,
             bottom - 1,
             cells,
             &[
-                piece("in ", theme.fg(Role::Dim)),
-                piece(bytes_in, theme.bold(Role::Text)),
-                piece(" out ", theme.fg(Role::Dim)),
-                piece(bytes_out, theme.bold(Role::Text)),
-                piece(unit, theme.fg(Role::Dim)),
+                styled("in ", theme.fg(ColorRole::Dim)),
+                styled(bytes_in, theme.bold(ColorRole::Text)),
+                styled(" out ", theme.fg(ColorRole::Dim)),
+                styled(bytes_out, theme.bold(ColorRole::Text)),
+                styled(unit, theme.fg(ColorRole::Dim)),
             ],
         );
     }
 }
 
-fn short_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
+fn draw_short_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
     let theme = pen.theme;
     let (x, y) = (layout.heads.x + 1, layout.heads.y);
     let cells = layout.columns.first().map_or(18, |column| column.x.saturating_sub(x + 1));
     let totals = &view.totals;
-    pen.pieces(
+    pen.styled_text(
         x,
         y,
         cells,
         &[
-            piece(count(u64::from(totals.partitions)), theme.bold(Role::Text)),
-            piece(if totals.partitions == 1 { " partition" } else { " partitions" }, theme.fg(Role::Dim)),
+            styled(format_count(u64::from(totals.partitions)), theme.bold(ColorRole::Text)),
+            styled(if totals.partitions == 1 { " partition" } else { " partitions" }, theme.fg(ColorRole::Dim)),
         ],
     );
     let mut pieces = Vec::new();
@@ -176,16 +187,16 @@ fn short_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
         (PartitionSeverity::Healthy, totals.all_in_sync),
     ] {
         if number > 0 {
-            let mark = mark::severity(severity);
-            pieces.push(piece(format!("{}{} ", mark.glyph, count(u64::from(number))), theme.fg(mark.role)));
+            let mark = mark::for_severity(severity);
+            pieces.push(styled(format!("{}{} ", mark.glyph, format_count(u64::from(number))), theme.fg(mark.role)));
         }
     }
-    pen.pieces(x, y + 1, cells, &pieces);
+    pen.styled_text(x, y + 1, cells, &pieces);
 }
 
-fn headings(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, y: u16) {
+fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, y: u16) {
     let theme = pen.theme;
-    let style = theme.fg(Role::Faint);
+    let style = theme.fg(ColorRole::Faint);
     let left = layout.frame.area.x;
     let by = match model.cluster.sort {
         RowSort::WorstFirst => "PARTITION",
@@ -195,218 +206,231 @@ fn headings(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, y: u16) {
     };
     pen.text(left + 1, y, 14, by, style);
     if let Some(end) = layout.epoch_end {
-        pen.right(left, left + end, y, "EPOCH", style);
+        pen.text_right(left, left + end, y, "EPOCH", style);
     }
     pen.text(left + layout.isr, y, 3, "ISR", style);
-    let behind = if layout.shape.long_words { "lag in records" } else { "lag" };
+    let behind = if layout.shape.long_labels { "lag in records" } else { "lag" };
     for column in &layout.columns {
-        pen.right(column.x, column.x + layout.shape.width, y, behind, style);
+        pen.text_right(column.x, column.x + layout.shape.width, y, behind, style);
     }
     if let Some((end, rate)) = layout.high_watermark {
-        let (word, end) = if layout.frame.width >= Width::Full { ("HIGH WATERMARK", rate + 5) } else { ("HW", end) };
-        pen.right(left, end, y, word, style);
+        let (word, end) =
+            if layout.frame.width >= WidthClass::Full { ("HIGH WATERMARK", rate + 5) } else { ("HW", end) };
+        pen.text_right(left, end, y, word, style);
     }
 }
 
-fn table(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView) {
+fn draw_table(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView) {
     let theme = pen.theme;
     let area = layout.table;
-    let end = area.right().saturating_sub(u16::from(layout.frame.width >= Width::Medium));
+    let end = area.right().saturating_sub(u16::from(layout.frame.width >= WidthClass::Medium));
     let rows = &view.rows;
     if rows.total == 0 && area.height > 0 {
-        let filter = model.cluster.list.wanted();
-        let text = match (filter.is_empty(), view.brokers.iter().any(|card| card.state.answers())) {
+        let filter = model.cluster.list.active_filter();
+        let text = match (filter.is_empty(), view.brokers.iter().any(|card| card.state.is_responsive())) {
             (false, _) => format!("No partition matches {filter}."),
             (true, true) => "No partitions.".into(),
             (true, false) => "No broker answers. Partitions appear when one is up.".into(),
         };
-        let x = pen.text(area.x + 3, area.y + area.height / 3, area.width, &text, theme.fg(Role::Text));
+        let x = pen.text(area.x + 3, area.y + area.height / 3, area.width, &text, theme.fg(ColorRole::Text));
         if !filter.is_empty() {
             let y = area.y + area.height / 3;
-            let keys = [piece("  Esc", theme.bold(Role::Focus)), piece(" clears the filter", theme.fg(Role::Dim))];
-            pen.pieces(x, y, area.right().saturating_sub(x), &keys);
+            let keys =
+                [styled("  Esc", theme.bold(ColorRole::Focus)), styled(" clears the filter", theme.fg(ColorRole::Dim))];
+            pen.styled_text(x, y, area.right().saturating_sub(x), &keys);
         }
         return;
     }
-    for (y, line) in (area.y..area.bottom()).zip(lines(layout, model, view)) {
+    for (y, line) in (area.y..area.bottom()).zip(visible_lines(layout, model, view)) {
         match line {
             TableLine::AttentionHeading => {
-                let title = [piece(" Needs attention", theme.fg(Role::Dead))];
-                let facts = [piece(count(rows.attention_total as u64), theme.fg(Role::Dim))];
-                pen.rule(area.x, end, y, &title, &facts);
+                let title = [styled(" Needs attention", theme.fg(ColorRole::Dead))];
+                let facts = [styled(format_count(rows.attention_total as u64), theme.fg(ColorRole::Dim))];
+                pen.draw_rule(area.x, end, y, &title, &facts);
             }
             TableLine::HealthyHeading => {
-                let title = [piece(" Healthy", theme.fg(Role::Sync))];
-                let facts = [piece(count((rows.total - rows.attention_total) as u64), theme.fg(Role::Dim))];
-                pen.rule(area.x, end, y, &title, &facts);
+                let title = [styled(" Healthy", theme.fg(ColorRole::Sync))];
+                let facts =
+                    [styled(format_count((rows.total - rows.attention_total) as u64), theme.fg(ColorRole::Dim))];
+                pen.draw_rule(area.x, end, y, &title, &facts);
             }
             TableLine::Row(index) => {
-                if let Some(row) = index.checked_sub(rows.first).and_then(|place| rows.rows.get(place)) {
-                    partition(pen, layout, model, view, row, y);
+                if let Some(row) = index.checked_sub(rows.first).and_then(|position| rows.rows.get(position)) {
+                    draw_partition_row(pen, layout, model, view, row, y);
                 }
             }
             TableLine::More(hidden) => {
                 let kind =
                     if rows.total.saturating_sub(hidden) >= rows.attention_total { "more healthy" } else { "more" };
-                let text = format!("… {} {kind}", count(hidden as u64));
-                let x = pen.text(area.x + 3, y, area.width, &text, theme.fg(Role::Faint));
+                let text = format!("… {} {kind}", format_count(hidden as u64));
+                let x = pen.text(area.x + 3, y, area.width, &text, theme.fg(ColorRole::Faint));
                 if !model.cluster.dense {
-                    let keys = [piece("   z", theme.bold(Role::Focus)), piece(" show all", theme.fg(Role::Dim))];
-                    pen.pieces(x, y, area.right().saturating_sub(x), &keys);
+                    let keys =
+                        [styled("   z", theme.bold(ColorRole::Focus)), styled(" show all", theme.fg(ColorRole::Dim))];
+                    pen.styled_text(x, y, area.right().saturating_sub(x), &keys);
                 }
             }
         }
     }
 }
 
-fn partition(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView, row: &PartitionRow, y: u16) {
+fn draw_partition_row(
+    pen: &mut Pen<'_>,
+    layout: &ClusterLayout,
+    model: &Model,
+    view: &ClusterView,
+    row: &PartitionRow,
+    y: u16,
+) {
     let theme = pen.theme;
     let area = layout.table;
     let selected = model.cluster.list.selected.as_ref() == Some(&row.name);
     if selected {
-        pen.ground(Rect { y, height: 1, ..area }, Ground::Sel);
-        pen.text(area.x, y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+        pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
+        pen.text(area.x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
     }
     if row.folded.partitions > 0 {
-        return whole_topic(pen, area, row, selected, y);
+        return draw_folded_topic(pen, area, row, selected, y);
     }
     let healthy = row.severity == PartitionSeverity::Healthy;
-    let mark = mark::severity(row.severity);
-    let role = if healthy { mark.role.low() } else { mark.role };
+    let mark = mark::for_severity(row.severity);
+    let role = if healthy { mark.role.dimmed() } else { mark.role };
     pen.text(area.x + 1, y, 1, mark.glyph, theme.fg(role));
     let name = row.name.to_string();
-    let name_style = if healthy && !selected { theme.fg(Role::Dim) } else { theme.bold(Role::Text) };
-    pen.text(area.x + 3, y, layout.name_cells, &cut_name(&name, layout.name_cells), name_style);
+    let name_style = if healthy && !selected { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Text) };
+    pen.text(area.x + 3, y, layout.name_cells, &truncate_name(&name, layout.name_cells), name_style);
     if let Some(end) = layout.epoch_end {
-        pen.right(area.x, area.x + end, y, &format!("e{}", row.leader_epoch), theme.fg(Role::Dim));
+        pen.text_right(area.x, area.x + end, y, &format!("e{}", row.leader_epoch), theme.fg(ColorRole::Dim));
     }
     let short = row.is_under_replicated;
-    if short || layout.frame.width >= Width::Medium {
-        let style = if short { theme.bold(Role::Lag) } else { theme.fg(Role::Dim) };
+    if short || layout.frame.width >= WidthClass::Medium {
+        let style = if short { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::Dim) };
         pen.text(area.x + layout.isr, y, 5, &format!("{}/{}", row.isr.len(), row.replicas.len()), style);
     }
     for column in &layout.columns {
         let Some(replica) = row.replicas.iter().find(|replica| replica.broker == column.broker) else { continue };
-        let flash = row.leader == Some(column.broker) && flashes(model, view, row);
+        let flash = row.leader == Some(column.broker) && is_leader_flashing(model, view, row);
         logbar::draw(pen, column.x, y, layout.shape, row, replica, flash);
     }
-    high_watermark(pen, layout, view, row, y, healthy && !selected);
+    draw_high_watermark(pen, layout, view, row, y, healthy && !selected);
 }
 
 /// `● __consumer_offsets  50 partitions, all in sync  ↵ opens it`: one of Kafka's own topics.
-fn whole_topic(pen: &mut Pen<'_>, area: Rect, row: &PartitionRow, selected: bool, y: u16) {
+fn draw_folded_topic(pen: &mut Pen<'_>, area: Rect, row: &PartitionRow, selected: bool, y: u16) {
     let theme = pen.theme;
-    let mark = mark::severity(row.severity);
-    let is_well = row.severity == PartitionSeverity::Healthy;
-    let name = if selected || !is_well { theme.bold(Role::Text) } else { theme.fg(Role::Dim) };
-    let role = if is_well { mark.role.low() } else { mark.role };
+    let mark = mark::for_severity(row.severity);
+    let is_healthy = row.severity == PartitionSeverity::Healthy;
+    let name = if selected || !is_healthy { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Dim) };
+    let role = if is_healthy { mark.role.dimmed() } else { mark.role };
     let mut pieces = vec![
-        piece(format!("{} ", mark.glyph), theme.fg(role)),
-        piece(row.name.to_string(), name),
-        piece(format!("  {}", mark::folded(row.folded)), theme.fg(Role::Dim)),
+        styled(format!("{} ", mark.glyph), theme.fg(role)),
+        styled(row.name.to_string(), name),
+        styled(format!("  {}", mark::format_folded(row.folded)), theme.fg(ColorRole::Dim)),
     ];
     if selected {
-        pieces.extend([piece("  ↵", theme.bold(Role::Focus)), piece(" opens it", theme.fg(Role::Dim))]);
+        pieces.extend([styled("  ↵", theme.bold(ColorRole::Focus)), styled(" opens it", theme.fg(ColorRole::Dim))]);
     }
-    pen.pieces(area.x + 1, y, area.width.saturating_sub(2), &pieces);
+    pen.styled_text(area.x + 1, y, area.width.saturating_sub(2), &pieces);
 }
 
 /// Whether the symbol of the leader is inverted now: the leader is new, and this is an even turn of 150 ms.
-fn flashes(model: &Model, view: &ClusterView, row: &PartitionRow) -> bool {
+fn is_leader_flashing(model: &Model, view: &ClusterView, row: &PartitionRow) -> bool {
     let since = view.at_ms.saturating_sub(row.leader_since_ms);
     row.leader_since_ms > 0 && !model.theme.reduced_motion && since < FLASH_MS && (since / 150).is_multiple_of(2)
 }
 
-fn high_watermark(
+fn draw_high_watermark(
     pen: &mut Pen<'_>,
     layout: &ClusterLayout,
     view: &ClusterView,
     row: &PartitionRow,
     y: u16,
-    calm: bool,
+    is_dimmed: bool,
 ) {
     let theme = pen.theme;
     let Some((end, rate)) = layout.high_watermark else { return };
-    let text = row.high_watermark.map_or(UNKNOWN.to_string(), offset);
-    let style = if calm { theme.fg(Role::Dim) } else { theme.bold(Role::Text) };
-    pen.right(end.saturating_sub(13), end, y, &text, style);
-    let room = layout.frame.area.right().saturating_sub(rate);
-    let short = layout.frame.width < Width::Full;
+    let text = row.high_watermark.map_or(UNKNOWN.to_string(), format_offset);
+    let style = if is_dimmed { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Text) };
+    pen.text_right(end.saturating_sub(13), end, y, &text, style);
+    let available = layout.frame.area.right().saturating_sub(rate);
+    let short = layout.frame.width < WidthClass::Full;
     let (text, style) = match (row.severity, row.stalled_since_ms) {
-        (PartitionSeverity::NoLeader, _) if short => (glyphs::HALTED.to_string(), theme.bold(Role::Dead)),
-        (PartitionSeverity::NoLeader, _) => (format!("{} offline", glyphs::HALTED), theme.bold(Role::Dead)),
-        (_, Some(_)) if short => (glyphs::HALTED.to_string(), theme.bold(Role::Lag)),
+        (PartitionSeverity::NoLeader, _) if short => (glyphs::HALTED.to_string(), theme.bold(ColorRole::Dead)),
+        (PartitionSeverity::NoLeader, _) => (format!("{} offline", glyphs::HALTED), theme.bold(ColorRole::Dead)),
+        (_, Some(_)) if short => (glyphs::HALTED.to_string(), theme.bold(ColorRole::Lag)),
         (_, Some(since)) => {
-            let stood = span_ms(view.at_ms.saturating_sub(since));
-            (format!("{} {stood}", glyphs::HALTED), theme.bold(Role::Lag))
+            let stood = format_span(view.at_ms.saturating_sub(since));
+            (format!("{} {stood}", glyphs::HALTED), theme.bold(ColorRole::Lag))
         }
         _ if short => return,
         _ => match row.records_per_s {
-            Some(0) => (String::new(), theme.fg(Role::Dim)),
-            Some(rate) if layout.frame.width == Width::Wide => (format!("+{} rec/s", count(rate)), theme.fg(Role::Dim)),
-            Some(rate) => (format!("+{}/s", count(rate)), theme.fg(Role::Dim)),
-            None => (UNKNOWN.to_string(), theme.fg(Role::Faint)),
+            Some(0) => (String::new(), theme.fg(ColorRole::Dim)),
+            Some(rate) if layout.frame.width == WidthClass::Wide => {
+                (format!("+{} rec/s", format_count(rate)), theme.fg(ColorRole::Dim))
+            }
+            Some(rate) => (format!("+{}/s", format_count(rate)), theme.fg(ColorRole::Dim)),
+            None => (UNKNOWN.to_string(), theme.fg(ColorRole::Faint)),
         },
     };
-    pen.text(rate, y, room, &text, style);
+    pen.text(rate, y, available, &text, style);
 }
 
-fn legend(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView, y: u16) {
+fn draw_legend(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView, y: u16) {
     let theme = pen.theme;
-    let narrow = layout.frame.width == Width::Narrow;
+    let narrow = layout.frame.width == WidthClass::Narrow;
     let gap = if narrow { " " } else { "   " };
     // A letter that replaces a symbol needs a blank before the word.
     let glue = if narrow && !theme.ascii { "" } else { " " };
-    let dim = theme.fg(Role::Dim);
+    let dim = theme.fg(ColorRole::Dim);
     let signs = [
-        (glyphs::LEADER, Role::Lead, "leader"),
-        (glyphs::ALIVE, Role::Sync, "in sync"),
-        (glyphs::OUT_OF_SYNC, Role::Lag, if narrow { "lagging" } else { "out of sync" }),
-        (glyphs::DEAD, Role::Dead, "dead"),
-        (glyphs::LAST_COPY, Role::Dead, "eligible leader"),
-        (glyphs::CONTROLLER, Role::Lead, "controller"),
+        (glyphs::LEADER, ColorRole::Lead, "leader"),
+        (glyphs::ALIVE, ColorRole::Sync, "in sync"),
+        (glyphs::OUT_OF_SYNC, ColorRole::Lag, if narrow { "lagging" } else { "out of sync" }),
+        (glyphs::DEAD, ColorRole::Dead, "dead"),
+        (glyphs::LAST_COPY, ColorRole::Dead, "eligible leader"),
+        (glyphs::CONTROLLER, ColorRole::Lead, "controller"),
     ];
     let shown = match layout.frame.width {
-        Width::Narrow => 4,
-        Width::Medium => 5,
+        WidthClass::Narrow => 4,
+        WidthClass::Medium => 5,
         _ => 6,
     };
     let mut bars = Vec::new();
-    if layout.frame.width >= Width::Full {
-        bars.push(piece(format!("   {}:  ", scales(view)), theme.fg(Role::Faint)));
+    if layout.frame.width >= WidthClass::Full {
+        bars.push(styled(format!("   {}:  ", format_scales(view)), theme.fg(ColorRole::Faint)));
     }
     let above = if narrow { "not yet" } else { "above HW" };
     for (glyph, word) in [(glyphs::COMMITTED, "committed"), (glyphs::ABOVE_HW, above), (glyphs::MISSING, "missing")] {
-        bars.push(piece(glyph, theme.fg(Role::Text).remove_modifier(Modifier::BOLD)));
+        bars.push(styled(glyph, theme.fg(ColorRole::Text).remove_modifier(Modifier::BOLD)));
         if !narrow {
-            bars.push(piece(glyph, theme.fg(Role::Text)));
+            bars.push(styled(glyph, theme.fg(ColorRole::Text)));
         }
-        bars.push(piece(format!("{glue}{word}{}", if narrow { " " } else { "  " }), dim));
+        bars.push(styled(format!("{glue}{word}{}", if narrow { " " } else { "  " }), dim));
     }
-    let cells = |pieces: &[Piece<'_>]| pieces.iter().map(|piece| width(&piece.0)).sum::<u16>();
+    let cells = |pieces: &[StyledText<'_>]| pieces.iter().map(|piece| width(&piece.0)).sum::<u16>();
     let mut left = layout.frame.area.width.saturating_sub(1 + cells(&bars));
-    let mut pieces = vec![piece(" ", dim)];
+    let mut pieces = vec![styled(" ", dim)];
     for (glyph, role, word) in signs.into_iter().take(shown) {
         let word = format!("{glue}{word}{gap}");
-        let sign = [piece(glyph, theme.fg(role)), piece(word, dim)];
+        let sign = [styled(glyph, theme.fg(role)), styled(word, dim)];
         // A symbol that does not fit is left out with its word: `?` lists them all.
         let Some(rest) = left.checked_sub(cells(&sign)) else { break };
         left = rest;
         pieces.extend(sign);
     }
     pieces.extend(bars);
-    pen.pieces(layout.frame.area.x, y, layout.frame.area.width, &pieces);
+    pen.styled_text(layout.frame.area.x, y, layout.frame.area.width, &pieces);
 }
 
 /// `newest 64 to 4,096 records`: the scales of the bars in view.
-fn scales(view: &ClusterView) -> String {
+fn format_scales(view: &ClusterView) -> String {
     let scales = view.rows.rows.iter().map(logbar::scale);
     let least = scales.clone().min().unwrap_or(64);
     let most = scales.max().unwrap_or(64);
     if least == most {
-        format!("newest {} records", offset(least as i64))
+        format!("newest {} records", format_offset(least as i64))
     } else {
-        format!("newest {} to {} records", offset(least as i64), offset(most as i64))
+        format!("newest {} to {} records", format_offset(least as i64), format_offset(most as i64))
     }
 }
 
@@ -424,16 +448,16 @@ pub(super) enum Hit {
 }
 
 /// The target at (`x`, `y`).
-pub(super) fn hit(model: &Model, view: &ClusterView, frame: Frame, x: u16, y: u16) -> Hit {
+pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: FrameLayout, x: u16, y: u16) -> Hit {
     let layout = layout(model, view, frame);
     if (layout.heads.top()..layout.heads.bottom()).contains(&y) {
         return layout.column_at(x).map_or(Hit::Nothing, |column| Hit::Card(column.broker));
     }
     if (layout.table.top()..layout.table.bottom()).contains(&y) {
-        let line = lines(&layout, model, view).get(usize::from(y - layout.table.y)).copied();
+        let line = visible_lines(&layout, model, view).get(usize::from(y - layout.table.y)).copied();
         return match line {
             Some(TableLine::Row(index)) => {
-                let row = index.checked_sub(view.rows.first).and_then(|place| view.rows.rows.get(place));
+                let row = index.checked_sub(view.rows.first).and_then(|position| view.rows.rows.get(position));
                 let broker = layout.column_at(x).map(|column| column.broker);
                 row.map_or(Hit::Nothing, |row| Hit::Row(row.name.clone(), broker))
             }
@@ -445,48 +469,48 @@ pub(super) fn hit(model: &Model, view: &ClusterView, frame: Frame, x: u16, y: u1
 }
 
 /// The filter while it is typed.
-pub(super) fn filtering(model: &Model) -> Option<Filtering<'_>> {
-    let input = model.cluster.list.typed.as_ref()?;
-    Some(Filtering { input, found: model.view.rows.total, escape: " show all   ! inverts" })
+pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
+    let input = model.cluster.list.filter_input.as_ref()?;
+    Some(FilterPrompt { input, match_count: model.view.rows.total, escape_hint: " show all   ! inverts" })
 }
 
 /// The hint row. On a narrow terminal the effect of a key takes all of it.
-pub(super) fn hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Frame) {
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
     let theme = pen.theme;
     let (x, y, end) = (frame.area.x + 1, frame.hints, frame.area.right().saturating_sub(1));
-    if let Some(armed) = model.armed.as_ref().filter(|_| frame.width == Width::Narrow) {
-        return armed_hint(pen, armed, x, end, y);
+    if let Some(armed) = model.pending_confirm.as_ref().filter(|_| frame.width == WidthClass::Narrow) {
+        return draw_confirm_hint(pen, armed, x, end, y);
     }
-    let command = if frame.width >= Width::Medium { " command" } else { "" };
+    let command = if frame.width >= WidthClass::Medium { " command" } else { "" };
     let tail = [
-        piece("  :", theme.bold(Role::Focus)),
-        piece(command, theme.fg(Role::Dim)),
-        piece("  ?", theme.bold(Role::Focus)),
-        piece(" help", theme.fg(Role::Dim)),
+        styled("  :", theme.bold(ColorRole::Focus)),
+        styled(command, theme.fg(ColorRole::Dim)),
+        styled("  ?", theme.bold(ColorRole::Focus)),
+        styled(" help", theme.fg(ColorRole::Dim)),
     ];
-    let until = pen.pieces_right(x, end, y, &tail);
-    if let Some(armed) = &model.armed {
-        return armed_hint(pen, armed, x, until, y);
+    let until = pen.styled_text_right(x, end, y, &tail);
+    if let Some(armed) = &model.pending_confirm {
+        return draw_confirm_hint(pen, armed, x, until, y);
     }
     let mut at = x;
     let filter = &model.cluster.list.filter;
     if !filter.is_empty() {
-        at = pen.text(at, y, 24, &format!(" /{filter} "), theme.chip(Role::Focus)) + 2;
+        at = pen.text(at, y, 24, &format!(" /{filter} "), theme.chip(ColorRole::Focus)) + 2;
     }
-    let most = if frame.height == Height::Short { 7 } else { 9 };
-    let hints = Keys(keys::KEYS).hints(model).into_iter().take(most);
+    let most = if frame.height == HeightClass::Short { 7 } else { 9 };
+    let hints = KeyTable(keys::KEYS).hints(model).into_iter().take(most);
     // The other keys have no effect in an empty cluster.
-    for (key, word) in hints.filter(|(key, _)| !model.is_empty() || ["K", "R", "n", "Space"].contains(key)) {
+    for (key, word) in hints.filter(|(key, _)| !model.is_cluster_empty() || ["K", "R", "n", "Space"].contains(key)) {
         let cells = width(key) + width(word) + 3;
         if at + cells > until {
             continue;
         }
-        at = pen.text(at, y, cells, key, theme.bold(Role::Focus));
-        at = pen.text(at, y, cells, &format!(" {word}"), theme.fg(Role::Dim)) + 2;
+        at = pen.text(at, y, cells, key, theme.bold(ColorRole::Focus));
+        at = pen.text(at, y, cells, &format!(" {word}"), theme.fg(ColorRole::Dim)) + 2;
     }
     // The tabs of a narrow terminal have no names, so users would not find the lessons.
-    if frame.width == Width::Narrow && at + 10 <= until {
-        let lessons = [piece("9", theme.bold(Role::Focus)), piece(" lessons", theme.fg(Role::Dim))];
-        pen.pieces(at, y, until - at, &lessons);
+    if frame.width == WidthClass::Narrow && at + 10 <= until {
+        let lessons = [styled("9", theme.bold(ColorRole::Focus)), styled(" lessons", theme.fg(ColorRole::Dim))];
+        pen.styled_text(at, y, until - at, &lessons);
     }
 }

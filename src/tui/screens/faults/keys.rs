@@ -3,18 +3,18 @@
 use super::FaultsPane::{self, Active, Broker, Links};
 use super::update;
 use crate::tui::keymap::{
-    Binding, KILL, NEW_TOPIC, Need::Faults, POWER_LOSS, PRODUCE, RESTART, SUSPEND, hinted, key, told,
+    KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement::Faults, SUSPEND, help_only, hint_only, key,
 };
 use crate::tui::model::Model;
-use crate::tui::update::help;
+use crate::tui::update::open_help;
 
-/// The table.
-pub(super) const KEYS: &[Binding] = &[
-    told("h j k l", "link; broker; fault").hint(1, "hjkl", |model| on(model, Links, "link")),
-    hinted("h l", 1, |model| on(model, Broker, "other broker")),
-    hinted("j k", 1, |model| on(model, Active, "fault")),
-    key("Tab", "links, broker, faults", |model| update::turn(model, true)).hint(10, "Tab", |_| "next pane"),
-    key("⇧Tab", "", |model| update::turn(model, false)),
+/// The key bindings of this screen.
+pub(super) const KEYS: &[KeyBinding] = &[
+    help_only("h j k l", "link; broker; fault").hint(1, "hjkl", |model| in_pane(model, Links, "link")),
+    hint_only("h l", 1, |model| in_pane(model, Broker, "other broker")),
+    hint_only("j k", 1, |model| in_pane(model, Active, "fault")),
+    key("Tab", "links, broker, faults", |model| update::cycle_pane(model, true)).hint(10, "Tab", |_| "next pane"),
+    key("⇧Tab", "", |model| update::cycle_pane(model, false)),
     key("↵", "edit a link; undo a fault", update::open_selected).needs(Faults).hint(2, "↵", |model| {
         match model.faults.pane {
             Links => "edit",
@@ -22,39 +22,39 @@ pub(super) const KEYS: &[Binding] = &[
             Active => "undo it",
         }
     }),
-    key("e", "", update::edit_traffic).needs(Faults).in_present(),
+    key("e", "", update::edit_traffic).needs(Faults).present_only(),
     key("c", "cut one way", update::cut_one_way)
         .needs(Faults)
-        .in_present()
-        .hint(3, "c", |model| on(model, Links, "cut one way")),
+        .present_only()
+        .hint(3, "c", |model| in_pane(model, Links, "cut one way")),
     key("X", "cut both ways", update::cut_both_ways)
         .needs(Faults)
-        .in_present()
-        .hint(4, "X", |model| on(model, Links, "cut both")),
-    key("t", "delay", update::edit_delay).needs(Faults).hint(5, "t", |model| on(model, Links, "delay")),
-    key("o", "lose messages", update::edit_loss).needs(Faults).hint(6, "o", |model| on(model, Links, "loss")),
-    KILL.hint(7, "K", |model| on(model, Broker, "kill −9")),
+        .present_only()
+        .hint(4, "X", |model| in_pane(model, Links, "cut both")),
+    key("t", "delay", update::edit_delay).needs(Faults).hint(5, "t", |model| in_pane(model, Links, "delay")),
+    key("o", "lose messages", update::edit_loss).needs(Faults).hint(6, "o", |model| in_pane(model, Links, "loss")),
+    KILL.hint(7, "K", |model| in_pane(model, Broker, "kill −9")),
     POWER_LOSS,
     SUSPEND,
     RESTART,
-    key("W", "slow its disk", update::slow_disk).needs(Faults).runs(&["disk slow"]).in_present().hint(
+    key("W", "slow its disk", update::slow_disk).needs(Faults).runs(&["disk slow"]).present_only().hint(
         8,
         "W",
-        |model| on(model, Broker, "slow disk"),
+        |model| in_pane(model, Broker, "slow disk"),
     ),
-    key("F", "fill its disk, heal it", update::fill_disk).needs(Faults).runs(&["disk full"]).in_present(),
-    key("C", "corrupt its disk", update::corrupt_disk).needs(Faults).runs(&["disk corrupt"]).in_present(),
-    key("T", "skew its clock", update::skew_clock).needs(Faults).runs(&["clock skew"]).in_present(),
-    key("x", "", update::open_actions).needs(Faults).in_present(),
+    key("F", "fill its disk, heal it", update::fill_disk).needs(Faults).runs(&["disk full"]).present_only(),
+    key("C", "corrupt its disk", update::corrupt_disk).needs(Faults).runs(&["disk corrupt"]).present_only(),
+    key("T", "skew its clock", update::skew_clock).needs(Faults).runs(&["clock skew"]).present_only(),
+    key("x", "", update::open_actions).needs(Faults).present_only(),
     PRODUCE,
     NEW_TOPIC,
-    key("/", "search the help", help).instead(),
-    hinted("u", 9, |_| "undo last").needs(Faults),
-    hinted("H", 9, |_| "heal all").needs(Faults),
-    key("Esc", "", update::back).hint(11, "Esc", |_| "cluster"),
+    key("/", "search the help", open_help).overriding(),
+    hint_only("u", 9, |_| "undo last").needs(Faults),
+    hint_only("H", 9, |_| "heal all").needs(Faults),
+    key("Esc", "", update::go_back).hint(11, "Esc", |_| "cluster"),
 ];
 
-/// A word, if a pane gets the keys.
-fn on(model: &Model, pane: FaultsPane, word: &'static str) -> &'static str {
+/// Returns the hint if `pane` has the focus, else an empty text.
+fn in_pane(model: &Model, pane: FaultsPane, word: &'static str) -> &'static str {
     if model.faults.pane == pane { word } else { "" }
 }

@@ -2,13 +2,13 @@
 //!
 //! Invariants: the selected link is visible. A cell names its fault in text, not only by colour.
 
-use super::view::{end_name, ends, is_down, is_frozen, mark, selected};
+use super::view::{end_name, fault_mark, is_down, is_suspended, link_ends, selected_ends};
 use crate::common::picture::view::{ActiveFault, BrokerId, ClusterView};
 use crate::tui::glyphs;
 use crate::tui::model::Model;
-use crate::tui::numbers::span_ms;
-use crate::tui::pen::{Pen, cut_middle, width};
-use crate::tui::theme::{Ground, Role};
+use crate::tui::numbers::format_span;
+use crate::tui::pen::{Pen, truncate_middle, width};
+use crate::tui::theme::{Background, ColorRole};
 use ratatui::layout::Rect;
 
 /// The narrowest and the widest column of the matrix.
@@ -18,7 +18,7 @@ const NAME_CELLS: u16 = 11;
 
 /// The position of each link.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Grid {
+pub(super) struct LinkGrid {
     area: Rect,
     from: Vec<BrokerId>,
     to: Vec<BrokerId>,
@@ -28,22 +28,22 @@ pub(super) struct Grid {
     more: [bool; 4],
 }
 
-impl Grid {
-    pub(super) fn of(model: &Model, view: &ClusterView, area: Rect) -> Grid {
-        let ends = ends(view);
-        let chosen = selected(model);
+impl LinkGrid {
+    pub(super) fn new(model: &Model, view: &ClusterView, area: Rect) -> LinkGrid {
+        let ends = link_ends(view);
+        let chosen = selected_ends(model);
         let count = ends.len();
-        let place = |end: BrokerId| ends.iter().position(|other| *other == end).unwrap_or(0);
-        let room = area.width.saturating_sub(NAME_CELLS);
-        let fit = usize::from((room / CELLS.0).max(1)).min(count.max(1));
-        let step = (room / u16::try_from(fit).unwrap_or(1).max(1)).clamp(2, CELLS.1);
+        let index = |end: BrokerId| ends.iter().position(|other| *other == end).unwrap_or(0);
+        let available = area.width.saturating_sub(NAME_CELLS);
+        let fit = usize::from((available / CELLS.0).max(1)).min(count.max(1));
+        let step = (available / u16::try_from(fit).unwrap_or(1).max(1)).clamp(2, CELLS.1);
         // If not all ends fit, the selected ones stay visible.
-        let left = chosen.map_or(0, |(_, to)| (place(to) + 1).saturating_sub(fit));
+        let left = chosen.map_or(0, |(_, to)| (index(to) + 1).saturating_sub(fit));
         let height = area.height.saturating_sub(1);
         let rows = (height / u16::try_from(count).unwrap_or(u16::MAX).max(1)).clamp(1, 3);
         let shown = usize::from(height / rows);
-        let above = chosen.map_or(0, |(from, _)| (place(from) + 1).saturating_sub(shown));
-        Grid {
+        let above = chosen.map_or(0, |(from, _)| (index(from) + 1).saturating_sub(shown));
+        LinkGrid {
             area,
             from: ends.iter().skip(above).take(shown).copied().collect(),
             to: ends.iter().skip(left).take(fit).copied().collect(),
@@ -55,7 +55,7 @@ impl Grid {
 
     /// The cell of a link, by row and column.
     fn cell(&self, row: usize, column: usize) -> Rect {
-        let step = |place: usize, cells: u16| u16::try_from(place).unwrap_or(u16::MAX).saturating_mul(cells);
+        let step = |index: usize, cells: u16| u16::try_from(index).unwrap_or(u16::MAX).saturating_mul(cells);
         Rect {
             x: self.area.x + NAME_CELLS + step(column, self.step),
             y: self.area.y + 1 + step(row, self.rows),
@@ -65,7 +65,7 @@ impl Grid {
     }
 
     /// The link at a cell of the terminal.
-    pub(super) fn at(&self, x: u16, y: u16) -> Option<(BrokerId, BrokerId)> {
+    pub(super) fn link_at(&self, x: u16, y: u16) -> Option<(BrokerId, BrokerId)> {
         let column = x.checked_sub(self.area.x + NAME_CELLS)? / self.step;
         let row = y.checked_sub(self.area.y + 1)? / self.rows;
         Some((*self.from.get(usize::from(row))?, *self.to.get(usize::from(column))?))
@@ -77,73 +77,73 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: R
         return;
     }
     let theme = pen.theme;
-    let grid = Grid::of(model, view, area);
-    let chosen = selected(model);
+    let grid = LinkGrid::new(model, view, area);
+    let chosen = selected_ends(model);
     let [left, right, above, below] = grid.more;
     let corner = if left { "FROM  ‹ TO" } else { "FROM  TO ▸" };
-    pen.text(area.x, area.y, NAME_CELLS, corner, theme.fg(Role::Faint));
+    pen.text(area.x, area.y, NAME_CELLS, corner, theme.fg(ColorRole::Faint));
     let style = |end: BrokerId| match () {
-        () if is_down(view, end) => theme.fg(Role::Dead),
-        () if is_frozen(view, end) => theme.fg(Role::Lag),
-        () => theme.bold(Role::Text),
+        () if is_down(view, end) => theme.fg(ColorRole::Dead),
+        () if is_suspended(view, end) => theme.fg(ColorRole::Lag),
+        () => theme.bold(ColorRole::Text),
     };
     for (column, to) in grid.to.iter().enumerate() {
         let cell = grid.cell(0, column);
         pen.text(cell.x, area.y, cell.width, &end_name(*to, grid.step > 10), style(*to));
     }
     if right {
-        pen.text(area.right().saturating_sub(1), area.y, 1, "›", theme.fg(Role::Faint));
+        pen.text(area.right().saturating_sub(1), area.y, 1, "›", theme.fg(ColorRole::Faint));
     }
     for (row, from) in grid.from.iter().enumerate() {
         let y = grid.cell(row, 0).y;
         pen.text(area.x, y, NAME_CELLS, &end_name(*from, true), style(*from));
         let is_edge = (row == 0 && above) || (row + 1 == grid.from.len() && below);
         if is_edge {
-            pen.text(area.x + NAME_CELLS - 2, y, 1, "…", theme.fg(Role::Faint));
+            pen.text(area.x + NAME_CELLS - 2, y, 1, "…", theme.fg(ColorRole::Faint));
         }
         for (column, to) in grid.to.iter().enumerate() {
             let cell = grid.cell(row, column);
             if chosen == Some((*from, *to)) {
-                pen.ground(Rect { x: cell.x - 1, width: cell.width + 1, ..cell }, Ground::Raise);
+                pen.set_background(Rect { x: cell.x - 1, width: cell.width + 1, ..cell }, Background::Raised);
                 for y in cell.y..cell.bottom() {
-                    pen.text(cell.x - 1, y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+                    pen.text(cell.x - 1, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
                 }
             }
-            link(pen, view, (*from, *to), cell);
+            draw_link_cell(pen, view, (*from, *to), cell);
         }
     }
 }
 
 /// One cell: the fault of the link from `link.0` to `link.1`, and in a second row another fault or the time.
-fn link(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, BrokerId), cell: Rect) {
+fn draw_link_cell(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, BrokerId), cell: Rect) {
     let theme = pen.theme;
     if link.0 == link.1 {
-        pen.text(cell.x, cell.y, cell.width, "╲", theme.fg(Role::Faint));
+        pen.text(cell.x, cell.y, cell.width, "╲", theme.fg(ColorRole::Faint));
         return;
     }
     let mut faults = view.faults.iter().filter(|fault| fault.links.contains(&link));
     let Some(first) = faults.next() else {
         let is_dead = is_down(view, link.0) || is_down(view, link.1);
-        let (text, role) = if is_dead { (glyphs::DEAD, Role::DeadLow) } else { (glyphs::MISSING, Role::Dim) };
+        let (text, role) = if is_dead { (glyphs::DEAD, ColorRole::DeadLow) } else { (glyphs::MISSING, ColorRole::Dim) };
         pen.text(cell.x, cell.y, cell.width, text, theme.fg(role));
         return;
     };
-    let (text, role) = told(first);
+    let (text, role) = fault_label(first);
     // A narrow cell has no room for the space.
     let text = if width(&text) > cell.width { text.replacen(' ', "", 1) } else { text };
-    pen.text(cell.x, cell.y, cell.width, &cut_middle(&text, cell.width), theme.bold(role));
+    pen.text(cell.x, cell.y, cell.width, &truncate_middle(&text, cell.width), theme.bold(role));
     if cell.height > 1 {
-        let ago = span_ms(view.at_ms.saturating_sub(first.since_ms));
-        let second = faults.next().map(|fault| told(fault).0).unwrap_or(ago);
-        pen.text(cell.x, cell.y + 1, cell.width, &cut_middle(&second, cell.width), theme.fg(Role::Dim));
+        let ago = format_span(view.at_ms.saturating_sub(first.since_ms));
+        let second = faults.next().map(|fault| fault_label(fault).0).unwrap_or(ago);
+        pen.text(cell.x, cell.y + 1, cell.width, &truncate_middle(&second, cell.width), theme.fg(ColorRole::Dim));
     } else if faults.next().is_some() && width(&text) + 1 < cell.width {
         pen.text(cell.x + cell.width - 1, cell.y, 1, "+", theme.bold(role));
     }
 }
 
 /// `✕ cut`, `≈ +120ms`: a link's fault without the link's name.
-fn told(fault: &ActiveFault) -> (String, Role) {
-    let (glyph, role) = mark(fault.kind);
+fn fault_label(fault: &ActiveFault) -> (String, ColorRole) {
+    let (glyph, role) = fault_mark(fault.kind);
     // `link 1 ⇄ 3 cut`: four words name the link.
     let effect = fault.text.splitn(5, ' ').nth(4).unwrap_or(&fault.text);
     (format!("{glyph} {}", effect.trim_start_matches("loses ")), role)

@@ -4,39 +4,39 @@ mod help;
 mod keys;
 mod link;
 mod matrix;
-mod side;
+mod side_panel;
 mod state;
 mod update;
 mod view;
 
 pub use state::{FaultsPane, FaultsScreen};
 
-pub(in crate::tui) use update::open_save;
+pub(in crate::tui) use update::open_save_form;
 
-use super::{Parts, none};
+use super::{ScreenSpec, defaults};
 use crate::common::picture::view::FaultsRequest;
-use crate::tui::keymap::{Keys, key};
-use crate::tui::layout::Share;
+use crate::tui::keymap::{KeyTable, key};
+use crate::tui::layout::TimelineShare;
 
 /// What the screen brings.
-pub const PARTS: Parts = Parts {
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Faults",
     tab: key("7", "links and faults", update::open),
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Usual,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Usual,
     request: |model, want| {
-        want.faults = Some(FaultsRequest { link: view::selected(model), line: view::foretold(model) });
+        want.faults = Some(FaultsRequest { link: view::selected_ends(model), line: view::forecast_command(model) });
     },
-    on_view: none::on_view,
-    on_other_cluster: |model| model.faults = FaultsScreen::default(),
-    typed: none::typed,
-    pasted: none::pasted,
-    filtering: none::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: update::wheeled,
-    headline: none::headline,
+    on_view: defaults::on_view,
+    on_cluster_change: |model| model.faults = FaultsScreen::default(),
+    on_key: defaults::on_key,
+    on_paste: defaults::on_paste,
+    filter_prompt: defaults::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: update::on_wheel,
+    headline: defaults::headline,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };

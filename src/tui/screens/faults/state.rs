@@ -3,7 +3,7 @@
 use crate::common::picture::view::BrokerId;
 use crate::tui::list::ListState;
 
-/// What gets the keys.
+/// The pane that has the keyboard focus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum FaultsPane {
     /// The matrix of links.
@@ -15,14 +15,14 @@ pub enum FaultsPane {
     Active,
 }
 
-/// See the module.
+/// The state of the Faults screen: the selected link, the focused pane and the selected fault.
 #[derive(Debug, Clone, Default)]
 pub struct FaultsScreen {
-    /// It sends.
+    /// The sender of the selected link.
     pub from: Option<BrokerId>,
-    /// It receives.
+    /// The receiver of the selected link.
     pub to: Option<BrokerId>,
-    /// What gets the keys.
+    /// The pane that has the keyboard focus.
     pub pane: FaultsPane,
     /// The active faults, by their text; without a selection the newest.
     pub active: ListState<String>,

@@ -4,22 +4,22 @@
 //! language.
 
 use super::FaultsPane;
-use super::view::{Hit, active_faults, ends, hit, selected};
-use crate::common::language::values::link_end;
-use crate::common::link::CLIENTS;
+use super::view::{Hit, active_faults, hit_test, link_ends, selected_ends};
+use crate::common::language::values::format_link_end;
+use crate::common::link_faults::CLIENTS;
 use crate::common::picture::view::{BrokerCard, BrokerId};
-use crate::tui::layout::Frame;
-use crate::tui::list::Move;
+use crate::tui::layout::FrameLayout;
+use crate::tui::list::ListMove;
 use crate::tui::model::Model;
 use crate::tui::msg::Cmd;
-use crate::tui::overlays::fault_form::{FaultForm, Subject};
+use crate::tui::overlays::fault_form::{FaultForm, FormSubject};
 use crate::tui::overlays::{Overlay, menu};
 use crate::tui::screens::{Click, Screen, Wheel};
 use crate::tui::update::{changes, dismiss};
 use std::sync::Arc;
 
 /// The next pane, or the one before.
-pub(super) fn turn(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
+pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     model.faults.pane = match (model.faults.pane, is_forward) {
         (FaultsPane::Links, true) | (FaultsPane::Active, false) => FaultsPane::Broker,
         (FaultsPane::Broker, true) | (FaultsPane::Links, false) => FaultsPane::Active,
@@ -29,7 +29,7 @@ pub(super) fn turn(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
 }
 
 /// One step up. The effect of a key is shown beside the links, so it stays.
-pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if !model.toasts.is_empty() {
         dismiss(model);
     } else if std::mem::take(&mut model.faults.pane) == FaultsPane::Links {
@@ -42,152 +42,157 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match model.faults.pane {
         FaultsPane::Links => edit_traffic(model),
-        FaultsPane::Broker => broker_menu(model),
-        FaultsPane::Active => fault_menu(model),
+        FaultsPane::Broker => open_broker_menu(model),
+        FaultsPane::Active => open_fault_menu(model),
     }
 }
 
 /// Opens all actions on the selected item.
 pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     match model.faults.pane {
-        FaultsPane::Links => link_menu(model),
-        FaultsPane::Broker => broker_menu(model),
-        FaultsPane::Active => fault_menu(model),
+        FaultsPane::Links => open_link_menu(model),
+        FaultsPane::Broker => open_broker_menu(model),
+        FaultsPane::Active => open_fault_menu(model),
     }
 }
 
 /// The broker for the keys of brokers.
-fn broker(model: &Model) -> Option<BrokerCard> {
+fn selected_broker(model: &Model) -> Option<BrokerCard> {
     let id = model.cluster.broker.filter(|_| model.view.host.can.faults)?;
     model.view.brokers.iter().find(|card| card.id == id).cloned()
 }
 
 /// The selected link, if its ends differ.
-fn link_of(model: &Model) -> Option<(BrokerId, BrokerId)> {
-    selected(model).filter(|(from, to)| from != to && model.view.host.can.faults)
+fn selected_link(model: &Model) -> Option<(BrokerId, BrokerId)> {
+    selected_ends(model).filter(|(from, to)| from != to && model.view.host.can.faults)
 }
 
 /// Cuts the link from its sender to its receiver.
 pub(super) fn cut_one_way(model: &mut Model) -> Vec<Cmd> {
-    cut(model, " to ")
+    cut_link(model, " to ")
 }
 
 /// Cuts the link both ways.
 pub(super) fn cut_both_ways(model: &mut Model) -> Vec<Cmd> {
-    cut(model, " ")
+    cut_link(model, " ")
 }
 
-fn cut(model: &Model, between: &str) -> Vec<Cmd> {
-    let Some((from, to)) = link_of(model) else { return Vec::new() };
-    vec![Cmd::Run(format!("link cut {}{between}{}", link_end(from), link_end(to)))]
+fn cut_link(model: &Model, between: &str) -> Vec<Cmd> {
+    let Some((from, to)) = selected_link(model) else { return Vec::new() };
+    vec![Cmd::Run(format!("link cut {}{between}{}", format_link_end(from), format_link_end(to)))]
 }
 
 fn open_form(model: &mut Model, form: FaultForm) -> Vec<Cmd> {
-    let asks = form.asks();
+    let requests = form.forecast_requests();
     model.overlays.push(Overlay::Fault(Box::new(form)));
-    asks
+    requests
 }
 
 /// Opens the form for the faults of the selected link, at its traffic.
 pub(super) fn edit_traffic(model: &mut Model) -> Vec<Cmd> {
-    edit(model, "traffic")
+    edit_link(model, "traffic")
 }
 
-/// ... at its delay.
+/// Opens the form for the faults of the selected link, at its delay.
 pub(super) fn edit_delay(model: &mut Model) -> Vec<Cmd> {
-    edit(model, "delay")
+    edit_link(model, "delay")
 }
 
-/// ... at its loss.
+/// Opens the form for the faults of the selected link, at its loss.
 pub(super) fn edit_loss(model: &mut Model) -> Vec<Cmd> {
-    edit(model, "loss")
+    edit_link(model, "loss")
 }
 
-fn edit(model: &mut Model, label: &str) -> Vec<Cmd> {
-    let Some((from, to)) = link_of(model) else { return Vec::new() };
-    let form = FaultForm::new(Subject::Link(from, to), &model.view).on(label);
+fn edit_link(model: &mut Model, label: &str) -> Vec<Cmd> {
+    let Some((from, to)) = selected_link(model) else { return Vec::new() };
+    let form = FaultForm::new(FormSubject::Link(from, to), &model.view).with_focus(label);
     open_form(model, form)
 }
 
 /// Opens the form for a slow disk.
 pub(super) fn slow_disk(model: &mut Model) -> Vec<Cmd> {
-    on_broker(model, Subject::SlowDisk)
+    open_broker_form(model, FormSubject::SlowDisk)
 }
 
 /// Opens the form for a damaged log.
 pub(super) fn corrupt_disk(model: &mut Model) -> Vec<Cmd> {
-    on_broker(model, Subject::Corrupt)
+    open_broker_form(model, FormSubject::Corrupt)
 }
 
 /// Opens the form for a skewed clock.
 pub(super) fn skew_clock(model: &mut Model) -> Vec<Cmd> {
-    on_broker(model, Subject::Skew)
+    open_broker_form(model, FormSubject::Skew)
 }
 
-fn on_broker(model: &mut Model, subject: fn(BrokerId) -> Subject) -> Vec<Cmd> {
-    let Some(card) = broker(model) else { return Vec::new() };
+fn open_broker_form(model: &mut Model, subject: fn(BrokerId) -> FormSubject) -> Vec<Cmd> {
+    let Some(card) = selected_broker(model) else { return Vec::new() };
     let form = FaultForm::new(subject(card.id), &model.view);
     open_form(model, form)
 }
 
 /// Fills a disk after the effect was shown, or heals a full one.
 pub(super) fn fill_disk(model: &mut Model) -> Vec<Cmd> {
-    let Some(card) = broker(model) else { return Vec::new() };
+    let Some(card) = selected_broker(model) else { return Vec::new() };
     if card.faults.iter().any(|chip| chip.text == "full") {
         return vec![Cmd::Run(format!("disk heal {}", card.id))];
     }
     let line = format!("disk full {}", card.id);
-    if model.armed.as_ref().is_some_and(|armed| armed.forecast.line == line) {
-        model.armed = None;
+    if model.pending_confirm.as_ref().is_some_and(|armed| armed.forecast.line == line) {
+        model.pending_confirm = None;
         return vec![Cmd::Run(line)];
     }
-    model.asked_change = Some(line.clone());
-    vec![Cmd::AskConsequence(line)]
+    model.pending_change = Some(line.clone());
+    vec![Cmd::RequestForecast(line)]
 }
 
 /// All actions on the selected link.
-fn link_menu(model: &mut Model) -> Vec<Cmd> {
-    let Some((from, to)) = link_of(model) else { return Vec::new() };
-    let (from, to) = (link_end(from), link_end(to));
+fn open_link_menu(model: &mut Model) -> Vec<Cmd> {
+    let Some((from, to)) = selected_link(model) else { return Vec::new() };
+    let (from, to) = (format_link_end(from), format_link_end(to));
     let (way, both) = (format!("{from} to {to}"), format!("{from} {to}"));
     let items = vec![
-        changes::item('c', "cut one way", "the way back works", format!("link cut {way}")),
-        changes::item('X', "cut both ways", "silence until healed", format!("link cut {both}")),
-        changes::item('t', "delay", "120 ms later, up to 40 more", format!("link delay {way} 120ms --jitter 40ms")),
-        changes::item('o', "lose", "5 of 100 messages", format!("link lose {way} 5%")),
-        changes::item('n', "narrow", "64 KiB a second", format!("link throttle {way} 64KiB/s")),
-        changes::item('d', "hold", "kept until released", format!("link hold {way}")),
-        changes::item('r', "release", "delivers what is held", format!("link release {way}")),
-        changes::item('e', "heal", "both ways", format!("link heal {both}")),
+        changes::menu_item('c', "cut one way", "the way back works", format!("link cut {way}")),
+        changes::menu_item('X', "cut both ways", "silence until healed", format!("link cut {both}")),
+        changes::menu_item(
+            't',
+            "delay",
+            "120 ms later, up to 40 more",
+            format!("link delay {way} 120ms --jitter 40ms"),
+        ),
+        changes::menu_item('o', "lose", "5 of 100 messages", format!("link lose {way} 5%")),
+        changes::menu_item('n', "narrow", "64 KiB a second", format!("link throttle {way} 64KiB/s")),
+        changes::menu_item('d', "hold", "kept until released", format!("link hold {way}")),
+        changes::menu_item('r', "release", "delivers what is held", format!("link release {way}")),
+        changes::menu_item('e', "heal", "both ways", format!("link heal {both}")),
     ];
     changes::open_menu(model, format!("Link {from} → {to}"), items)
 }
 
 /// All actions on the broker.
-fn broker_menu(model: &mut Model) -> Vec<Cmd> {
-    let Some(card) = broker(model) else { return Vec::new() };
+fn open_broker_menu(model: &mut Model) -> Vec<Cmd> {
+    let Some(card) = selected_broker(model) else { return Vec::new() };
     let id = card.id;
     let mut items = changes::broker_items(&card);
     if !card.state.is_dead() {
         items.extend([
-            changes::item('W', "slow disk", "each write +200 ms", format!("disk slow {id} 200ms")),
-            changes::item('F', "disk full", "appends fail", format!("disk full {id}")),
-            changes::item('E', "disk fails", "reads and writes fail", format!("disk fail {id}")),
+            changes::menu_item('W', "slow disk", "each write +200 ms", format!("disk slow {id} 200ms")),
+            changes::menu_item('F', "disk full", "appends fail", format!("disk full {id}")),
+            changes::menu_item('E', "disk fails", "reads and writes fail", format!("disk fail {id}")),
         ]);
     }
     items.extend([
-        changes::item('C', "corrupt tail", "flips a byte at the end", format!("disk corrupt {id}")),
-        changes::item('T', "clock ahead", "+5 s", format!("clock skew {id} +5s")),
-        changes::item('B', "clock behind", "-5 s", format!("clock skew {id} -5s")),
+        changes::menu_item('C', "corrupt tail", "flips a byte at the end", format!("disk corrupt {id}")),
+        changes::menu_item('T', "clock ahead", "+5 s", format!("clock skew {id} +5s")),
+        changes::menu_item('B', "clock behind", "-5 s", format!("clock skew {id} -5s")),
     ]);
     changes::open_menu(model, format!("Broker {id}"), items)
 }
 
-fn fault_menu(model: &mut Model) -> Vec<Cmd> {
+fn open_fault_menu(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(fault) = active_faults(model, &view).filter(|_| view.host.can.faults) else { return Vec::new() };
     let run = |line: &str| Cmd::Run(line.to_owned());
-    let item = |key, text: &str, note: &str, line: &str| menu::Item {
+    let item = |key, text: &str, note: &str, line: &str| menu::MenuItem {
         key,
         text: text.to_owned(),
         note: note.to_owned(),
@@ -203,71 +208,75 @@ fn fault_menu(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the form that saves the latest commands as a demo.
-pub(in crate::tui) fn open_save(model: &mut Model) {
-    let form = FaultForm::new(Subject::Save, &model.view);
+pub(in crate::tui) fn open_save_form(model: &mut Model) {
+    let form = FaultForm::new(FormSubject::Save, &model.view);
     model.overlays.push(Overlay::Fault(Box::new(form)));
 }
 
 /// A key of movement: along the links, the brokers, or the faults.
-pub(super) fn moved(model: &mut Model, to: Move) -> Vec<Cmd> {
-    if matches!(to, Move::PageUp | Move::PageDown) {
+pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+    if matches!(to, ListMove::PageUp | ListMove::PageDown) {
         return Vec::new();
     }
     match model.faults.pane {
-        FaultsPane::Links => return select(model, to),
+        FaultsPane::Links => return select_link(model, to),
         FaultsPane::Broker => {
-            return changes::move_column(model, matches!(to, Move::Right | Move::Down | Move::Last));
+            return changes::select_adjacent_broker(
+                model,
+                matches!(to, ListMove::Right | ListMove::Down | ListMove::Last),
+            );
         }
         FaultsPane::Active => {
             let view = Arc::clone(&model.view);
-            model.faults.active.go_among(to, view.faults.iter().map(|fault| fault.text.clone()).collect(), 1);
+            model.faults.active.move_among(to, view.faults.iter().map(|fault| fault.text.clone()).collect(), 1);
         }
     }
     Vec::new()
 }
 
 /// Moves the selection. The keys of brokers act on the sender.
-fn select(model: &mut Model, to: Move) -> Vec<Cmd> {
-    let Some((from, receiver)) = selected(model) else { return Vec::new() };
-    let ends = ends(&model.view);
-    let beside = |end: BrokerId| ends[to.lead(ends.iter().position(|other| *other == end).unwrap_or(0), ends.len(), 1)];
+fn select_link(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+    let Some((from, receiver)) = selected_ends(model) else { return Vec::new() };
+    let ends = link_ends(&model.view);
+    let beside =
+        |end: BrokerId| ends[to.apply(ends.iter().position(|other| *other == end).unwrap_or(0), ends.len(), 1)];
     let (from, receiver) = match to {
-        Move::Left | Move::Right => (from, beside(receiver)),
+        ListMove::Left | ListMove::Right => (from, beside(receiver)),
         _ => (beside(from), receiver),
     };
     (model.faults.from, model.faults.to) = (Some(from), Some(receiver));
-    entered(model)
+    select_link_broker(model)
 }
 
 /// Opens the screen on a link of the selected broker.
 pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
     model.screen = Screen::Faults;
-    if let (Some(broker), Some((from, to))) = (model.cluster.broker, selected(model))
+    if let (Some(broker), Some((from, to))) = (model.cluster.broker, selected_ends(model))
         && broker != if from == CLIENTS { to } else { from }
     {
-        let other = if to == broker { ends(&model.view).into_iter().find(|end| *end != broker) } else { Some(to) };
+        let other = if to == broker { link_ends(&model.view).into_iter().find(|end| *end != broker) } else { Some(to) };
         (model.faults.from, model.faults.to) = (Some(broker), other);
     }
-    entered(model)
+    select_link_broker(model)
 }
 
 /// The keys act on the sender of the selected link, or on its receiver if clients send.
-fn entered(model: &mut Model) -> Vec<Cmd> {
-    let Some((from, to)) = selected(model) else { return Vec::new() };
+fn select_link_broker(model: &mut Model) -> Vec<Cmd> {
+    let Some((from, to)) = selected_ends(model) else { return Vec::new() };
     let broker = if from == CLIENTS { to } else { from };
     model.cluster.broker = Some(broker).filter(|broker| *broker != CLIENTS);
-    changes::select_consequence(model)
+    changes::preview_selected(model)
 }
 
 /// A click selects; a double click opens.
-pub(super) fn clicked(model: &mut Model, frame: Frame, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
-    let (pane, cmds) = match hit(model, &view, frame, click.at) {
+    let (pane, cmds) = match hit_test(model, &view, frame, click.at) {
         Hit::Nothing => return None,
         Hit::Link(from, to) => {
-            let is_other = selected(model) != Some((from, to));
+            let is_other = selected_ends(model) != Some((from, to));
             (model.faults.from, model.faults.to) = (Some(from), Some(to));
-            (FaultsPane::Links, if is_other { entered(model) } else { Vec::new() })
+            (FaultsPane::Links, if is_other { select_link_broker(model) } else { Vec::new() })
         }
         Hit::Fault(fault) => {
             model.faults.active.selected = Some(fault);
@@ -280,13 +289,13 @@ pub(super) fn clicked(model: &mut Model, frame: Frame, click: Click) -> Option<V
 }
 
 /// The wheel moves the list below it.
-pub(super) fn wheeled(model: &mut Model, frame: Frame, wheel: Wheel) -> Vec<Cmd> {
+pub(super) fn on_wheel(model: &mut Model, frame: FrameLayout, wheel: Wheel) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
-    model.faults.pane = match hit(model, &view, frame, wheel.at) {
+    model.faults.pane = match hit_test(model, &view, frame, wheel.at) {
         Hit::Link(..) => FaultsPane::Links,
         Hit::Fault(_) => FaultsPane::Active,
         Hit::Pane(pane) => pane,
         Hit::Nothing => return Vec::new(),
     };
-    moved(model, wheel.leads())
+    on_move(model, wheel.to_move())
 }

@@ -5,86 +5,86 @@
 //!
 //! Not here: more important headlines (no broker runs, lost records).
 
-use crate::common::picture::view::{ClusterView, GroupDetail, GroupState, StuckGroup, WhyAbout};
-use crate::tui::headline::{Headline, Mood, headline, plain, strong, waits};
-use crate::tui::numbers::{plural, span_ms};
+use crate::common::picture::view::{ClusterView, ExplainSubject, GroupDetail, GroupState, StuckGroup};
+use crate::tui::headline::{Headline, HeadlineLevel, headline, plain, strong, waiting};
+use crate::tui::numbers::{format_span, plural};
 
 /// A transaction that is open longer is worth a headline, in milliseconds.
-const HANGS_MS: u64 = 10_000;
+const LONG_TRANSACTION_MS: u64 = 10_000;
 
-/// A transactional producer should end its transactions soon.
-pub(in crate::tui) fn hanging(view: &ClusterView) -> Option<Headline> {
+/// Returns a headline if a transaction has been open for a long time.
+pub(in crate::tui) fn open_transaction(view: &ClusterView) -> Option<Headline> {
     let groups = view.groups.as_ref()?;
     let (row, open) =
         groups.transactions.iter().find_map(|row| Some((row, row.open.filter(|open| !open.is_ending)?)))?;
-    if open.for_ms < HANGS_MS {
+    if open.for_ms < LONG_TRANSACTION_MS {
         return None;
     }
-    let since = format!("{} has had a transaction open for {}. ", row.id, span_ms(open.for_ms));
-    let left = span_ms(open.timeout_ms.saturating_sub(open.for_ms) / 1_000 * 1_000);
+    let since = format!("{} has had a transaction open for {}. ", row.id, format_span(open.for_ms));
+    let left = format_span(open.timeout_ms.saturating_sub(open.for_ms) / 1_000 * 1_000);
     let waits_for = format!("Consumers with read_committed wait in {}.", plural(open.partitions as u64, "partition"));
     Some(
         headline(
             "OPEN TRANSACTION",
-            Mood::Notice,
+            HeadlineLevel::Notice,
             [
-                vec![waits(since.clone())],
-                vec![waits(since.clone()), plain("Consumers with read_committed wait.")],
-                vec![waits(since), plain(format!("{waits_for} In {left} it is aborted."))],
+                vec![waiting(since.clone())],
+                vec![waiting(since.clone()), plain("Consumers with read_committed wait.")],
+                vec![waiting(since), plain(format!("{waits_for} In {left} it is aborted."))],
             ],
         )
-        .about(WhyAbout::Transaction(row.id.clone())),
+        .about(ExplainSubject::Transaction(row.id.clone())),
     )
 }
 
 /// The state of the visible group, if it is worth a headline.
-pub(in crate::tui) fn of(view: &ClusterView) -> Option<Headline> {
+pub(in crate::tui) fn for_selected_group(view: &ClusterView) -> Option<Headline> {
     let group = view.groups.as_ref()?.detail.as_deref()?;
-    let told = match group.state {
-        GroupState::NoCoordinator => no_coordinator(group),
-        GroupState::Preparing => preparing(view, group),
-        GroupState::Completing => completing(group),
-        GroupState::Assigning | GroupState::Reconciling => moving(group),
-        GroupState::Stable => commits_nothing(&group.stuck(view.at_ms)?),
+    let state_headline = match group.state {
+        GroupState::NoCoordinator => no_coordinator_headline(group),
+        GroupState::Preparing => preparing_headline(view, group),
+        GroupState::Completing => completing_headline(group),
+        GroupState::Assigning | GroupState::Reconciling => reconciling_headline(group),
+        GroupState::Stable => stuck_headline(&group.stuck(view.at_ms)?),
         GroupState::Empty => return None,
     };
-    Some(told.about(WhyAbout::Group(group.name.clone())))
+    Some(state_headline.about(ExplainSubject::Group(group.name.clone())))
 }
 
 /// The group without progress for the longest time, on every screen.
-pub(in crate::tui) fn stuck(view: &ClusterView) -> Option<Headline> {
-    let stuck = view.situation.stuck.as_ref()?;
-    Some(commits_nothing(stuck).about(WhyAbout::Group(stuck.name.clone())))
+pub(in crate::tui) fn stuck_group(view: &ClusterView) -> Option<Headline> {
+    let stuck = view.health.stuck.as_ref()?;
+    Some(stuck_headline(stuck).about(ExplainSubject::Group(stuck.name.clone())))
 }
 
 /// Members with heartbeats may still read nothing: a fetch from a leader that is cut off returns no record and no error.
-fn commits_nothing(stuck: &StuckGroup) -> Headline {
+fn stuck_headline(stuck: &StuckGroup) -> Headline {
     let StuckGroup { name, partition, partitions, .. } = stuck;
-    let (ago, behind) = (span_ms(stuck.stands_ms), plural(stuck.behind, "record"));
+    let (ago, behind) = (format_span(stuck.stalled_ms), plural(stuck.behind, "record"));
     let more = if *partitions > 1 { format!(" and {} more", partitions - 1) } else { String::new() };
     headline(
         "COMMITS NOTHING",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
-            vec![waits(format!("{name} has committed nothing for {ago}."))],
+            vec![waiting(format!("{name} has committed nothing for {ago}."))],
             vec![
-                waits(format!("{name} has committed nothing in {partition} for {ago}. ")),
+                waiting(format!("{name} has committed nothing in {partition} for {ago}. ")),
                 plain(format!("{behind} wait.")),
             ],
             vec![
-                waits(format!("{name} has committed nothing in {partition}{more} for {ago}, {behind} wait. ")),
+                waiting(format!("{name} has committed nothing in {partition}{more} for {ago}, {behind} wait. ")),
                 plain("Its member is stuck, or gets no records."),
             ],
         ],
     )
 }
 
-fn no_coordinator(group: &GroupDetail) -> Headline {
+fn no_coordinator_headline(group: &GroupDetail) -> Headline {
     let (name, broker) = (&group.name, group.coordinator);
     let lost = format!("{name} lost its coordinator with broker {broker}.");
     headline(
         "NO COORDINATOR",
-        Mood::Bad,
+        HeadlineLevel::Bad,
         [
             vec![strong(lost.clone())],
             vec![strong(lost.clone()), plain(" Its members keep reading, and cannot commit.")],
@@ -100,71 +100,80 @@ fn no_coordinator(group: &GroupDetail) -> Headline {
 }
 
 /// The cause of the rebalance, with short member ids as on the screen.
-fn cause(group: &GroupDetail) -> String {
+fn rebalance_cause(group: &GroupDetail) -> String {
     let Some(last) = group.rebalances.first() else { return "it has just begun".to_owned() };
     group.members.iter().fold(last.cause.clone(), |cause, member| {
         if member.id.is_empty() { cause } else { cause.replace(&*member.id, &member.label()) }
     })
 }
 
-fn pause(group: &GroupDetail) -> &'static str {
-    if group.reads_on { "Partitions that stay are read" } else { "Reading is paused" }
+fn pause_text(group: &GroupDetail) -> &'static str {
+    if group.reads_during_rebalance { "Partitions that stay are read" } else { "Reading is paused" }
 }
 
-fn preparing(view: &ClusterView, group: &GroupDetail) -> Headline {
+fn preparing_headline(view: &ClusterView, group: &GroupDetail) -> Headline {
     let (name, all) = (&group.name, group.members.len());
-    let joined = group.members.iter().filter(|member| member.seen_ms.is_none()).count();
+    let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
     let have = if joined == 1 { "has" } else { "have" };
-    let left = group.state_ends_ms.map(|ends| span_ms(ends.saturating_sub(view.at_ms)));
+    let left = group.state_ends_ms.map(|ends| format_span(ends.saturating_sub(view.at_ms)));
     let at_most = left.map_or_else(String::new, |left| format!(", for {left} at most"));
-    let why = cause(group);
+    let cause = rebalance_cause(group);
     headline(
         "REBALANCING",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
-            vec![strong(format!("{name} rebalances: ")), waits(format!("{joined} of {all} joined."))],
-            vec![strong(format!("{name}: {why}. ")), waits(format!("{joined} of {all} members {have} joined again."))],
+            vec![strong(format!("{name} rebalances: ")), waiting(format!("{joined} of {all} joined."))],
             vec![
-                strong(format!("{name}: {why}. ")),
-                waits(format!("{joined} of {all} members {have} joined again. ")),
-                plain(format!("{}{at_most}.", pause(group))),
+                strong(format!("{name}: {cause}. ")),
+                waiting(format!("{joined} of {all} members {have} joined again.")),
+            ],
+            vec![
+                strong(format!("{name}: {cause}. ")),
+                waiting(format!("{joined} of {all} members {have} joined again. ")),
+                plain(format!("{}{at_most}.", pause_text(group))),
             ],
         ],
     )
 }
 
-fn completing(group: &GroupDetail) -> Headline {
+fn completing_headline(group: &GroupDetail) -> Headline {
     let name = &group.name;
     let members = plural(group.members.len() as u64, "member");
     headline(
         "REBALANCING",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
-            vec![strong(format!("{name} rebalances: ")), waits("its leader assigns.")],
-            vec![strong(format!("{name}: {}. ", cause(group))), waits("Its leader assigns the partitions.")],
+            vec![strong(format!("{name} rebalances: ")), waiting("its leader assigns.")],
             vec![
-                strong(format!("{name}: {}. ", cause(group))),
-                waits(format!("The leader of its {members} assigns the partitions. ")),
-                plain(format!("{}.", pause(group))),
+                strong(format!("{name}: {}. ", rebalance_cause(group))),
+                waiting("Its leader assigns the partitions."),
+            ],
+            vec![
+                strong(format!("{name}: {}. ", rebalance_cause(group))),
+                waiting(format!("The leader of its {members} assigns the partitions. ")),
+                plain(format!("{}.", pause_text(group))),
             ],
         ],
     )
 }
 
-fn moving(group: &GroupDetail) -> Headline {
+fn reconciling_headline(group: &GroupDetail) -> Headline {
     let name = &group.name;
-    let awaited: usize = group.members.iter().map(|member| member.awaits.len()).sum();
+    let awaited: usize = group.members.iter().map(|member| member.pending_assignment.len()).sum();
     let partitions = plural(awaited as u64, "partition");
     let are = if awaited == 1 { "is" } else { "are" };
     headline(
         "REBALANCING",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
-            vec![strong(format!("{name}: ")), waits(format!("{partitions} on the way."))],
-            vec![strong(format!("{name}: {}. ", cause(group))), waits(format!("{partitions} {are} on the way."))],
+            vec![strong(format!("{name}: ")), waiting(format!("{partitions} on the way."))],
             vec![
-                strong(format!("{name}: {}. ", cause(group))),
-                waits(format!("{partitions} {are} on the way to another member. ")),
+                strong(format!("{name}: {}. ", rebalance_cause(group))),
+                waiting(format!("{partitions} {are} on the way.")),
+            ],
+            vec![
+                strong(format!("{name}: {}. ", rebalance_cause(group))),
+                waiting(format!("{partitions} {are} on the way to another member. ")),
                 plain("The others are still read."),
             ],
         ],

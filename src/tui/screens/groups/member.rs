@@ -2,16 +2,16 @@
 //!
 //! Invariants: a value that the coordinator does not report is a dash. Partitions that do not fit are counted.
 
-use super::partitions::behind_by;
-use super::view::doing;
-use crate::common::picture::view::{ClusterView, GroupDetail, GroupMember, GroupPartition, measured_words};
-use crate::tui::numbers::{UNKNOWN, count, offset, plural, span_ms};
-use crate::tui::pen::{Pen, cut_middle, cut_name, piece, width};
-use crate::tui::theme::Role;
+use super::partitions::format_time_lag;
+use super::view::member_activity;
+use crate::common::picture::view::{ClusterView, GroupDetail, GroupMember, GroupPartition, format_client_metrics};
+use crate::tui::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
+use crate::tui::pen::{Pen, styled, truncate_middle, truncate_name, width};
+use crate::tui::theme::ColorRole;
 use ratatui::layout::Rect;
 
 /// How wide the names of fields are.
-const WORD_CELLS: u16 = 13;
+const LABEL_CELLS: u16 = 13;
 
 pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, member: &GroupMember, area: Rect) {
     let fields = fields(view, group, member);
@@ -24,20 +24,20 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, m
         if y >= area.bottom() {
             continue;
         }
-        pen.text(x, y, WORD_CELLS, word, pen.theme.fg(Role::Faint));
-        let room = cells.saturating_sub(WORD_CELLS + 2);
-        pen.text(x + WORD_CELLS, y, room, &cut_middle(text, room), pen.theme.fg(*role));
+        pen.text(x, y, LABEL_CELLS, word, pen.theme.fg(ColorRole::Faint));
+        let available = cells.saturating_sub(LABEL_CELLS + 2);
+        pen.text(x + LABEL_CELLS, y, available, &truncate_middle(text, available), pen.theme.fg(*role));
     }
     let y = area.y + rows;
     if y + 1 < area.bottom() {
-        partitions(pen, group, member, Rect { y, height: area.bottom() - y, ..area });
+        draw_partitions(pen, group, member, Rect { y, height: area.bottom() - y, ..area });
     }
 }
 
 /// The known facts about it, the most interesting first.
-fn fields(view: &ClusterView, group: &GroupDetail, member: &GroupMember) -> Vec<(&'static str, String, Role)> {
+fn fields(view: &ClusterView, group: &GroupDetail, member: &GroupMember) -> Vec<(&'static str, String, ColorRole)> {
     let unknown = || UNKNOWN.to_owned();
-    let (_, role, word) = doing(view, group, member);
+    let (_, role, word) = member_activity(view, group, member);
     let assignor = group.assignor.as_deref().unwrap_or(UNKNOWN);
     let protocol = match (group.is_share(), group.is_streams, group.is_consumer_protocol) {
         (true, ..) => "share (KIP-932)",
@@ -45,91 +45,96 @@ fn fields(view: &ClusterView, group: &GroupDetail, member: &GroupMember) -> Vec<
         (.., true) => "consumer (KIP-848)",
         _ => "classic",
     };
-    let wants: Vec<&str> = member.subscribes.iter().map(|topic| &**topic).collect();
+    let topics: Vec<&str> = member.subscribes.iter().map(|topic| &**topic).collect();
     let mut fields = vec![
         ("doing", word, role),
-        ("session", session(view, member), Role::Text),
-        ("client", member.client.to_string(), Role::Client),
-        ("host", if member.host.is_empty() { unknown() } else { member.host.to_string() }, Role::Text),
-        ("subscribes", if wants.is_empty() { unknown() } else { wants.join(", ") }, Role::Text),
-        ("member id", member.id.to_string(), Role::Dim),
-        ("instance", member.instance.as_deref().map_or_else(unknown, str::to_owned), Role::Text),
-        ("protocol", format!("{protocol}, {assignor}"), Role::Text),
+        ("session", format_session(view, member), ColorRole::Text),
+        ("client", member.client.to_string(), ColorRole::Client),
+        ("host", if member.host.is_empty() { unknown() } else { member.host.to_string() }, ColorRole::Text),
+        ("subscribes", if topics.is_empty() { unknown() } else { topics.join(", ") }, ColorRole::Text),
+        ("member id", member.id.to_string(), ColorRole::Dim),
+        ("instance", member.instance.as_deref().map_or_else(unknown, str::to_owned), ColorRole::Text),
+        ("protocol", format!("{protocol}, {assignor}"), ColorRole::Text),
     ];
     fields.push(match (member.epoch, group.target_epoch) {
         (Some(epoch), target) => {
             let target = target.map_or_else(String::new, |target| format!(", target {target}"));
-            ("epoch", format!("{epoch} of the group's {}{target}", group.generation), Role::Text)
+            ("epoch", format!("{epoch} of the group's {}{target}", group.generation), ColorRole::Text)
         }
-        (None, _) => ("generation", group.generation.to_string(), Role::Text),
+        (None, _) => ("generation", group.generation.to_string(), ColorRole::Text),
     });
     if group.is_streams {
         let tasks = if member.tasks.is_empty() { "none".to_owned() } else { member.tasks.join(", ") };
-        fields.push(("tasks", tasks, Role::Text));
+        fields.push(("tasks", tasks, ColorRole::Text));
     }
-    fields.push(("rebalance", format!("may take {}", span_ms(member.rebalance_timeout_ms)), Role::Text));
+    fields.push(("rebalance", format!("may take {}", format_span(member.rebalance_timeout_ms)), ColorRole::Text));
     if member.throttle_ms > 0 {
-        let text = format!("up to {} after a request: it has used up a quota", span_ms(member.throttle_ms));
-        fields.push(("throttled", text, Role::Lag));
+        let text = format!("up to {} after a request: it has used up a quota", format_span(member.throttle_ms));
+        fields.push(("throttled", text, ColorRole::Lag));
     }
-    fields.extend(measured_words(&member.measured).into_iter().map(|(name, value)| (name, value, Role::Text)));
+    fields.extend(
+        format_client_metrics(&member.measured).into_iter().map(|(name, value)| (name, value, ColorRole::Text)),
+    );
     fields
 }
 
 /// The session timeout, and the time that is left of it.
-fn session(view: &ClusterView, member: &GroupMember) -> String {
-    let may = span_ms(member.session_timeout_ms);
-    let Some(seen_ms) = member.seen_ms else { return format!("{may}; its request waits, which counts as a sign") };
+fn format_session(view: &ClusterView, member: &GroupMember) -> String {
+    let timeout = format_span(member.session_timeout_ms);
+    let Some(seen_ms) = member.last_request_ms else {
+        return format!("{timeout}; its request waits, which counts as a sign");
+    };
     let silent_ms = view.at_ms.saturating_sub(seen_ms);
     let left_ms = member.session_timeout_ms.saturating_sub(silent_ms);
-    format!("{may}, last sign {} ago, out in {}", span_ms(silent_ms), span_ms(left_ms))
+    format!("{timeout}, last sign {} ago, out in {}", format_span(silent_ms), format_span(left_ms))
 }
 
 /// Its partitions with offsets and lag; those that it will give back or get have a word.
-fn partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember, area: Rect) {
+fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember, area: Rect) {
     let theme = pen.theme;
-    let is_its = |one: &&GroupPartition| member.owns.contains(&one.name) || member.awaits.contains(&one.name);
-    let rows: Vec<&GroupPartition> = group.partitions.iter().filter(is_its).collect();
+    let is_assigned =
+        |one: &&GroupPartition| member.owns.contains(&one.name) || member.pending_assignment.contains(&one.name);
+    let rows: Vec<&GroupPartition> = group.partitions.iter().filter(is_assigned).collect();
     let read = rows.iter().filter(|one| member.owns.contains(&one.name));
     let behind: u64 = read.filter_map(|one| one.lag()).sum();
-    let title = format!("Reads {}, lag {}", plural(member.owns.len() as u64, "partition"), count(behind));
-    pen.rule(area.x, area.right(), area.y, &[piece(title, theme.bold(Role::Text))], &[]);
+    let title = format!("Reads {}, lag {}", plural(member.owns.len() as u64, "partition"), format_count(behind));
+    pen.draw_rule(area.x, area.right(), area.y, &[styled(title, theme.bold(ColorRole::Text))], &[]);
     let names = rows.iter().map(|one| width(&one.name.to_string())).max().unwrap_or(9).clamp(9, 28);
     let head = ["COMMITTED", "END", "LAG", "BEHIND BY"];
-    let room = usize::from(area.height.saturating_sub(2));
+    let available = usize::from(area.height.saturating_sub(2));
     let y = area.y + 1;
-    pen.text(area.x, y, names, "PARTITION", theme.fg(Role::Faint));
+    pen.text(area.x, y, names, "PARTITION", theme.fg(ColorRole::Faint));
     let end = |column: u16| area.x + names + (column + 1) * 12;
     for (column, word) in (0..).zip(head) {
-        pen.right(end(column) - 11, end(column), y, word, theme.fg(Role::Faint));
+        pen.text_right(end(column) - 11, end(column), y, word, theme.fg(ColorRole::Faint));
     }
-    for (at, one) in (0..).zip(rows.iter().take(room)) {
+    for (at, one) in (0..).zip(rows.iter().take(available)) {
         let y = y + 1 + at;
-        if rows.len() > room && usize::from(at) + 1 == room {
+        if rows.len() > available && usize::from(at) + 1 == available {
             let more = format!("and {}", plural((rows.len() - usize::from(at)) as u64, "more partition"));
-            pen.text(area.x, y, area.width, &more, theme.fg(Role::Dim));
+            pen.text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
             break;
         }
         let name = one.name.to_string();
-        pen.text(area.x, y, names, &cut_name(&name, names), theme.fg(Role::Text));
+        pen.text(area.x, y, names, &truncate_name(&name, names), theme.fg(ColorRole::Text));
         let unknown = || UNKNOWN.to_owned();
-        let told = [
-            one.committed.map_or_else(unknown, offset),
-            one.end.map_or_else(unknown, offset),
-            one.lag().map_or_else(unknown, count),
-            behind_by(one),
+        let values = [
+            one.committed.map_or_else(unknown, format_offset),
+            one.end.map_or_else(unknown, format_offset),
+            one.lag().map_or_else(unknown, format_count),
+            format_time_lag(one),
         ];
-        for (column, text) in (0..).zip(told) {
-            pen.right(end(column) - 11, end(column), y, &text, theme.fg(Role::Text));
+        for (column, text) in (0..).zip(values) {
+            pen.text_right(end(column) - 11, end(column), y, &text, theme.fg(ColorRole::Text));
         }
-        let (word, role) = if member.gives_back.contains(&one.name) {
-            ("gives it back".to_owned(), Role::Lag)
-        } else if member.awaits.contains(&one.name) {
-            ("will read it".to_owned(), Role::Lag)
+        let (word, role) = if member.revoking.contains(&one.name) {
+            ("gives it back".to_owned(), ColorRole::Lag)
+        } else if member.pending_assignment.contains(&one.name) {
+            ("will read it".to_owned(), ColorRole::Lag)
         } else if let Some(follower) = one.follower {
-            (format!("from broker {follower}, in its rack"), Role::Dim)
+            (format!("from broker {follower}, in its rack"), ColorRole::Dim)
         } else {
-            (String::new(), Role::Dim)
+            (String::new(), ColorRole::Dim)
         };
         pen.text(end(3) + 2, y, area.right().saturating_sub(end(3) + 2), &word, theme.fg(role));
     }

@@ -1,12 +1,12 @@
 //! The Groups screen: consumer groups, their partitions and lag.
 
-mod areas;
 pub(in crate::tui) mod headline;
 mod help;
 mod keys;
+mod layout;
 mod member;
 mod partitions;
-mod shared;
+mod share_group;
 mod state;
 mod tasks;
 mod transactions;
@@ -15,25 +15,25 @@ mod view;
 
 pub use state::{GroupsPane, GroupsScreen};
 
-use super::{Parts, Screen};
+use super::{Screen, ScreenSpec};
 use crate::common::picture::view::GroupsRequest;
-use crate::tui::keymap::{Keys, key};
-use crate::tui::layout::Share;
+use crate::tui::keymap::{KeyTable, key};
+use crate::tui::layout::TimelineShare;
 
 /// What the screen brings.
-pub const PARTS: Parts = Parts {
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Groups",
     tab: key("4", "consumer groups", |model| {
         model.screen = Screen::Groups;
         Vec::new()
     }),
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Usual,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Usual,
     request: |model, want| {
         let GroupsScreen { list, by_lag, .. } = &model.groups;
         want.groups = Some(GroupsRequest {
-            filter: list.wanted().to_owned(),
+            filter: list.active_filter().to_owned(),
             by_lag: *by_lag,
             first_row: list.first,
             row_count: want.row_count,
@@ -42,14 +42,14 @@ pub const PARTS: Parts = Parts {
         });
     },
     on_view: update::on_view,
-    on_other_cluster: |model| model.groups = GroupsScreen::default(),
-    typed: |model, key| model.groups.list.on_key(key).then(Vec::new),
-    pasted: |model, text| model.groups.list.on_paste(text),
-    filtering: view::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: update::wheeled,
-    headline: headline::hanging,
+    on_cluster_change: |model| model.groups = GroupsScreen::default(),
+    on_key: |model, key| model.groups.list.on_key(key).then(Vec::new),
+    on_paste: |model, text| model.groups.list.on_paste(text),
+    filter_prompt: view::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: update::on_wheel,
+    headline: headline::open_transaction,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };

@@ -1,5 +1,5 @@
 //! Draws the table of a group's partitions. This file has the columns that all kinds of groups share, and the rows of groups that commit offsets. The
-//! rows of share groups are in `shared.rs`.
+//! rows of share groups are in `share_group.rs`.
 //!
 //! ```text
 //! PARTITION   COMMITTED       END    LAG  LAST 60 S    BEHIND BY  READ BY
@@ -9,15 +9,15 @@
 //! Invariant: partitions that do not fit are counted.
 
 use super::GroupsPane;
-use super::areas::{self, Grid};
-use super::view::LAG_NOTICED;
+use super::layout::{self, AssignmentGrid};
+use super::view::LAG_WARNING;
 use crate::common::picture::view::{BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartition};
 use crate::tui::glyphs;
 use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, count, offset, plural, span_ms};
-use crate::tui::pen::{Pen, cut_middle, cut_name, width};
-use crate::tui::theme::{Ground, Role};
-use crate::tui::widgets::spark;
+use crate::tui::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
+use crate::tui::pen::{Pen, truncate_middle, truncate_name, width};
+use crate::tui::theme::{Background, ColorRole};
+use crate::tui::widgets::sparkline;
 use ratatui::layout::Rect;
 
 /// The width of the lag's last minute.
@@ -29,28 +29,28 @@ const BEHIND_CELLS: u16 = 12;
 const REPLICA_CELLS: u16 = 11;
 
 /// The columns that every such table has first.
-pub(super) struct Table<'a> {
+pub(super) struct PartitionTable<'a> {
     group: &'a GroupDetail,
     area: Rect,
     name_cells: u16,
     columns: &'a [(&'static str, u16)],
 }
 
-impl<'a> Table<'a> {
+impl<'a> PartitionTable<'a> {
     /// Draws the head. `columns`: their titles and how wide they are, beside the names.
-    pub fn begin(
+    pub fn draw_header(
         pen: &mut Pen<'_>,
         group: &'a GroupDetail,
         area: Rect,
         columns: &'a [(&'static str, u16)],
-    ) -> Table<'a> {
-        let table = Table { group, area, name_cells: name_cells(group), columns };
-        let head = pen.theme.fg(Role::Faint);
+    ) -> PartitionTable<'a> {
+        let table = PartitionTable { group, area, name_cells: name_cells(group), columns };
+        let head = pen.theme.fg(ColorRole::Faint);
         pen.text(area.x, area.y, table.name_cells, "PARTITION", head);
         let mut end = area.x + table.name_cells;
         for (title, cells) in columns {
             end += cells;
-            pen.right(end - cells, end, area.y, title, head);
+            pen.text_right(end - cells, end, area.y, title, head);
         }
         table
     }
@@ -61,7 +61,7 @@ impl<'a> Table<'a> {
     }
 
     /// Draws the partitions, the largest lag first. `row` draws the values beside a name, `rest` the number of hidden partitions.
-    pub fn rows(
+    pub fn draw_rows(
         &self,
         pen: &mut Pen<'_>,
         model: &Model,
@@ -69,29 +69,29 @@ impl<'a> Table<'a> {
         mut row: impl FnMut(&mut Pen<'_>, &GroupPartition, u16),
     ) {
         let (theme, area) = (pen.theme, self.area);
-        let rows = areas::by_lag(self.group);
-        let room = usize::from(area.height - 1);
-        let selected = areas::partition_index(&model.groups, &rows);
-        let first = Grid::first(room, selected);
-        for (at, one) in rows.iter().enumerate().skip(first).take(room) {
+        let rows = layout::partitions_by_lag(self.group);
+        let available = usize::from(area.height - 1);
+        let selected = layout::partition_index(&model.groups, &rows);
+        let first = AssignmentGrid::first_visible(available, selected);
+        for (at, one) in rows.iter().enumerate().skip(first).take(available) {
             let y = area.y + 1 + (at - first) as u16;
             if at == selected && model.groups.pane == GroupsPane::Partitions {
-                pen.ground(Rect { y, height: 1, ..area }, Ground::Raise);
-                pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+                pen.set_background(Rect { y, height: 1, ..area }, Background::Raised);
+                pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
             }
-            if room > 1 && at + 1 - first == room && at + 1 < rows.len() {
-                pen.text(area.x, y, area.width, &rest((rows.len() - at) as u64), theme.fg(Role::Dim));
+            if available > 1 && at + 1 - first == available && at + 1 < rows.len() {
+                pen.text(area.x, y, area.width, &rest((rows.len() - at) as u64), theme.fg(ColorRole::Dim));
                 break;
             }
             let name = one.name.to_string();
-            let name = cut_name(&name, self.name_cells);
-            pen.text(area.x, y, self.name_cells, &name, theme.fg(Role::Text));
+            let name = truncate_name(&name, self.name_cells);
+            pen.text(area.x, y, self.name_cells, &name, theme.fg(ColorRole::Text));
             row(pen, one, y);
         }
     }
 
     /// Where each column begins and ends.
-    pub fn spans(&self) -> impl Iterator<Item = (u16, u16)> {
+    pub fn column_spans(&self) -> impl Iterator<Item = (u16, u16)> {
         let begin = self.area.x + self.name_cells;
         self.columns.iter().scan(begin, |end, (_, cells)| {
             *end += cells;
@@ -111,8 +111,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: 
     if area.height < 2 {
         return;
     }
-    let table = Table::begin(pen, group, area, &[("COMMITTED", 12), ("END", 12), ("LAG", 10)]);
-    let head = theme.fg(Role::Faint);
+    let table = PartitionTable::draw_header(pen, group, area, &[("COMMITTED", 12), ("END", 12), ("LAG", 10)]);
+    let head = theme.fg(ColorRole::Faint);
     let history_at = table.end() + 2;
     // The lag's last minute, the lag in time, and a bar are shown if there is room.
     let has_history = area.right().saturating_sub(history_at) >= 56;
@@ -120,7 +120,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: 
     let reader_at = if has_history { behind_at + BEHIND_CELLS + 2 } else { history_at };
     if has_history {
         pen.text(history_at, area.y, SPARK_CELLS, "LAST 60 S", head);
-        pen.right(behind_at, behind_at + BEHIND_CELLS, area.y, "BEHIND BY", head);
+        pen.text_right(behind_at, behind_at + BEHIND_CELLS, area.y, "BEHIND BY", head);
     }
     pen.text(reader_at, area.y, 12, "READ BY", head);
     // If one member reads from a follower, the column shows the replica of every member.
@@ -132,51 +132,52 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: 
     }
     let most = group.partitions.iter().filter_map(GroupPartition::lag).max().unwrap_or(0).max(1);
     let rest = |count| format!("and {} with less lag", plural(count, "partition"));
-    table.rows(pen, model, rest, |pen, one, y| {
+    table.draw_rows(pen, model, rest, |pen, one, y| {
         let behind = one.lag();
-        let role = if behind.is_some_and(|lag| lag >= LAG_NOTICED) { Role::Lag } else { Role::Text };
+        let role = if behind.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text };
         let unknown = || UNKNOWN.to_owned();
         let values = [
-            (one.committed.map_or_else(unknown, offset), theme.fg(Role::Dim)),
-            (one.end.map_or_else(unknown, offset), theme.fg(Role::Dim)),
-            (behind.map_or_else(unknown, count), theme.bold(role)),
+            (one.committed.map_or_else(unknown, format_offset), theme.fg(ColorRole::Dim)),
+            (one.end.map_or_else(unknown, format_offset), theme.fg(ColorRole::Dim)),
+            (behind.map_or_else(unknown, format_count), theme.bold(role)),
         ];
-        for ((begin, end), (text, style)) in table.spans().zip(values) {
-            pen.right(begin, end, y, &text, style);
+        for ((begin, end), (text, style)) in table.column_spans().zip(values) {
+            pen.text_right(begin, end, y, &text, style);
         }
         if has_history {
-            spark::spark(pen, history_at, y, SPARK_CELLS, &one.lag_history, theme.fg(role.low()));
-            pen.right(behind_at, behind_at + BEHIND_CELLS, y, &behind_by(one), theme.fg(Role::Text));
+            sparkline::draw(pen, history_at, y, SPARK_CELLS, &one.lag_history, theme.fg(role.dimmed()));
+            pen.text_right(behind_at, behind_at + BEHIND_CELLS, y, &format_time_lag(one), theme.fg(ColorRole::Text));
         }
-        let reader = reader_of(group, one);
-        let style = theme.fg(if one.owner.is_some() { Role::Client } else { Role::Dim });
-        pen.text(reader_at, y, 18.min(area.right().saturating_sub(reader_at)), &cut_middle(&reader, 18), style);
+        let reader = owner_label(group, one);
+        let style = theme.fg(if one.owner.is_some() { ColorRole::Client } else { ColorRole::Dim });
+        pen.text(reader_at, y, 18.min(area.right().saturating_sub(reader_at)), &truncate_middle(&reader, 18), style);
         if has_followers && one.owner.is_some() {
             let replica = one.follower.map_or("leader".to_owned(), |follower| format!("broker {follower}"));
-            let role = if one.follower.is_some() { Role::Text } else { Role::Dim };
+            let role = if one.follower.is_some() { ColorRole::Text } else { ColorRole::Dim };
             pen.text(replica_at, y, area.right().saturating_sub(replica_at), &replica, theme.fg(role));
         }
-        if let (Some(behind), room @ 8..) = (behind, area.right().saturating_sub(bar_at)) {
-            let cells = u16::try_from(u128::from(behind) * u128::from(room) / u128::from(most)).unwrap_or(room);
-            pen.repeat(bar_at, y, room, "─", theme.fg(Role::Line));
-            pen.repeat(bar_at, y, cells, glyphs::COMMITTED, theme.fg(role.low()));
+        if let (Some(behind), available @ 8..) = (behind, area.right().saturating_sub(bar_at)) {
+            let cells =
+                u16::try_from(u128::from(behind) * u128::from(available) / u128::from(most)).unwrap_or(available);
+            pen.repeat(bar_at, y, available, "─", theme.fg(ColorRole::Line));
+            pen.repeat(bar_at, y, cells, glyphs::COMMITTED, theme.fg(role.dimmed()));
         }
     });
 }
 
 /// The member that reads a partition.
-fn reader_of(group: &GroupDetail, one: &GroupPartition) -> String {
+fn owner_label(group: &GroupDetail, one: &GroupPartition) -> String {
     one.owner.and_then(|owner| group.members.get(owner)).map_or("no member".to_owned(), GroupMember::label)
 }
 
 /// The lag in time.
-pub(super) fn behind_by(one: &GroupPartition) -> String {
+pub(super) fn format_time_lag(one: &GroupPartition) -> String {
     match one.behind_ms {
         None => UNKNOWN.to_owned(),
         Some(0) if one.lag() == Some(0) => "0 s".to_owned(),
         // It is measured every two seconds.
         Some(..=2_000) => "< 2 s".to_owned(),
-        Some(BEHIND_MAX_MS..) => format!("> {}", span_ms(BEHIND_MAX_MS)),
-        Some(behind_ms) => span_ms(behind_ms),
+        Some(BEHIND_MAX_MS..) => format!("> {}", format_span(BEHIND_MAX_MS)),
+        Some(behind_ms) => format_span(behind_ms),
     }
 }

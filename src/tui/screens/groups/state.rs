@@ -4,7 +4,7 @@ use crate::common::picture::view::{GroupDetail, PartitionName};
 use crate::tui::list::ListState;
 use std::sync::Arc;
 
-/// What gets the keys.
+/// The pane that has the keyboard focus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum GroupsPane {
     /// The list of groups.
@@ -16,19 +16,19 @@ pub enum GroupsPane {
     Partitions,
 }
 
-/// See the module.
+/// The state of the Groups screen: the selected group, member and partition, and the focused pane.
 #[derive(Debug, Clone, Default)]
 pub struct GroupsScreen {
     /// The groups.
     pub list: ListState<Arc<str>>,
     /// The groups with the largest lag come first.
     pub by_lag: bool,
-    /// What gets the keys.
+    /// The pane that has the keyboard focus.
     pub pane: GroupsPane,
     /// The members by their ids; if the selected one has left, the first is selected.
     pub members: ListState<Arc<str>>,
     /// The details of the selected member are shown.
-    pub is_open: bool,
+    pub is_member_open: bool,
     /// The partitions of the group, the largest lag first.
     pub partitions: ListState<PartitionName>,
     /// The consumers that were paused here and not resumed.
@@ -38,6 +38,6 @@ pub struct GroupsScreen {
 impl GroupsScreen {
     /// The place of the selected member.
     pub fn member_index(&self, detail: &GroupDetail) -> usize {
-        self.members.place_among(detail.members.iter().map(|member| &member.id))
+        self.members.index_among(detail.members.iter().map(|member| &member.id))
     }
 }

@@ -8,15 +8,15 @@
 //! Invariants: there are as many rows above the first member as in the matrix of other groups, so that a click finds
 //! the same member. Tasks that do not fit are counted.
 
-use super::areas::Grid;
-use super::view::doing;
+use super::layout::AssignmentGrid;
+use super::view::member_activity;
 use super::{GroupsPane, view};
 use crate::common::picture::view::{ClusterView, GroupDetail, GroupMember};
 use crate::tui::glyphs;
 use crate::tui::model::Model;
 use crate::tui::numbers::plural;
-use crate::tui::pen::{Pen, cut_middle, width};
-use crate::tui::theme::{Ground, Role};
+use crate::tui::pen::{Pen, truncate_middle, width};
+use crate::tui::theme::{Background, ColorRole};
 use ratatui::layout::Rect;
 
 /// A task that processes records.
@@ -37,14 +37,14 @@ pub(super) fn has_tasks(group: &GroupDetail) -> bool {
 }
 
 /// The name of a task, and its role: `0_1 standby`.
-fn parts(task: &str) -> (&str, &str) {
+fn split_task(task: &str) -> (&str, &str) {
     task.split_once(' ').unwrap_or((task, ""))
 }
 
 /// The tasks of all members, by subtopology and partition.
-fn all(group: &GroupDetail) -> Vec<&str> {
+fn task_names(group: &GroupDetail) -> Vec<&str> {
     let mut names: Vec<&str> =
-        group.members.iter().flat_map(|member| &member.tasks).map(|task| parts(task).0).collect();
+        group.members.iter().flat_map(|member| &member.tasks).map(|task| split_task(task).0).collect();
     let number = |name: &str| {
         let (subtopology, partition) = name.rsplit_once('_').unwrap_or((name, ""));
         (subtopology.to_owned(), partition.parse::<i32>().unwrap_or(0))
@@ -54,13 +54,13 @@ fn all(group: &GroupDetail) -> Vec<&str> {
     names
 }
 
-fn mark(member: &GroupMember, task: &str) -> (&'static str, Role) {
-    let found = member.tasks.iter().map(|own| parts(own)).find(|(name, _)| *name == task);
+fn task_mark(member: &GroupMember, task: &str) -> (&'static str, ColorRole) {
+    let found = member.tasks.iter().map(|own| split_task(own)).find(|(name, _)| *name == task);
     match found {
-        None => (glyphs::MISSING, Role::Faint),
-        Some((_, "standby")) => (STANDBY, Role::Sync),
-        Some((_, "warm-up")) => (WARM_UP, Role::Lag),
-        Some(_) => (ACTIVE, Role::Sync),
+        None => (glyphs::MISSING, ColorRole::Faint),
+        Some((_, "standby")) => (STANDBY, ColorRole::Sync),
+        Some((_, "warm-up")) => (WARM_UP, ColorRole::Lag),
+        Some(_) => (ACTIVE, ColorRole::Sync),
     }
 }
 
@@ -70,54 +70,54 @@ pub(super) fn draw(
     model: &Model,
     view: &ClusterView,
     group: &GroupDetail,
-    (grid, head_rows): (Grid, u16),
+    (grid, head_rows): (AssignmentGrid, u16),
     area: Rect,
 ) {
     let theme = pen.theme;
-    let tasks = all(group);
-    let room = area.right().saturating_sub(grid.x);
+    let tasks = task_names(group);
+    let available = area.right().saturating_sub(grid.x);
     let longest = tasks.iter().map(|task| width(task)).max().unwrap_or(3);
-    let is_named = usize::from(room / (longest + 1)) >= tasks.len();
+    let is_named = usize::from(available / (longest + 1)) >= tasks.len();
     let (cells, step) = if is_named { (longest, longest + 1) } else { (1, 1) };
-    let shown = tasks.len().min(usize::from(room / step));
+    let shown = tasks.len().min(usize::from(available / step));
     let head = area.y + head_rows - 1;
     if is_named {
         for (at, task) in (0..).zip(&tasks) {
-            pen.text(grid.x + at * step, head, cells, task, theme.fg(Role::Faint));
+            pen.text(grid.x + at * step, head, cells, task, theme.fg(ColorRole::Faint));
         }
     }
     let count = plural(tasks.len() as u64, "task");
-    let told = if shown < tasks.len() { format!("{shown} of {count}") } else { count };
-    pen.text(area.x, head, grid.name_cells + 2, &told, theme.fg(Role::Faint));
+    let heading = if shown < tasks.len() { format!("{shown} of {count}") } else { count };
+    pen.text(area.x, head, grid.name_cells + 2, &heading, theme.fg(ColorRole::Faint));
     let rows = usize::from(area.height.saturating_sub(head_rows));
     let selected = model.groups.member_index(group);
-    let first = Grid::first(rows, selected);
+    let first = AssignmentGrid::first_visible(rows, selected);
     for (at, member) in group.members.iter().enumerate().skip(first).take(rows) {
         let row = Rect { y: head + 1 + (at - first) as u16, height: 1, ..area };
         if at + 1 - first == rows && at + 1 < group.members.len() {
             let more = format!("and {}", plural((group.members.len() - at) as u64, "more member"));
-            pen.text(row.x, row.y, row.width, &more, theme.fg(Role::Dim));
+            pen.text(row.x, row.y, row.width, &more, theme.fg(ColorRole::Dim));
             break;
         }
         if at == selected && model.groups.pane == GroupsPane::Members {
-            pen.ground(row, Ground::Raise);
-            pen.text(row.x.saturating_sub(1), row.y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+            pen.set_background(row, Background::Raised);
+            pen.text(row.x.saturating_sub(1), row.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
         pen.text(
             row.x,
             row.y,
             grid.name_cells,
-            &cut_middle(&member.label(), grid.name_cells),
-            theme.bold(Role::Client),
+            &truncate_middle(&member.label(), grid.name_cells),
+            theme.bold(ColorRole::Client),
         );
-        if let Some(doing_at) = grid.doing_at {
-            let (glyph, role, word) = doing(view, group, member);
+        if let Some(doing_at) = grid.activity_x {
+            let (glyph, role, word) = member_activity(view, group, member);
             let at = pen.text(doing_at, row.y, 2, &format!("{glyph} "), theme.fg(role));
-            let role = if role == Role::Sync { Role::Dim } else { role };
-            pen.text(at, row.y, view::DOING_CELLS - 3, &word, theme.fg(role));
+            let role = if role == ColorRole::Sync { ColorRole::Dim } else { role };
+            pen.text(at, row.y, view::ACTIVITY_CELLS - 3, &word, theme.fg(role));
         }
         for (at, task) in (0..).zip(tasks.iter().take(shown)) {
-            let (glyph, role) = mark(member, task);
+            let (glyph, role) = task_mark(member, task);
             let marks = if glyph == glyphs::MISSING { 1 } else { cells };
             pen.repeat(grid.x + at * step, row.y, marks, glyph, theme.fg(role));
         }

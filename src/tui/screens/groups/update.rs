@@ -2,12 +2,12 @@
 //!
 //! Invariants: the selection is a name. A change is a line of the command language, shown before it runs.
 
-use super::areas::{Hit, by_lag, hit, selected_partition};
+use super::layout::{Hit, hit_test, partitions_by_lag, selected_partition};
 use super::view::rows_in_view;
 use super::{GroupsPane, GroupsScreen};
 use crate::common::picture::view::{GroupDetail, GroupMember, GroupsView};
-use crate::tui::layout::Frame;
-use crate::tui::list::{Move, first_in_sight};
+use crate::tui::layout::FrameLayout;
+use crate::tui::list::{ListMove, first_visible};
 use crate::tui::model::Model;
 use crate::tui::msg::Cmd;
 use crate::tui::screens::{Click, Screen, Wheel, partition};
@@ -15,101 +15,102 @@ use crate::tui::update::{changes, dismiss, open_palette};
 use std::sync::Arc;
 
 /// A key of movement, in the list of the pane.
-pub(super) fn moved(model: &mut Model, to: Move) -> Vec<Cmd> {
-    if !matches!(to, Move::Left | Move::Right) {
-        go(model, model.groups.pane, to);
+pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+    if !matches!(to, ListMove::Left | ListMove::Right) {
+        move_selection(model, model.groups.pane, to);
     }
     Vec::new()
 }
 
 /// Moves the selection of a pane.
-fn go(model: &mut Model, pane: GroupsPane, to: Move) {
+fn move_selection(model: &mut Model, pane: GroupsPane, to: ListMove) {
     let view = Arc::clone(&model.view);
     let Some(groups) = &view.groups else { return };
     let detail = groups.detail.as_deref();
     match pane {
         GroupsPane::List => {
-            let place = to.lead(groups.selected_index, groups.total, rows(model));
-            select(model, groups, place);
+            let index = to.apply(groups.selected_index, groups.total, visible_rows(model));
+            select_group(model, groups, index);
         }
         GroupsPane::Members => {
             let ids = detail.iter().flat_map(|group| &group.members).map(|member| Arc::clone(&member.id));
-            model.groups.members.go_among(to, ids.collect(), 10);
+            model.groups.members.move_among(to, ids.collect(), 10);
         }
         GroupsPane::Partitions => {
-            let names = detail.into_iter().flat_map(by_lag).map(|one| one.name.clone());
-            model.groups.partitions.go_among(to, names.collect(), 10);
+            let names = detail.into_iter().flat_map(partitions_by_lag).map(|one| one.name.clone());
+            model.groups.partitions.move_among(to, names.collect(), 10);
         }
     }
 }
 
 /// The number of visible groups.
-fn rows(model: &Model) -> usize {
+fn visible_rows(model: &Model) -> usize {
     model.frame().map_or(10, |frame| usize::from(rows_in_view(frame))).max(1)
 }
 
-fn select(model: &mut Model, groups: &GroupsView, place: usize) {
-    let (room, name) = (rows(model), name_at(groups, place));
-    let GroupsScreen { list, is_open, .. } = &mut model.groups;
-    list.select(place, name);
-    list.keep_in_sight(groups.total, room, |_| true);
-    *is_open = false;
+fn select_group(model: &mut Model, groups: &GroupsView, index: usize) {
+    let (capacity, name) = (visible_rows(model), name_at(groups, index));
+    let GroupsScreen { list, is_member_open, .. } = &mut model.groups;
+    list.select(index, name);
+    list.scroll_to_selection(groups.total, capacity, |_| true);
+    *is_member_open = false;
 }
 
 /// The name of the group at an index, if the view has it.
-fn name_at(groups: &GroupsView, place: usize) -> Option<Arc<str>> {
-    groups.rows.get(place.checked_sub(groups.first_row)?).map(|row| Arc::clone(&row.name))
+fn name_at(groups: &GroupsView, index: usize) -> Option<Arc<str>> {
+    groups.rows.get(index.checked_sub(groups.first_row)?).map(|row| Arc::clone(&row.name))
 }
 
 /// Opens the prompt with a command that resets the group's offsets.
-pub(super) fn reset(model: &mut Model) -> Vec<Cmd> {
-    line(model, "group reset").map_or_else(Vec::new, |line| open_palette(model, &line))
+pub(super) fn reset_offsets(model: &mut Model) -> Vec<Cmd> {
+    command_prefix(model, "group reset").map_or_else(Vec::new, |line| open_palette(model, &line))
 }
 
 /// Opens the prompt with a command that deletes the group.
-pub(super) fn delete(model: &mut Model) -> Vec<Cmd> {
-    line(model, "group delete").map_or_else(Vec::new, |line| open_palette(model, line.trim_end()))
+pub(super) fn delete_group(model: &mut Model) -> Vec<Cmd> {
+    command_prefix(model, "group delete").map_or_else(Vec::new, |line| open_palette(model, line.trim_end()))
 }
 
 /// Opens the actions on the selected member, or describes the group.
 pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
-    if model.groups.pane == GroupsPane::Members { member_menu(model) } else { describe(model) }
+    if model.groups.pane == GroupsPane::Members { open_member_menu(model) } else { describe_group(model) }
 }
 
-pub(super) fn filter(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
     model.groups.list.open_filter();
     Vec::new()
 }
 
 /// Sorts by name, or by lag.
-pub(super) fn sort(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_sort(model: &mut Model) -> Vec<Cmd> {
     model.groups.by_lag = !model.groups.by_lag;
     model.groups.list.first = 0;
     Vec::new()
 }
 
 /// The beginning of a command, with the name of the visible group.
-fn line(model: &Model, verb: &str) -> Option<String> {
-    Some(format!("{verb} {} ", detail(model)?.name))
+fn command_prefix(model: &Model, verb: &str) -> Option<String> {
+    Some(format!("{verb} {} ", group_detail(model)?.name))
 }
 
-fn describe(model: &Model) -> Vec<Cmd> {
-    line(model, "group describe").map_or_else(Vec::new, |line| vec![Cmd::Submit(line.trim_end().to_owned())])
+fn describe_group(model: &Model) -> Vec<Cmd> {
+    command_prefix(model, "group describe").map_or_else(Vec::new, |line| vec![Cmd::Submit(line.trim_end().to_owned())])
 }
 
-fn detail(model: &Model) -> Option<&GroupDetail> {
+fn group_detail(model: &Model) -> Option<&GroupDetail> {
     model.view.groups.as_ref()?.detail.as_deref()
 }
 
-fn member(model: &Model) -> Option<&GroupMember> {
-    let detail = detail(model)?;
+fn selected_member(model: &Model) -> Option<&GroupMember> {
+    let detail = group_detail(model)?;
     detail.members.get(model.groups.member_index(detail))
 }
 
 /// Selects the next pane that is not empty. The details of a member replace the partitions.
-pub(super) fn turn(model: &mut Model, forward: bool) -> Vec<Cmd> {
-    let has_members = detail(model).is_some_and(|group| !group.members.is_empty());
-    let has_partitions = !model.groups.is_open && detail(model).is_some_and(|group| !group.partitions.is_empty());
+pub(super) fn cycle_pane(model: &mut Model, forward: bool) -> Vec<Cmd> {
+    let has_members = group_detail(model).is_some_and(|group| !group.members.is_empty());
+    let has_partitions =
+        !model.groups.is_member_open && group_detail(model).is_some_and(|group| !group.partitions.is_empty());
     let mut panes = vec![GroupsPane::List];
     panes.extend(has_members.then_some(GroupsPane::Members));
     panes.extend(has_partitions.then_some(GroupsPane::Partitions));
@@ -120,13 +121,13 @@ pub(super) fn turn(model: &mut Model, forward: bool) -> Vec<Cmd> {
 }
 
 /// One step up: from a member or a pane to the list, then removes the filter, then opens the Cluster screen.
-pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss(model) {
         return Vec::new();
     }
     let groups = &mut model.groups;
-    if groups.is_open {
-        groups.is_open = false;
+    if groups.is_member_open {
+        groups.is_member_open = false;
     } else if groups.pane != GroupsPane::List {
         groups.pane = GroupsPane::List;
     } else if groups.list.filter.is_empty() {
@@ -138,37 +139,37 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the members of a group, the details of a member, or the selected partition.
-pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match model.groups.pane {
-        GroupsPane::List if member(model).is_none() => return describe(model),
+        GroupsPane::List if selected_member(model).is_none() => return describe_group(model),
         GroupsPane::List => {
             model.groups.pane = GroupsPane::Members;
-            model.groups.is_open = true;
+            model.groups.is_member_open = true;
         }
-        GroupsPane::Members => model.groups.is_open = !model.groups.is_open,
+        GroupsPane::Members => model.groups.is_member_open = !model.groups.is_member_open,
         GroupsPane::Partitions => {
-            let Some(name) = detail(model).and_then(|group| selected_partition(&model.groups, group)) else {
+            let Some(name) = group_detail(model).and_then(|group| selected_partition(&model.groups, group)) else {
                 return Vec::new();
             };
             let committed = |group: &GroupDetail| group.partitions.iter().find(|one| one.name == name)?.committed;
-            let offset = detail(model).and_then(committed);
-            partition::show(model, Some(name), offset);
+            let offset = group_detail(model).and_then(committed);
+            partition::open_at(model, Some(name), offset);
         }
     }
     Vec::new()
 }
 
 /// Pauses or resumes one of the program's own consumers: the selected member, or in the list the one that was paused last.
-pub(super) fn pause_or_go_on(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
     let name = match model.groups.pane {
-        GroupsPane::Members => member(model).map(|member| Arc::clone(&member.client)),
+        GroupsPane::Members => selected_member(model).map(|member| Arc::clone(&member.client)),
         // A paused consumer soon leaves its group, and then has no row.
         _ => model.groups.paused.last().cloned(),
     };
     let Some(name) = name else { return Vec::new() };
     let paused = &mut model.groups.paused;
-    let verb = if let Some(place) = paused.iter().position(|known| *known == name) {
-        paused.remove(place);
+    let verb = if let Some(index) = paused.iter().position(|known| *known == name) {
+        paused.remove(index);
         "resume"
     } else {
         paused.push(Arc::clone(&name));
@@ -178,25 +179,25 @@ pub(super) fn pause_or_go_on(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the actions on one of the program's own consumers.
-fn member_menu(model: &mut Model) -> Vec<Cmd> {
-    let Some(name) = member(model).map(|member| Arc::clone(&member.client)) else { return Vec::new() };
+fn open_member_menu(model: &mut Model) -> Vec<Cmd> {
+    let Some(name) = selected_member(model).map(|member| Arc::clone(&member.client)) else { return Vec::new() };
     let items = vec![
-        changes::item('p', "pause", "it stops polling, and stays a member", format!("consume pause {name}")),
-        changes::item('r', "resume", "it polls again", format!("consume resume {name}")),
-        changes::item('s', "slow", "5 records a second", format!("consume slow {name} 5/s")),
-        changes::item('l', "leave", "it commits, then leaves its group", format!("consume stop {name}")),
-        changes::item('K', "kill", "its session times out", format!("consume kill {name}")),
+        changes::menu_item('p', "pause", "it stops polling, and stays a member", format!("consume pause {name}")),
+        changes::menu_item('r', "resume", "it polls again", format!("consume resume {name}")),
+        changes::menu_item('s', "slow", "5 records a second", format!("consume slow {name} 5/s")),
+        changes::menu_item('l', "leave", "it commits, then leaves its group", format!("consume stop {name}")),
+        changes::menu_item('K', "kill", "its session times out", format!("consume kill {name}")),
     ];
     changes::open_menu(model, format!("Reader {name}"), items)
 }
 
 /// A click focuses and selects; a double click opens.
-pub(super) fn clicked(model: &mut Model, frame: Frame, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let groups = view.groups.as_ref()?;
-    let pane = match hit(&model.groups, groups, frame, click.at) {
-        Hit::Group(place) => {
-            select(model, groups, place);
+    let pane = match hit_test(&model.groups, groups, frame, click.at) {
+        Hit::Group(index) => {
+            select_group(model, groups, index);
             GroupsPane::List
         }
         Hit::Member(id) => {
@@ -211,20 +212,20 @@ pub(super) fn clicked(model: &mut Model, frame: Frame, click: Click) -> Option<V
         Hit::Nothing => return None,
     };
     model.groups.pane = pane;
-    Some(if click.is_double { open(model) } else { Vec::new() })
+    Some(if click.is_double { open_selected(model) } else { Vec::new() })
 }
 
 /// The wheel moves the list below it.
-pub(super) fn wheeled(model: &mut Model, frame: Frame, wheel: Wheel) -> Vec<Cmd> {
+pub(super) fn on_wheel(model: &mut Model, frame: FrameLayout, wheel: Wheel) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
-    let pane = match view.groups.as_ref().map(|groups| hit(&model.groups, groups, frame, wheel.at)) {
+    let pane = match view.groups.as_ref().map(|groups| hit_test(&model.groups, groups, frame, wheel.at)) {
         Some(Hit::Group(_)) => GroupsPane::List,
         Some(Hit::Member(_)) => GroupsPane::Members,
         Some(Hit::Partition(_)) => GroupsPane::Partitions,
         Some(Hit::Pane(pane)) => pane,
         Some(Hit::Nothing) | None => return Vec::new(),
     };
-    go(model, pane, wheel.leads());
+    move_selection(model, pane, wheel.to_move());
     Vec::new()
 }
 
@@ -233,19 +234,19 @@ pub(super) fn wheeled(model: &mut Model, frame: Frame, wheel: Wheel) -> Vec<Cmd>
 pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(groups) = &view.groups else { return Vec::new() };
-    let room = rows(model);
-    let GroupsScreen { list, pane, is_open, .. } = &mut model.groups;
-    if list.is_unnamed {
+    let capacity = visible_rows(model);
+    let GroupsScreen { list, pane, is_member_open, .. } = &mut model.groups;
+    if list.is_item_pending {
         list.select(list.index, name_at(groups, list.index));
     } else {
-        list.first = first_in_sight(list.first, groups.selected_index, room);
+        list.first = first_visible(list.first, groups.selected_index, capacity);
         // The first group may change, but the selection does not follow it.
         if list.selected.is_none() {
             list.selected = groups.detail.as_ref().map(|group| Arc::clone(&group.name));
         }
     }
     let has_members = groups.detail.as_ref().is_some_and(|group| !group.members.is_empty());
-    *is_open &= has_members;
+    *is_member_open &= has_members;
     if *pane == GroupsPane::Members && !has_members {
         *pane = GroupsPane::List;
     }

@@ -11,54 +11,54 @@
 //! ```
 //! Invariants: only visible groups and the selected one are drawn. Members and partitions that do not fit are counted.
 
-use super::areas::{Areas, Grid};
-use super::{GroupsPane, keys, member, partitions, shared, tasks, transactions};
+use super::layout::{AssignmentGrid, GroupsLayout};
+use super::{GroupsPane, keys, member, partitions, share_group, tasks, transactions};
 use crate::common::picture::view::{
-    ClusterView, GroupDetail, GroupEffect, GroupMember, GroupRebalance, GroupRow, GroupState, GroupsView,
-    PartitionName, with_short_ids,
+    ClusterView, GroupDetail, GroupMember, GroupRebalance, GroupRow, GroupState, GroupsView, PartitionName,
+    RebalanceEffect, with_short_ids,
 };
 use crate::tui::glyphs;
-use crate::tui::keymap::Keys;
-use crate::tui::layout::{Frame, Width};
-use crate::tui::list::{Window, window};
+use crate::tui::keymap::KeyTable;
+use crate::tui::layout::{FrameLayout, WidthClass};
+use crate::tui::list::{VisibleRange, visible_range};
 use crate::tui::model::Model;
-use crate::tui::numbers::{AWAITED, UNKNOWN, count, lag, plural, span_ms};
-use crate::tui::pen::{Pen, Piece, beginning, cut_middle, piece, width};
-use crate::tui::screens::Filtering;
-use crate::tui::theme::{Ground, Role};
+use crate::tui::numbers::{LOADING, UNKNOWN, format_count, format_lag, format_span, plural};
+use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, width};
+use crate::tui::screens::FilterPrompt;
+use crate::tui::theme::{Background, ColorRole};
 use crate::tui::widgets::hints::HintRow;
-use crate::tui::widgets::spark;
+use crate::tui::widgets::sparkline;
 use ratatui::layout::Rect;
 
 /// A member reads a partition.
-const READS: &str = "■";
+const ASSIGNED: &str = "■";
 /// It gives the partition back, or pauses while the group rebalances.
-const GIVES_BACK: &str = "□";
+const REVOKING: &str = "□";
 /// It will get the partition.
-const AWAITS: &str = "▢";
+const PENDING: &str = "▢";
 /// A group with this lag needs attention.
-pub(super) const LAG_NOTICED: u64 = 1_000;
+pub(super) const LAG_WARNING: u64 = 1_000;
 /// The width of the list beside the details.
 pub(super) const LIST_CELLS: u16 = 40;
 
 /// A stable group with a consumer that commits nothing.
-const STUCK: (&str, Role, &str) = (glyphs::HALTED, Role::Lag, "stuck");
+const STUCK: (&str, ColorRole, &str) = (glyphs::HALTED, ColorRole::Lag, "stuck");
 
 /// The symbol, role and word of a state.
-pub(super) fn mark(state: GroupState) -> (&'static str, Role, &'static str) {
+pub(super) fn state_mark(state: GroupState) -> (&'static str, ColorRole, &'static str) {
     match state {
-        GroupState::Empty => (glyphs::OUT_OF_SYNC, Role::Dim, "empty"),
-        GroupState::Preparing => (glyphs::STARTING, Role::Lag, "joining"),
-        GroupState::Completing => (glyphs::STARTING, Role::Lag, "syncing"),
-        GroupState::Assigning => (glyphs::STARTING, Role::Lag, "assigning"),
-        GroupState::Reconciling => (glyphs::STARTING, Role::Lag, "moving"),
-        GroupState::Stable => (glyphs::ALIVE, Role::Sync, "stable"),
-        GroupState::NoCoordinator => (glyphs::DEAD, Role::Dead, "waits"),
+        GroupState::Empty => (glyphs::OUT_OF_SYNC, ColorRole::Dim, "empty"),
+        GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "joining"),
+        GroupState::Completing => (glyphs::STARTING, ColorRole::Lag, "syncing"),
+        GroupState::Assigning => (glyphs::STARTING, ColorRole::Lag, "assigning"),
+        GroupState::Reconciling => (glyphs::STARTING, ColorRole::Lag, "moving"),
+        GroupState::Stable => (glyphs::ALIVE, ColorRole::Sync, "stable"),
+        GroupState::NoCoordinator => (glyphs::DEAD, ColorRole::Dead, "waits"),
     }
 }
 
 /// The states of a group, in the order in which it passes them.
-fn states(group: &GroupDetail) -> &'static [(GroupState, &'static str, &'static str)] {
+fn state_sequence(group: &GroupDetail) -> &'static [(GroupState, &'static str, &'static str)] {
     if group.is_share() {
         &[(GroupState::Empty, "Empty", "no members"), (GroupState::Stable, "Stable", "members share the records")]
     } else if group.is_consumer_protocol {
@@ -79,95 +79,100 @@ fn states(group: &GroupDetail) -> &'static [(GroupState, &'static str, &'static 
 }
 
 /// The number of groups in the list.
-pub(super) fn rows_in_view(frame: Frame) -> u16 {
-    if has_list(frame) { frame.body.height.saturating_sub(3) } else { list_rows(frame) }
+pub(super) fn rows_in_view(frame: FrameLayout) -> u16 {
+    if has_side_list(frame) { frame.body.height.saturating_sub(3) } else { list_rows(frame) }
 }
 
-pub(super) fn has_list(frame: Frame) -> bool {
-    frame.width >= Width::Medium
+pub(super) fn has_side_list(frame: FrameLayout) -> bool {
+    frame.width >= WidthClass::Medium
 }
 
 /// If there is no room beside the details, the list is above them.
-pub(super) fn list_rows(frame: Frame) -> u16 {
+pub(super) fn list_rows(frame: FrameLayout) -> u16 {
     if frame.body.height >= 18 { 4 } else { 2 }
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
     let Some(groups) = &view.groups else { return };
     let Some(detail) = &groups.detail else {
-        nobody(pen, view, groups, frame.body);
+        draw_empty_state(pen, view, groups, frame.body);
         // An application may have transactions but no group.
-        let rows = transactions::rows(groups);
+        let rows = transactions::height(groups);
         if rows > 0 && frame.body.height >= 2 * rows + 12 {
             let y = frame.body.bottom() - rows;
             transactions::draw(pen, groups, Rect { x: frame.body.x + 1, y, width: LIST_CELLS, height: rows });
         }
         return;
     };
-    let areas = Areas::of(&model.groups, groups, detail, frame);
-    if has_list(frame) {
-        let title = [piece("Groups", pen.theme.bold(title_role(model, GroupsPane::List)))];
-        let facts = [piece(sums(model, groups), pen.theme.fg(Role::Dim))];
+    let areas = GroupsLayout::new(&model.groups, groups, detail, frame);
+    if has_side_list(frame) {
+        let title = [styled("Groups", pen.theme.bold(title_role(model, GroupsPane::List)))];
+        let facts = [styled(format_group_count(model, groups), pen.theme.fg(ColorRole::Dim))];
         let border = border_role(model, GroupsPane::List);
-        let inside = pen.frame(areas.list, pen.theme.fg(border), false, &title, &facts);
+        let inside = pen.draw_border(areas.list, pen.theme.fg(border), false, &title, &facts);
         let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
         // The groups come first, and the transactions get the rows below.
         let free = inside.height.saturating_sub(1 + u16::try_from(groups.rows.len()).unwrap_or(u16::MAX));
-        let below = transactions::rows(groups).min(free);
+        let below = transactions::height(groups).min(free);
         let list = inside.height - below;
-        list_of(pen, model, groups, Rect { height: list, ..inside });
+        draw_list(pen, model, groups, Rect { height: list, ..inside });
         if below > 1 {
             transactions::draw(pen, groups, Rect { y: inside.y + list, height: below, ..inside });
         }
-        panels(pen, model, view, detail, areas);
+        draw_panels(pen, model, view, detail, areas);
     } else {
-        list_of(pen, model, groups, areas.list);
-        rows_only(pen, model, view, detail, areas);
+        draw_list(pen, model, groups, areas.list);
+        draw_narrow_detail(pen, model, view, detail, areas);
     }
 }
 
 /// The border of a pane shows whether it gets the keys.
-fn border_role(model: &Model, pane: GroupsPane) -> Role {
-    if model.groups.pane == pane { Role::Focus } else { Role::Line }
+fn border_role(model: &Model, pane: GroupsPane) -> ColorRole {
+    if model.groups.pane == pane { ColorRole::Focus } else { ColorRole::Line }
 }
 
-fn title_role(model: &Model, pane: GroupsPane) -> Role {
-    if model.groups.pane == pane { Role::Focus } else { Role::Text }
+fn title_role(model: &Model, pane: GroupsPane) -> ColorRole {
+    if model.groups.pane == pane { ColorRole::Focus } else { ColorRole::Text }
 }
 
 /// The number of groups, or the filter with the number of matches.
-fn sums(model: &Model, groups: &GroupsView) -> String {
+fn format_group_count(model: &Model, groups: &GroupsView) -> String {
     if groups.total == groups.known {
-        return count(groups.known as u64);
+        return format_count(groups.known as u64);
     }
-    let filter = model.groups.list.wanted();
-    format!("/{} {} of {}", cut_middle(filter, 12), count(groups.total as u64), count(groups.known as u64))
+    let filter = model.groups.list.active_filter();
+    format!(
+        "/{} {} of {}",
+        truncate_middle(filter, 12),
+        format_count(groups.total as u64),
+        format_count(groups.known as u64)
+    )
 }
 
 /// A command that starts a consumer in a group. For a simulated cluster it works only in the console.
-fn first_reader(view: &ClusterView) -> String {
+fn example_command(view: &ClusterView) -> String {
     let command = "consume orders --group my-group";
-    match view.host.options_of_tools().as_str() {
+    match view.host.kafka_tool_options().as_str() {
         "" => format!(":{command}"),
         "localhost:9092" | "127.0.0.1:9092" => format!("kafkarium {command}"),
         server => format!("kafkarium {command} -b {server}"),
     }
 }
 
-fn nobody(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsView, body: Rect) {
+fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsView, body: Rect) {
     let theme = pen.theme;
     if groups.known > 0 {
         let text = format!("None of {} matches: Esc shows all.", plural(groups.known as u64, "group"));
         let x = body.x + body.width.saturating_sub(width(&text)) / 2;
-        pen.text(x, body.y + body.height / 2, body.width, &text, theme.bold(Role::Text));
+        pen.text(x, body.y + body.height / 2, body.width, &text, theme.bold(ColorRole::Text));
         return;
     }
-    let reader = first_reader(view);
+    let reader = example_command(view);
     let lines = [
-        ("No consumer group yet.", theme.bold(Role::Text)),
-        ("A group appears as soon as a client joins it or commits an offset:", theme.fg(Role::Dim)),
-        (reader.as_str(), theme.fg(Role::Client)),
+        ("No consumer group yet.", theme.bold(ColorRole::Text)),
+        ("A group appears as soon as a client joins it or commits an offset:", theme.fg(ColorRole::Dim)),
+        (reader.as_str(), theme.fg(ColorRole::Client)),
     ];
     let mut y = body.y + body.height.saturating_sub(5) / 2;
     for (text, style) in lines {
@@ -177,42 +182,42 @@ fn nobody(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsView, body: Rect
     }
 }
 
-fn list_of(pen: &mut Pen<'_>, model: &Model, groups: &GroupsView, area: Rect) {
+fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsView, area: Rect) {
     let theme = pen.theme;
     let state_at = area.x + area.width.saturating_sub(17).max(10);
-    let room = usize::from(area.height.saturating_sub(1));
+    let available = usize::from(area.height.saturating_sub(1));
     let heading = match groups.total {
-        total @ 2.. if room < 2 => format!("GROUP {} of {total}", groups.selected_index + 1),
+        total @ 2.. if available < 2 => format!("GROUP {} of {total}", groups.selected_index + 1),
         _ => "GROUP".to_owned(),
     };
-    pen.text(area.x + 2, area.y, 20, &heading, theme.fg(Role::Faint));
-    pen.text(state_at, area.y, 10, "STATE", theme.fg(Role::Faint));
+    pen.text(area.x + 2, area.y, 20, &heading, theme.fg(ColorRole::Faint));
+    pen.text(state_at, area.y, 10, "STATE", theme.fg(ColorRole::Faint));
     let order = if model.groups.by_lag { "▼ LAG" } else { "LAG" };
-    pen.right(area.x, area.right(), area.y, order, theme.fg(Role::Faint));
-    let shown = in_view(groups, room);
+    pen.text_right(area.x, area.right(), area.y, order, theme.fg(ColorRole::Faint));
+    let shown = visible_groups(groups, available);
     let rows = groups.rows.iter().zip(groups.first_row..).skip_while(|(_, at)| *at < shown.first).take(shown.count);
     for (y, (row, at)) in (area.y + 1..).zip(rows) {
-        list_row(pen, row, at == groups.selected_index, Rect { y, height: 1, ..area }, state_at);
+        draw_list_row(pen, row, at == groups.selected_index, Rect { y, height: 1, ..area }, state_at);
     }
     if shown.below > 0 {
-        return pen.more(area.x + 3, area.bottom().saturating_sub(1), area.width, shown.below);
+        return pen.more_line(area.x + 3, area.bottom().saturating_sub(1), area.width, shown.below);
     }
-    histories(pen, groups, shown.first.saturating_sub(groups.first_row), area);
+    draw_lag_histories(pen, groups, shown.first.saturating_sub(groups.first_row), area);
 }
 
 /// The visible groups, with the selected one among them.
-pub(super) fn in_view(groups: &GroupsView, room: usize) -> Window {
-    window(groups.first_row, groups.selected_index, room, groups.total)
+pub(super) fn visible_groups(groups: &GroupsView, available: usize) -> VisibleRange {
+    visible_range(groups.first_row, groups.selected_index, available, groups.total)
 }
 
 /// The lag of the last minute below the list, where there is room.
-fn histories(pen: &mut Pen<'_>, groups: &GroupsView, skip: usize, area: Rect) {
+fn draw_lag_histories(pen: &mut Pen<'_>, groups: &GroupsView, skip: usize, area: Rect) {
     let theme = pen.theme;
     let mut y = area.y + 1 + u16::try_from(groups.rows.len() - skip).unwrap_or(u16::MAX).min(area.height) + 1;
     if y + 2 > area.bottom() {
         return;
     }
-    pen.rule(area.x, area.right(), y, &[piece("Lag, 60 s", theme.bold(Role::Text))], &[]);
+    pen.draw_rule(area.x, area.right(), y, &[styled("Lag, 60 s", theme.bold(ColorRole::Text))], &[]);
     for row in groups.rows.iter().skip(skip) {
         y += 1;
         if y >= area.bottom() {
@@ -223,87 +228,89 @@ fn histories(pen: &mut Pen<'_>, groups: &GroupsView, skip: usize, area: Rect) {
             area.x,
             y,
             cells.saturating_sub(1),
-            &cut_middle(&row.name, cells.saturating_sub(1)),
-            theme.fg(Role::Dim),
+            &truncate_middle(&row.name, cells.saturating_sub(1)),
+            theme.fg(ColorRole::Dim),
         );
-        let role = if row.lag.is_some_and(|lag| lag >= LAG_NOTICED) { Role::LagLow } else { Role::SyncLow };
-        spark::spark(pen, area.x + cells, y, area.width - cells, &row.lag_history, theme.fg(role));
+        let role = if row.lag.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::LagLow } else { ColorRole::SyncLow };
+        sparkline::draw(pen, area.x + cells, y, area.width - cells, &row.lag_history, theme.fg(role));
     }
 }
 
-fn list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rect, state_at: u16) {
+fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rect, state_at: u16) {
     let theme = pen.theme;
     let y = area.y;
     if is_selected {
-        pen.ground(area, Ground::Raise);
-        pen.text(area.x, y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+        pen.set_background(area, Background::Raised);
+        pen.text(area.x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
     }
-    let (glyph, role, word) = if row.is_stuck { STUCK } else { mark(row.state) };
+    let (glyph, role, word) = if row.is_stuck { STUCK } else { state_mark(row.state) };
     pen.text(area.x + 1, y, 1, glyph, theme.bold(role));
     let cells = state_at.saturating_sub(area.x + 4);
-    let style = if is_selected { theme.bold(Role::Text) } else { theme.fg(Role::Text) };
-    pen.text(area.x + 3, y, cells, &cut_middle(&row.name, cells), style);
+    let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
+    pen.text(area.x + 3, y, cells, &truncate_middle(&row.name, cells), style);
     let end = area.right();
-    let unknown = if row.is_lag_awaited { AWAITED } else { UNKNOWN };
-    let told = row.lag.map_or(unknown.to_owned(), lag);
-    let style = theme.bold(if row.lag.is_some_and(|lag| lag >= LAG_NOTICED) { Role::Lag } else { Role::Text });
-    let from = pen.right(state_at, end, y, &told, style);
+    let unknown = if row.is_lag_awaited { LOADING } else { UNKNOWN };
+    let lag_text = row.lag.map_or(unknown.to_owned(), format_lag);
+    let style =
+        theme.bold(if row.lag.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text });
+    let from = pen.text_right(state_at, end, y, &lag_text, style);
     pen.text(state_at, y, from.saturating_sub(state_at + 1), word, theme.fg(role));
 }
 
 /// The detail with borders: state, members, lag, rebalances, or the selected member.
-fn panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: Areas) {
+fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: GroupsLayout) {
     let theme = pen.theme;
-    let panel = |pen: &mut Pen<'_>, outside: Rect, pane: Option<GroupsPane>, title: &str, facts: &[Piece<'_>]| {
+    let panel = |pen: &mut Pen<'_>, outside: Rect, pane: Option<GroupsPane>, title: &str, facts: &[StyledText<'_>]| {
         let (line, name) =
-            pane.map_or((Role::Line, Role::Text), |pane| (border_role(model, pane), title_role(model, pane)));
-        let title = [piece(title.to_owned(), theme.bold(name))];
-        let inside = pen.frame(outside, theme.fg(line), false, &title, facts);
+            pane.map_or((ColorRole::Line, ColorRole::Text), |pane| (border_role(model, pane), title_role(model, pane)));
+        let title = [styled(title.to_owned(), theme.bold(name))];
+        let inside = pen.draw_border(outside, theme.fg(line), false, &title, facts);
         Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside }
     };
-    let facts = facts_of(pen, group, areas.state.width >= 90);
+    let facts = group_summary(pen, group, areas.state.width >= 90);
     let inside = panel(pen, areas.state, None, &group.name, &facts);
-    machine(pen, view, group, inside);
+    draw_state_machine(pen, view, group, inside);
     let has_tasks = tasks::has_tasks(group);
     let legend = match has_tasks {
         true => tasks::legend(),
-        false if group.is_share() => format!("{READS} reads"),
-        false => format!("{READS} reads  {GIVES_BACK} pauses or gives back  {AWAITS} will read"),
+        false if group.is_share() => format!("{ASSIGNED} reads"),
+        false => format!("{ASSIGNED} reads  {REVOKING} pauses or gives back  {PENDING} will read"),
     };
-    let legend = [piece(legend, theme.fg(Role::Dim))];
+    let legend = [styled(legend, theme.fg(ColorRole::Dim))];
     let inside =
-        panel(pen, areas.who, Some(GroupsPane::Members), if has_tasks { "Tasks" } else { "Assignment" }, &legend);
-    matrix(pen, model, view, group, inside);
+        panel(pen, areas.members, Some(GroupsPane::Members), if has_tasks { "Tasks" } else { "Assignment" }, &legend);
+    draw_assignment(pen, model, view, group, inside);
     if areas.lags.height > 0 && group.is_share() {
-        let facts = shared::legend(pen);
+        let facts = share_group::legend(pen);
         let inside = panel(pen, areas.lags, Some(GroupsPane::Partitions), "Records", &facts);
-        shared::draw(pen, model, view, group, inside);
+        share_group::draw(pen, model, view, group, inside);
     } else if areas.lags.height > 0 {
-        let facts = [piece("committed → end", theme.fg(Role::Dim))];
+        let facts = [styled("committed → end", theme.fg(ColorRole::Dim))];
         let inside = panel(pen, areas.lags, Some(GroupsPane::Partitions), "Lag per partition", &facts);
         partitions::draw(pen, model, group, inside);
     }
     if areas.rebalances.height > 0 {
-        let inside = panel(pen, areas.rebalances, None, "Rebalances", &[piece("newest first", theme.fg(Role::Dim))]);
-        rebalances_of(pen, view, group, inside);
+        let inside =
+            panel(pen, areas.rebalances, None, "Rebalances", &[styled("newest first", theme.fg(ColorRole::Dim))]);
+        draw_rebalances(pen, view, group, inside);
     }
     if let Some(member) = group.members.get(model.groups.member_index(group)).filter(|_| areas.member.height > 2) {
-        let inside = panel(pen, areas.member, None, &member.label(), &[piece("Esc closes", theme.fg(Role::Dim))]);
+        let inside = panel(pen, areas.member, None, &member.label(), &[styled("Esc closes", theme.fg(ColorRole::Dim))]);
         member::draw(pen, view, group, member, inside);
     }
 }
 
 /// The detail without borders, for a narrow terminal.
-fn rows_only(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: Areas) {
-    let facts = facts_of(pen, group, false);
+fn draw_narrow_detail(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: GroupsLayout) {
+    let facts = group_summary(pen, group, false);
     let opened = group.members.get(model.groups.member_index(group)).filter(|_| areas.member.height > 0);
     let name = opened.map_or_else(|| group.name.to_string(), |member| format!("{}: {}", group.name, member.label()));
-    let title = [piece(name, pen.theme.bold(Role::Text))];
-    pen.rule(areas.list.x, areas.list.right(), areas.list.bottom(), &title, &facts);
-    machine(pen, view, group, areas.state);
-    matrix(pen, model, view, group, areas.who);
+    let title = [styled(name, pen.theme.bold(ColorRole::Text))];
+    pen.draw_rule(areas.list.x, areas.list.right(), areas.list.bottom(), &title, &facts);
+    draw_state_machine(pen, view, group, areas.state);
+    draw_assignment(pen, model, view, group, areas.members);
     if group.is_share() {
-        shared::draw(pen, model, view, group, areas.lags);
+        share_group::draw(pen, model, view, group, areas.lags);
     } else {
         partitions::draw(pen, model, group, areas.lags);
     }
@@ -312,7 +319,7 @@ fn rows_only(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &Group
     }
 }
 
-fn facts_of(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Piece<'static>> {
+fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let protocol = match &group.other_kind {
         Some(kind) => format!("{kind} group"),
@@ -323,36 +330,36 @@ fn facts_of(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Piece<'sta
     let count_word = if group.is_consumer_protocol || group.is_share() { "epoch" } else { "generation" };
     let mut pieces = Vec::new();
     if is_long {
-        pieces.push(piece(format!("{protocol}   "), theme.fg(Role::Dim)));
+        pieces.push(styled(format!("{protocol}   "), theme.fg(ColorRole::Dim)));
     }
     if let Some(assignor) = &group.assignor {
-        pieces.push(piece(format!("{assignor}   "), theme.fg(Role::Dim)));
+        pieces.push(styled(format!("{assignor}   "), theme.fg(ColorRole::Dim)));
     }
     // Only members of a classic group know its generation.
     if group.generation >= 0 {
-        pieces.push(piece(format!("{count_word} {}   ", group.generation), theme.fg(Role::Dim)));
+        pieces.push(styled(format!("{count_word} {}   ", group.generation), theme.fg(ColorRole::Dim)));
     }
     let is_gone = group.state == GroupState::NoCoordinator;
-    pieces.push(piece(if is_long { "coordinator " } else { "" }, theme.fg(Role::Dim)));
-    let (glyph, role) = if is_gone { (glyphs::DEAD, Role::Dead) } else { (glyphs::LEADER, Role::Lead) };
-    pieces.push(piece(format!("{glyph} broker {}", group.coordinator), theme.bold(role)));
+    pieces.push(styled(if is_long { "coordinator " } else { "" }, theme.fg(ColorRole::Dim)));
+    let (glyph, role) = if is_gone { (glyphs::DEAD, ColorRole::Dead) } else { (glyphs::LEADER, ColorRole::Lead) };
+    pieces.push(styled(format!("{glyph} broker {}", group.coordinator), theme.bold(role)));
     if let Some(before) = group.coordinator_before.filter(|_| is_long) {
-        pieces.push(piece(format!(" (was {before})"), theme.fg(Role::Dim)));
+        pieces.push(styled(format!(" (was {before})"), theme.fg(ColorRole::Dim)));
     }
     pieces
 }
 
 /// The states in a row: the present one is highlighted, and the last stable one has its time.
-fn machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rect) {
+fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rect) {
     let theme = pen.theme;
     if let Some(kind) = group.other_kind.as_ref().filter(|_| !group.is_known()) {
-        let (_, role, state) = mark(group.state);
+        let (_, role, state) = state_mark(group.state);
         let x = pen.text(area.x, area.y, area.width, &format!(" {state} "), theme.chip(role)) + 1;
         let text = format!("no details are known of a {kind} group");
-        pen.text(x, area.y, area.right().saturating_sub(x), &text, theme.fg(Role::Dim));
+        pen.text(x, area.y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
         return;
     }
-    let states = states(group);
+    let states = state_sequence(group);
     let step = (area.width / states.len() as u16).max(8);
     let has_notes = area.height >= 2;
     let is_stuck = group.stuck(view.at_ms).is_some();
@@ -360,25 +367,25 @@ fn machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rec
         let x = area.x + at * step;
         let is_now = *state == group.state;
         let cells = step.saturating_sub(3);
-        let role = if is_now && is_stuck { STUCK.1 } else { mark(*state).1 };
+        let role = if is_now && is_stuck { STUCK.1 } else { state_mark(*state).1 };
         let note = if is_now && is_stuck { &"a member is stuck" } else { note };
-        let name = if width(word) + 2 > cells { cut_middle(word, cells) } else { (*word).into() };
+        let name = if width(word) + 2 > cells { truncate_middle(word, cells) } else { (*word).into() };
         let after = if is_now {
             pen.text(x, area.y, cells, &format!(" {name} "), theme.chip(role))
         } else {
-            pen.text(x, area.y, cells, &format!(" {name} "), theme.fg(Role::Dim))
+            pen.text(x, area.y, cells, &format!(" {name} "), theme.fg(ColorRole::Dim))
         };
         if at + 1 < states.len() as u16 && after + 2 <= x + step {
-            pen.text(after + 1, area.y, 1, "→", theme.fg(Role::Faint));
+            pen.text(after + 1, area.y, 1, "→", theme.fg(ColorRole::Faint));
         }
         if !has_notes {
             continue;
         }
-        let ago = |since: u64| span_ms(view.at_ms.saturating_sub(since));
+        let ago = |since: u64| format_span(view.at_ms.saturating_sub(since));
         let (text, style) = match (is_now, *state, group.stable_until_ms) {
             (true, GroupState::Preparing, _) => {
-                let joined = group.members.iter().filter(|member| member.seen_ms.is_none()).count();
-                let left = group.state_ends_ms.map(|ends| span_ms(ends.saturating_sub(view.at_ms)));
+                let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
+                let left = group.state_ends_ms.map(|ends| format_span(ends.saturating_sub(view.at_ms)));
                 let left = left.map_or_else(String::new, |left| format!(", {left} left"));
                 let long = format!(" {joined} of {} joined{left}", group.members.len());
                 let short = format!(" {joined} of {} joined", group.members.len());
@@ -389,8 +396,10 @@ fn machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rec
                 let text = if width(&long) < step { long } else { format!(" for {}", ago(group.since_ms)) };
                 (text, theme.fg(role))
             }
-            (false, GroupState::Stable, Some(until)) => (format!(" until {} ago", ago(until)), theme.fg(Role::Lag)),
-            _ => (format!(" {note}"), theme.fg(Role::Faint)),
+            (false, GroupState::Stable, Some(until)) => {
+                (format!(" until {} ago", ago(until)), theme.fg(ColorRole::Lag))
+            }
+            _ => (format!(" {note}"), theme.fg(ColorRole::Faint)),
         };
         pen.text(x, area.y + 1, step.saturating_sub(1), &text, style);
     }
@@ -399,33 +408,33 @@ fn machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rec
             "broker {} coordinated it and is gone: members wait until another leads its partition of __consumer_offsets",
             group.coordinator
         );
-        pen.text(area.x, area.y + 2, area.width, &text, theme.fg(Role::Dead));
+        pen.text(area.x, area.y + 2, area.width, &text, theme.fg(ColorRole::Dead));
     } else if group.state == GroupState::Empty && area.height >= 3 {
         let text = match group.is_share() {
             true => "no members: what was accepted stays so, and new records wait",
             false => "no members: committed offsets stay, and lag grows with each write",
         };
-        pen.text(area.x + 1, area.y + 2, area.width, text, theme.fg(Role::Dim));
+        pen.text(area.x + 1, area.y + 2, area.width, text, theme.fg(ColorRole::Dim));
     }
 }
 
 /// Members and partitions, with a symbol for each assignment.
-fn matrix(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, area: Rect) {
+fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, area: Rect) {
     let theme = pen.theme;
     if area.height == 0 {
         return;
     }
     if group.members.is_empty() {
         let text = if group.is_known() { "no members" } else { "its members are not known" };
-        pen.text(area.x, area.y, area.width, text, theme.fg(Role::Dim));
+        pen.text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
         return;
     }
-    let grid = Grid::of(group, area);
+    let grid = AssignmentGrid::new(group, area);
     if tasks::has_tasks(group) {
         return tasks::draw(pen, model, view, group, (grid, grid.head_rows()), area);
     }
     let area = if grid.has_topics {
-        topics_of(pen, group, grid.x, area.y, grid.cells + grid.gap, grid.shown);
+        draw_topic_names(pen, group, grid.x, area.y, grid.cells + grid.gap, grid.shown);
         Rect { y: area.y + 1, height: area.height - 1, ..area }
     } else {
         area
@@ -434,106 +443,126 @@ fn matrix(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDet
         let at = grid.x + at * (grid.cells + grid.gap);
         let name = &partition.name;
         let text = if grid.is_named { name.to_string() } else { name.partition.to_string() };
-        pen.text(at, area.y, grid.cells, &text, theme.fg(Role::Faint));
+        pen.text(at, area.y, grid.cells, &text, theme.fg(ColorRole::Faint));
     }
     let count = group.partitions.len();
     if grid.cells == 1 || grid.shown < count {
         let all = plural(count as u64, "partition");
         let text = if grid.shown < count { format!("{} of {all}", grid.shown) } else { all };
-        pen.text(area.x, area.y, grid.name_cells + 2, &text, theme.fg(Role::Faint));
+        pen.text(area.x, area.y, grid.name_cells + 2, &text, theme.fg(ColorRole::Faint));
     }
     let rows = usize::from(area.height.saturating_sub(1));
     let selected = model.groups.member_index(group);
-    let first = Grid::first(rows, selected);
+    let first = AssignmentGrid::first_visible(rows, selected);
     for (at, member) in group.members.iter().enumerate().skip(first).take(rows) {
         let row = Rect { y: area.y + 1 + (at - first) as u16, height: 1, ..area };
         if at + 1 - first == rows && at + 1 < group.members.len() {
             let more = format!("and {}", plural((group.members.len() - at) as u64, "more member"));
-            pen.text(row.x, row.y, row.width, &more, theme.fg(Role::Dim));
+            pen.text(row.x, row.y, row.width, &more, theme.fg(ColorRole::Dim));
             break;
         }
         if at == selected && model.groups.pane == GroupsPane::Members {
-            pen.ground(row, Ground::Raise);
-            pen.text(row.x.saturating_sub(1), row.y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+            pen.set_background(row, Background::Raised);
+            pen.text(row.x.saturating_sub(1), row.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
-        member_row(pen, view, group, member, grid, row);
+        draw_member_row(pen, view, group, member, grid, row);
     }
 }
 
-fn member_row(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, member: &GroupMember, grid: Grid, row: Rect) {
+fn draw_member_row(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    group: &GroupDetail,
+    member: &GroupMember,
+    grid: AssignmentGrid,
+    row: Rect,
+) {
     let theme = pen.theme;
-    let is_paused = !group.reads_on && matches!(group.state, GroupState::Preparing | GroupState::Completing);
-    let label = cut_middle(&member.label(), grid.name_cells).into_owned();
-    pen.text(row.x, row.y, grid.name_cells, &label, theme.bold(Role::Client));
-    if let Some(doing_at) = grid.doing_at {
-        let (glyph, role, word) = doing(view, group, member);
-        let at = pen.text(doing_at, row.y, 2, &format!("{glyph} "), theme.fg(role));
-        pen.text(at, row.y, DOING_CELLS - 3, &word, theme.fg(if role == Role::Sync { Role::Dim } else { role }));
+    let is_paused =
+        !group.reads_during_rebalance && matches!(group.state, GroupState::Preparing | GroupState::Completing);
+    let label = truncate_middle(&member.label(), grid.name_cells).into_owned();
+    pen.text(row.x, row.y, grid.name_cells, &label, theme.bold(ColorRole::Client));
+    if let Some(activity_x) = grid.activity_x {
+        let (glyph, role, word) = member_activity(view, group, member);
+        let at = pen.text(activity_x, row.y, 2, &format!("{glyph} "), theme.fg(role));
+        pen.text(
+            at,
+            row.y,
+            ACTIVITY_CELLS - 3,
+            &word,
+            theme.fg(if role == ColorRole::Sync { ColorRole::Dim } else { role }),
+        );
     }
     for (at, partition) in (0..).zip(group.partitions.iter().take(grid.shown)) {
         let at = grid.x + at * (grid.cells + grid.gap);
-        let (glyph, role) = relation(member, &partition.name, is_paused);
+        let (glyph, role) = assignment_mark(member, &partition.name, is_paused);
         let marks = if glyph == glyphs::MISSING { 1 } else { grid.cells.min(8) };
         pen.repeat(at, row.y, marks, glyph, theme.fg(role));
     }
 }
 
 /// The width of a member's activity.
-pub(super) const DOING_CELLS: u16 = 22;
+pub(super) const ACTIVITY_CELLS: u16 = 22;
 
 /// The activity of a member: symbol, role, and words with the time since its last request.
-pub(super) fn doing(view: &ClusterView, group: &GroupDetail, member: &GroupMember) -> (&'static str, Role, String) {
-    let Some(seen_ms) = member.seen_ms else { return (glyphs::ALIVE, Role::Sync, "joined, waits".to_owned()) };
+pub(super) fn member_activity(
+    view: &ClusterView,
+    group: &GroupDetail,
+    member: &GroupMember,
+) -> (&'static str, ColorRole, String) {
+    let Some(seen_ms) = member.last_request_ms else {
+        return (glyphs::ALIVE, ColorRole::Sync, "joined, waits".to_owned());
+    };
     let ago_ms = view.at_ms.saturating_sub(seen_ms);
-    let ago = span_ms(ago_ms);
+    let ago = format_span(ago_ms);
     if group.state == GroupState::NoCoordinator {
-        return (glyphs::STARTING, Role::Lag, format!("unheard for {ago}"));
+        return (glyphs::STARTING, ColorRole::Lag, format!("unheard for {ago}"));
     }
     // Clients send three heartbeats per session timeout (`heartbeat.interval.ms`), or more.
     if ago_ms > member.session_timeout_ms / 2 {
-        return (glyphs::STARTING, Role::Lag, format!("silent for {ago}"));
+        return (glyphs::STARTING, ColorRole::Lag, format!("silent for {ago}"));
     }
     if member.throttle_ms > 0 && group.state == GroupState::Stable {
-        return (glyphs::SLOW, Role::Lag, format!("throttled {}", span_ms(member.throttle_ms)));
+        return (glyphs::SLOW, ColorRole::Lag, format!("throttled {}", format_span(member.throttle_ms)));
     }
     match group.state {
-        GroupState::Preparing => (glyphs::STARTING, Role::Lag, "has not joined".to_owned()),
-        GroupState::Completing => (glyphs::ALIVE, Role::Sync, "joined".to_owned()),
-        _ => (glyphs::ALIVE, Role::Sync, format!("seen {ago} ago")),
+        GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "has not joined".to_owned()),
+        GroupState::Completing => (glyphs::ALIVE, ColorRole::Sync, "joined".to_owned()),
+        _ => (glyphs::ALIVE, ColorRole::Sync, format!("seen {ago} ago")),
     }
 }
 
 /// The names of the topics, each above its first partition, if there is room before the next one.
-fn topics_of(pen: &mut Pen<'_>, group: &GroupDetail, x: u16, y: u16, step: u16, shown: usize) {
+fn draw_topic_names(pen: &mut Pen<'_>, group: &GroupDetail, x: u16, y: u16, step: u16, shown: usize) {
     let mut at = 0;
     for same in group.partitions[..shown].chunk_by(|left, right| left.name.topic == right.name.topic) {
         let cells = (same.len() as u16 * step).saturating_sub(1);
-        pen.text(x + at * step, y, cells, &cut_middle(&same[0].name.topic, cells), pen.theme.fg(Role::Faint));
+        pen.text(x + at * step, y, cells, &truncate_middle(&same[0].name.topic, cells), pen.theme.fg(ColorRole::Faint));
         at += same.len() as u16;
     }
 }
 
-fn relation(member: &GroupMember, name: &PartitionName, is_paused: bool) -> (&'static str, Role) {
-    if member.gives_back.contains(name) {
-        (GIVES_BACK, Role::Lag)
+fn assignment_mark(member: &GroupMember, name: &PartitionName, is_paused: bool) -> (&'static str, ColorRole) {
+    if member.revoking.contains(name) {
+        (REVOKING, ColorRole::Lag)
     } else if is_paused && member.owns.contains(name) {
-        (GIVES_BACK, Role::Sync)
+        (REVOKING, ColorRole::Sync)
     } else if member.owns.contains(name) {
-        (READS, Role::Sync)
-    } else if member.awaits.contains(name) {
-        (AWAITS, Role::Lag)
+        (ASSIGNED, ColorRole::Sync)
+    } else if member.pending_assignment.contains(name) {
+        (PENDING, ColorRole::Lag)
     } else {
-        (glyphs::MISSING, Role::Faint)
+        (glyphs::MISSING, ColorRole::Faint)
     }
 }
 
-fn rebalances_of(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rect) {
+fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rect) {
     let theme = pen.theme;
     if group.rebalances.is_empty() {
-        pen.text(area.x, area.y, area.width, "none since this coordinator began", theme.fg(Role::Dim));
+        pen.text(area.x, area.y, area.width, "none since this coordinator began", theme.fg(ColorRole::Dim));
         return;
     }
-    let head = theme.fg(Role::Faint);
+    let head = theme.fg(ColorRole::Faint);
     pen.text(area.x + 2, area.y, 12, "WHEN", head);
     pen.text(area.x + 16, area.y, 6, "GEN", head);
     pen.text(area.x + 24, area.y, 6, "WHY", head);
@@ -546,33 +575,33 @@ fn rebalances_of(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, are
     for (at, rebalance) in group.rebalances.iter().take(usize::from(area.height.saturating_sub(1))).enumerate() {
         let y = area.y + 1 + at as u16;
         let is_now = at == 0 && !matches!(group.state, GroupState::Stable | GroupState::Empty);
-        let (glyph, role) = if is_now { (glyphs::STARTING, Role::Lag) } else { (glyphs::ALIVE, Role::Sync) };
+        let (glyph, role) = if is_now { (glyphs::STARTING, ColorRole::Lag) } else { (glyphs::ALIVE, ColorRole::Sync) };
         pen.text(area.x, y, 1, glyph, theme.fg(role));
         let when = if is_now {
             "now".to_owned()
         } else {
-            format!("{} ago", span_ms(view.at_ms.saturating_sub(rebalance.at_ms)))
+            format!("{} ago", format_span(view.at_ms.saturating_sub(rebalance.at_ms)))
         };
-        pen.text(area.x + 2, y, 13, &when, theme.fg(Role::Text));
-        let result = resulted(group, at).map_or(UNKNOWN.to_owned(), |generation| generation.to_string());
-        pen.text(area.x + 16, y, 7, &result, theme.fg(Role::Dim));
-        let style = if is_now { theme.fg(Role::Lag) } else { theme.fg(Role::Text) };
+        pen.text(area.x + 2, y, 13, &when, theme.fg(ColorRole::Text));
+        let result = generation_after(group, at).map_or(UNKNOWN.to_owned(), |generation| generation.to_string());
+        pen.text(area.x + 16, y, 7, &result, theme.fg(ColorRole::Dim));
+        let style = if is_now { theme.fg(ColorRole::Lag) } else { theme.fg(ColorRole::Text) };
         // Ids are long, and present members have a shorter name.
         let cause = group.members.iter().fold(rebalance.cause.clone(), |cause, member| {
             if member.id.is_empty() { cause } else { cause.replace(&*member.id, &member.label()) }
         });
-        let room = if has_effect { effect_at.saturating_sub(area.x + 26) } else { area.width.saturating_sub(24) };
-        pen.text(area.x + 24, y, room, &beginning(&with_short_ids(&cause), room), style);
+        let available = if has_effect { effect_at.saturating_sub(area.x + 26) } else { area.width.saturating_sub(24) };
+        pen.text(area.x + 24, y, available, &truncate_words(&with_short_ids(&cause), available), style);
         if has_effect {
-            let (members, effect) = effect_of(view, group, rebalance, is_now);
-            pen.text(effect_at, y, 15, &members, theme.fg(if is_now { Role::Lag } else { Role::Text }));
-            pen.text(effect_at + 16, y, EFFECT_CELLS - 16, &effect, theme.fg(Role::Dim));
+            let (members, effect) = describe_rebalance(view, group, rebalance, is_now);
+            pen.text(effect_at, y, 15, &members, theme.fg(if is_now { ColorRole::Lag } else { ColorRole::Text }));
+            pen.text(effect_at + 16, y, EFFECT_CELLS - 16, &effect, theme.fg(ColorRole::Dim));
         }
     }
 }
 
 /// The generation after a rebalance; none if it is in progress, if another one interrupted it, or if only the coordinator has moved.
-fn resulted(group: &GroupDetail, at: usize) -> Option<i32> {
+fn generation_after(group: &GroupDetail, at: usize) -> Option<i32> {
     let ended = group.rebalances[at].generation?;
     let next = group.rebalances[..at].iter().rev().find_map(|later| later.generation).unwrap_or(group.generation);
     (next > ended).then_some(ended + 1)
@@ -582,37 +611,46 @@ fn resulted(group: &GroupDetail, at: usize) -> Option<i32> {
 const EFFECT_CELLS: u16 = 50;
 
 /// The members in a rebalance, and its effect.
-fn effect_of(view: &ClusterView, group: &GroupDetail, rebalance: &GroupRebalance, is_now: bool) -> (String, String) {
+fn describe_rebalance(
+    view: &ClusterView,
+    group: &GroupDetail,
+    rebalance: &GroupRebalance,
+    is_now: bool,
+) -> (String, String) {
     let count = |members: usize| plural(members as u64, "member");
     match rebalance.effect {
-        Some(GroupEffect { took_ms, moved, members }) => {
+        Some(RebalanceEffect { took_ms, moved, members }) => {
             let moved = match moved {
                 0 => "moved nothing".to_owned(),
                 moved => format!("moved {}", plural(moved as u64, "partition")),
             };
-            let took = took_ms.map(|took_ms| format!("took {}, ", span_ms(took_ms)));
+            let took = took_ms.map(|took_ms| format!("took {}, ", format_span(took_ms)));
             (count(members), took.unwrap_or_default() + &moved)
         }
         None if is_now => {
-            let joined = group.members.iter().filter(|member| member.seen_ms.is_none()).count();
+            let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
             let members = match group.state {
                 GroupState::Preparing => format!("{joined} of {} joined", group.members.len()),
                 _ => count(group.members.len()),
             };
-            let how = if group.reads_on { "in progress for" } else { "reading paused for" };
-            (members, format!("{how} {}", span_ms(view.at_ms.saturating_sub(rebalance.at_ms))))
+            let how = if group.reads_during_rebalance { "in progress for" } else { "reading paused for" };
+            (members, format!("{how} {}", format_span(view.at_ms.saturating_sub(rebalance.at_ms))))
         }
         None => (String::new(), "another one came before its end".to_owned()),
     }
 }
 
 /// The filter while it is typed.
-pub(super) fn filtering(model: &Model) -> Option<Filtering<'_>> {
-    let found = model.view.groups.as_ref().map_or(0, |groups| groups.total);
-    Some(Filtering { input: model.groups.list.typed.as_ref()?, found, escape: " show all   ! inverts" })
+pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
+    let match_count = model.view.groups.as_ref().map_or(0, |groups| groups.total);
+    Some(FilterPrompt {
+        input: model.groups.list.filter_input.as_ref()?,
+        match_count,
+        escape_hint: " show all   ! inverts",
+    })
 }
 
 /// The hint row of this screen.
-pub(super) fn hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Frame) {
-    HintRow::begin(pen, frame).keys(pen, &Keys(keys::KEYS).hints(model));
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
+    HintRow::begin(pen, frame).draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
 }

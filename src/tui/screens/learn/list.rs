@@ -1,26 +1,27 @@
 //! The list of lessons, in their order.
 
 use super::LearnScreen;
-use super::view::fitted;
+use super::view::fit_title;
 use crate::common::lessons::lessons as all;
-use crate::common::picture::story::Demo;
+use crate::common::picture::lesson_model::Lesson;
 use crate::tui::glyphs;
-use crate::tui::layout::{Frame, Width};
-use crate::tui::list::{Window, place_under, window};
+use crate::tui::layout::{FrameLayout, WidthClass};
+use crate::tui::list::{VisibleRange, index_at_row, visible_range};
 use crate::tui::model::Model;
 use crate::tui::numbers::plural;
-use crate::tui::pen::{Pen, piece, wrap};
-use crate::tui::screens::Filtering;
-use crate::tui::theme::{Ground, Role};
+use crate::tui::pen::{Pen, styled, wrap};
+use crate::tui::screens::FilterPrompt;
+use crate::tui::theme::{Background, ColorRole};
 use ratatui::layout::Rect;
 
 /// The list, and the description of the selected lesson.
-fn areas(frame: Frame) -> (Rect, Rect) {
+fn areas(frame: FrameLayout) -> (Rect, Rect) {
     let body = frame.body;
-    if frame.width == Width::Narrow {
-        let told = 5;
-        let list = Rect { x: body.x + 1, width: body.width - 2, height: body.height.saturating_sub(told), ..body };
-        return (list, Rect { y: list.bottom(), height: told, ..list });
+    if frame.width == WidthClass::Narrow {
+        let detail_rows = 5;
+        let list =
+            Rect { x: body.x + 1, width: body.width - 2, height: body.height.saturating_sub(detail_rows), ..body };
+        return (list, Rect { y: list.bottom(), height: detail_rows, ..list });
     }
     let list = Rect { x: body.x + 1, width: 56, ..body };
     let x = list.right() + 3;
@@ -28,83 +29,83 @@ fn areas(frame: Frame) -> (Rect, Rect) {
 }
 
 /// The visible lessons, around the selected one.
-fn in_view(screen: &LearnScreen, total: usize, height: u16) -> Window {
-    let room = usize::from(height);
+fn visible_lessons(screen: &LearnScreen, total: usize, height: u16) -> VisibleRange {
+    let capacity = usize::from(height);
     let index = screen.list.index.min(total.saturating_sub(1));
-    let first = index.saturating_sub(room / 2).min(total.saturating_sub(room));
-    window(first, index, room, total)
+    let first = index.saturating_sub(capacity / 2).min(total.saturating_sub(capacity));
+    visible_range(first, index, capacity, total)
 }
 
 /// The lesson at a place.
-pub(super) fn row_at(screen: &LearnScreen, frame: Frame, at: (u16, u16)) -> Option<usize> {
+pub(super) fn row_at(screen: &LearnScreen, frame: FrameLayout, at: (u16, u16)) -> Option<usize> {
     let (list, _) = areas(frame);
     let row = list.contains(at.into()).then(|| usize::from(at.1 - list.y))?;
-    let total = screen.listed().len();
-    let shown = in_view(screen, total, list.height);
-    place_under(row, shown.first, shown.count, total)
+    let total = screen.matching_lessons().len();
+    let shown = visible_lessons(screen, total, list.height);
+    index_at_row(row, shown.first, shown.count, total)
 }
 
 /// The filter while it is typed.
-pub(super) fn filtering(model: &Model) -> Option<Filtering<'_>> {
-    let input = model.learn.list.typed.as_ref()?;
-    Some(Filtering { input, found: model.learn.listed().len(), escape: " show all" })
+pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
+    let input = model.learn.list.filter_input.as_ref()?;
+    Some(FilterPrompt { input, match_count: model.learn.matching_lessons().len(), escape_hint: " show all" })
 }
 
-pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: Frame) {
-    let (list, told) = areas(frame);
+pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: FrameLayout) {
+    let (list, detail) = areas(frame);
     let theme = pen.theme;
-    let lessons = screen.listed();
+    let lessons = screen.matching_lessons();
     if lessons.is_empty() {
-        let text = format!("No lesson is about “{}”.", screen.list.wanted().trim());
-        let at = pen.text(list.x + 1, list.y, list.width, &text, theme.fg(Role::Text));
-        let keys = [piece("  Esc", theme.bold(Role::Focus)), piece(" shows all", theme.fg(Role::Dim))];
-        pen.pieces(at, list.y, list.right().saturating_sub(at), &keys);
+        let text = format!("No lesson is about “{}”.", screen.list.active_filter().trim());
+        let at = pen.text(list.x + 1, list.y, list.width, &text, theme.fg(ColorRole::Text));
+        let keys = [styled("  Esc", theme.bold(ColorRole::Focus)), styled(" shows all", theme.fg(ColorRole::Dim))];
+        pen.styled_text(at, list.y, list.right().saturating_sub(at), &keys);
         return;
     }
-    let shown = in_view(screen, lessons.len(), list.height);
-    let selected = screen.selected().map(|demo| &demo.name);
-    for ((place, demo), y) in lessons.iter().enumerate().skip(shown.first).take(shown.count).zip(list.y..) {
-        let is_selected = selected == Some(&demo.name);
+    let shown = visible_lessons(screen, lessons.len(), list.height);
+    let selected = screen.selected().map(|lesson| &lesson.name);
+    for ((index, lesson), y) in lessons.iter().enumerate().skip(shown.first).take(shown.count).zip(list.y..) {
+        let is_selected = selected == Some(&lesson.name);
         if is_selected {
-            pen.ground(Rect { y, height: 1, ..list }, Ground::Sel);
-            pen.text(list.x, y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+            pen.set_background(Rect { y, height: 1, ..list }, Background::Selection);
+            pen.text(list.x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
-        let read = screen.read.get(demo.name.as_str());
+        let read = screen.scores.get(lesson.name.as_str());
         let glyph = if read.is_some() { glyphs::DONE } else { " " };
-        pen.text(list.x + 1, y, 1, glyph, theme.fg(Role::Sync));
-        let number = all().iter().position(|other| other.name == demo.name).unwrap_or(0) + 1;
-        pen.right(list.x + 2, list.x + 5, y, &number.to_string(), theme.fg(Role::Dim));
-        let style = if is_selected { theme.bold(Role::Text) } else { theme.fg(Role::Text) };
-        let at = pen.text(list.x + 7, y, list.width.saturating_sub(16), &demo.title, style);
-        let is_first = place == 0 || lessons[place - 1].level != demo.level;
-        if let Some(level) = demo.level.filter(|_| is_first) {
+        pen.text(list.x + 1, y, 1, glyph, theme.fg(ColorRole::Sync));
+        let number = all().iter().position(|other| other.name == lesson.name).unwrap_or(0) + 1;
+        pen.text_right(list.x + 2, list.x + 5, y, &number.to_string(), theme.fg(ColorRole::Dim));
+        let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
+        let at = pen.text(list.x + 7, y, list.width.saturating_sub(16), &lesson.title, style);
+        let is_first = index == 0 || lessons[index - 1].level != lesson.level;
+        if let Some(level) = lesson.level.filter(|_| is_first) {
             pen.text(
                 at + 2,
                 y,
                 (list.right() - 10).saturating_sub(at + 2),
-                &format!("for {}", level.word()),
-                theme.fg(Role::Dim),
+                &format!("for {}", level.name()),
+                theme.fg(ColorRole::Dim),
             );
         }
         if let Some((right, answered)) = read.filter(|(_, answered)| *answered > 0) {
-            pen.right(at + 1, list.right() - 1, y, &format!("{right} of {answered}"), theme.fg(Role::Dim));
+            pen.text_right(at + 1, list.right() - 1, y, &format!("{right} of {answered}"), theme.fg(ColorRole::Dim));
         }
     }
-    pen.more(list.x + 7, list.bottom().saturating_sub(1), list.width.saturating_sub(7), shown.below);
-    if let Some(demo) = screen.selected() {
-        describe(pen, demo, told, frame.width == Width::Narrow);
+    pen.more_line(list.x + 7, list.bottom().saturating_sub(1), list.width.saturating_sub(7), shown.below);
+    if let Some(lesson) = screen.selected() {
+        draw_description(pen, lesson, detail, frame.width == WidthClass::Narrow);
     }
 }
 
 /// The subject of a lesson, and its form.
-fn describe(pen: &mut Pen<'_>, demo: &Demo, area: Rect, is_short: bool) {
+fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bool) {
     let theme = pen.theme;
     let mut y = area.y + u16::from(is_short);
     if !is_short {
-        pen.text(area.x, y, area.width, &demo.title, theme.bold(Role::Text));
+        pen.text(area.x, y, area.width, &lesson.title, theme.bold(ColorRole::Text));
         y += 2;
     }
-    let mut line = |pen: &mut Pen<'_>, text: &str, role: Role| {
+    let mut line = |pen: &mut Pen<'_>, text: &str, role: ColorRole| {
         for row in wrap(text, area.width.min(72)) {
             if y < area.bottom() {
                 pen.text(area.x, y, area.width, &row, theme.fg(role));
@@ -112,21 +113,23 @@ fn describe(pen: &mut Pen<'_>, demo: &Demo, area: Rect, is_short: bool) {
             }
         }
     };
-    let whom = demo.level.map_or_else(String::new, |level| format!("For {}, ", level.word()));
-    line(pen, &format!("You learn {}. {whom}{} min.", demo.teaches, demo.minutes()), Role::Text);
+    let audience = lesson.level.map_or_else(String::new, |level| format!("For {}, ", level.name()));
+    line(pen, &format!("You learn {}. {audience}{} min.", lesson.teaches, lesson.minutes()), ColorRole::Text);
     if !is_short {
-        line(pen, "", Role::Text);
-        for (at, scene) in demo.scenes.iter().enumerate() {
-            line(pen, &fitted(&format!("{}  {}", at + 1, scene.title), area.width), Role::Dim);
+        line(pen, "", ColorRole::Text);
+        for (at, scene) in lesson.scenes.iter().enumerate() {
+            line(pen, &fit_title(&format!("{}  {}", at + 1, scene.title), area.width), ColorRole::Dim);
         }
-        line(pen, "", Role::Text);
-        let world =
-            format!("It runs on {} of its own; your cluster keeps running.", plural(u64::from(demo.brokers), "broker"));
-        line(pen, &world, Role::Dim);
-        line(pen, "", Role::Text);
+        line(pen, "", ColorRole::Text);
+        let world = format!(
+            "It runs on {} of its own; your cluster keeps running.",
+            plural(u64::from(lesson.brokers), "broker")
+        );
+        line(pen, &world, ColorRole::Dim);
+        line(pen, "", ColorRole::Text);
     }
     if y < area.bottom() {
-        let keys = [piece(glyphs::ENTER, theme.bold(Role::Focus)), piece(" reads it", theme.fg(Role::Dim))];
-        pen.pieces(area.x, y, area.width, &keys);
+        let keys = [styled(glyphs::ENTER, theme.bold(ColorRole::Focus)), styled(" reads it", theme.fg(ColorRole::Dim))];
+        pen.styled_text(area.x, y, area.width, &keys);
     }
 }

@@ -1,11 +1,11 @@
 //! The Learn screen: a lesson beside the cluster on which it runs.
 
+mod activity;
 mod help;
 mod keys;
 mod list;
-pub mod marks;
-mod meanwhile;
 pub(in crate::tui) mod presenter;
+pub mod scores;
 mod state;
 pub mod text;
 mod update;
@@ -13,42 +13,42 @@ mod view;
 pub mod votes;
 
 pub use state::LearnScreen;
-pub use view::{screen_of, stage_frame};
+pub use view::{screen_for_focus, stage_frame};
 
 pub(in crate::tui) use update::open;
-pub(in crate::tui) use view::headline as draw_headline;
+pub(in crate::tui) use view::draw_headline;
 
-use super::{Parts, Screen, none, wire};
-use crate::tui::keymap::{Keys, key};
-use crate::tui::layout::Share;
+use super::{Screen, ScreenSpec, defaults, wire};
+use crate::tui::keymap::{KeyTable, key};
+use crate::tui::layout::TimelineShare;
 
 /// What the screen brings.
-pub const PARTS: Parts = Parts {
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Learn",
     tab: key("9", "lessons", |model| {
         model.screen = Screen::Learn;
         Vec::new()
     })
     .runs(&["learn"]),
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Usual,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Usual,
     request: |model, want| {
         if model.view.lesson.is_some() {
-            (model.stage().parts().request)(model, want);
+            (model.displayed_screen().parts().request)(model, want);
             // A lesson shows how its clients do.
             (wire::PARTS.request)(model, want);
         }
     },
     on_view: update::on_view,
-    on_other_cluster: |model| model.learn.begin(),
-    typed: update::typed,
-    pasted: |model, text| model.learn.list.on_paste(text),
-    filtering: list::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: none::wheeled,
-    headline: none::headline,
+    on_cluster_change: |model| model.learn.reset(),
+    on_key: update::on_key,
+    on_paste: |model, text| model.learn.list.on_paste(text),
+    filter_prompt: list::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: defaults::on_wheel,
+    headline: defaults::headline,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };

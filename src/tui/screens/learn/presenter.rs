@@ -4,17 +4,17 @@
 //! Invariants: the described part of the cluster is always visible. If large letters need its space, the text becomes
 //! small, the answers first. The rest of a shortened answer stands below it in small letters.
 
-use super::text::{Text, letter};
+use super::text::{LessonText, choice_letter};
 use super::votes::Votes;
-use crate::common::picture::story::{Passage, Question};
-use crate::common::picture::view::{ClusterView, LessonState, LessonView, Page};
+use crate::common::picture::lesson_model::{QuizQuestion, ShownPart};
+use crate::common::picture::view::{ClusterView, LessonPage, LessonState, LessonView};
 use crate::tui::glyphs;
-use crate::tui::layout::Frame;
+use crate::tui::layout::FrameLayout;
 use crate::tui::model::Model;
-use crate::tui::pen::{Pen, piece, pieces_width, wrap};
-use crate::tui::theme::{Ground, Role, Theme};
-use crate::tui::widgets::large::{LARGE_LETTER, large};
-use crate::tui::widgets::prose::Row;
+use crate::tui::pen::{Pen, styled, styled_width, wrap};
+use crate::tui::theme::{Background, ColorRole, Theme};
+use crate::tui::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
+use crate::tui::widgets::styled_text::StyledRow;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
@@ -24,39 +24,39 @@ const STAGE_ROWS: u16 = 8;
 const LINES_MAX: usize = 2;
 
 /// The last sentence of a question.
-pub fn short(question: &str) -> &str {
+pub fn last_sentence(question: &str) -> &str {
     let end = question.trim_end_matches(['?', ' ']);
     let from = end.rfind(['.', ':', '?']).map_or(0, |at| at + 1);
     question[from..].trim()
 }
 
 /// The first clauses of a sentence that fit, without the full stop. The complete sentence if not even one fits.
-pub fn gist(sentence: &str, letters: usize) -> &str {
-    let whole = sentence.trim().trim_end_matches('.');
+pub fn leading_clauses(sentence: &str, letters: usize) -> &str {
+    let full = sentence.trim().trim_end_matches('.');
     let fits = |text: &&str| text.chars().count() <= letters;
-    let ends = whole.match_indices([',', ';', ':', '.']).map(|(at, _)| whole[..at].trim_end());
-    Some(whole).filter(fits).or_else(|| ends.rev().find(fits)).unwrap_or(whole)
+    let ends = full.match_indices([',', ';', ':', '.']).map(|(at, _)| full[..at].trim_end());
+    Some(full).filter(fits).or_else(|| ends.rev().find(fits)).unwrap_or(full)
 }
 
-/// A row of a question in letters of one size.
-struct Block {
+/// A text that is wrapped into lines, in large or small letters.
+struct TextBlock {
     lines: Vec<String>,
     is_large: bool,
 }
 
-impl Block {
-    fn of(text: &str, cells: u16, is_large: bool) -> Block {
-        Block { lines: wrap(text, if is_large { cells / LARGE_LETTER } else { cells }), is_large }
+impl TextBlock {
+    fn new(text: &str, cells: u16, is_large: bool) -> TextBlock {
+        TextBlock { lines: wrap(text, if is_large { cells / LARGE_LETTER_CELLS } else { cells }), is_large }
     }
 
     fn height(&self) -> u16 {
-        let each = if self.is_large { LARGE_LETTER } else { 1 };
+        let each = if self.is_large { LARGE_LETTER_CELLS } else { 1 };
         u16::try_from(self.lines.len()).unwrap_or(u16::MAX).saturating_mul(each)
     }
 
     fn draw(&self, pen: &mut Pen<'_>, area: Rect, style: Style) {
         if self.is_large {
-            return large(pen, area, &self.lines, style);
+            return draw_large_text(pen, area, &self.lines, style);
         }
         for (line, y) in self.lines.iter().zip(area.y..area.bottom()) {
             pen.text(area.x, y, area.width, line, style);
@@ -64,47 +64,47 @@ impl Block {
     }
 }
 
-/// The part below the picture.
-enum Below<'a> {
+/// The text below the cluster in presenter mode.
+enum Footer<'a> {
     /// A question's choices.
-    Choices(&'a Question, &'a Page),
+    Choices(&'a QuizQuestion, &'a LessonPage),
     /// A short line.
     Line(String),
     /// An unexpected response of the cluster, in full.
-    Trouble(Vec<Row>),
+    Failure(Vec<StyledRow>),
 }
 
-impl Below<'_> {
-    fn of<'a>(lesson: &'a LessonView, theme: &Theme, cells: u16) -> Below<'a> {
+impl Footer<'_> {
+    fn new<'a>(lesson: &'a LessonView, theme: &Theme, cells: u16) -> Footer<'a> {
         if matches!(lesson.state, LessonState::Broken(_)) {
-            let rows = Text::of(lesson, theme, cells).rows;
-            return Below::Trouble(rows[rows.len().saturating_sub(usize::from(STAGE_ROWS))..].to_vec());
+            let rows = LessonText::new(lesson, theme, cells).rows;
+            return Footer::Failure(rows[rows.len().saturating_sub(usize::from(STAGE_ROWS))..].to_vec());
         }
-        let letters = usize::from(cells / LARGE_LETTER) * LINES_MAX;
+        let letters = usize::from(cells / LARGE_LETTER_CELLS) * LINES_MAX;
         // Commands are for the presenter: a class reads sentences.
-        let is_said = |page: &&Page| matches!(page.told, Passage::Asked(_) | Passage::Text(_));
-        match lesson.told.iter().rev().find(is_said) {
-            Some(page) => match &page.told {
-                Passage::Asked(question) => Below::Choices(question, page),
-                Passage::Text(paragraph) => {
+        let is_prose = |page: &&LessonPage| matches!(page.part, ShownPart::Question(_) | ShownPart::Text(_));
+        match lesson.pages.iter().rev().find(is_prose) {
+            Some(page) => match &page.part {
+                ShownPart::Question(question) => Footer::Choices(question, page),
+                ShownPart::Text(paragraph) => {
                     let text = paragraph.text();
                     let first = text.split_inclusive(['.', '?']).next().unwrap_or_default();
-                    Below::Line(gist(first, letters).to_owned())
+                    Footer::Line(leading_clauses(first, letters).to_owned())
                 }
-                Passage::Did { .. } | Passage::Scene(_) => Below::Line(String::new()),
+                ShownPart::Command { .. } | ShownPart::Scene(_) => Footer::Line(String::new()),
             },
-            None => Below::Line(String::new()),
+            None => Footer::Line(String::new()),
         }
     }
 
     fn height(&self, cells: u16, is_large: bool) -> u16 {
         match self {
-            Below::Choices(question, page) => {
-                choices_of(question, page, cells, is_large).iter().map(Choice::height).sum()
+            Footer::Choices(question, page) => {
+                layout_choices(question, page, cells, is_large).iter().map(ChoiceBlock::height).sum()
             }
-            Below::Line(line) if line.is_empty() => 0,
-            Below::Line(line) => Block::of(line, cells, is_large).height(),
-            Below::Trouble(rows) => u16::try_from(rows.len()).unwrap_or(u16::MAX),
+            Footer::Line(line) if line.is_empty() => 0,
+            Footer::Line(line) => TextBlock::new(line, cells, is_large).height(),
+            Footer::Failure(rows) => u16::try_from(rows.len()).unwrap_or(u16::MAX),
         }
     }
 }
@@ -112,53 +112,53 @@ impl Below<'_> {
 /// Draws the lesson over everything.
 pub(in crate::tui) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, area: Rect) {
     let theme = pen.theme;
-    pen.clear(area, Ground::Canvas);
+    pen.clear(area, Background::Canvas);
     let inside = Rect { x: area.x + 2, width: area.width.saturating_sub(4), height: area.height - 1, ..area };
-    let below = Below::of(lesson, theme, inside.width);
-    let title = lesson.demo.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
-    let caption = match &below {
-        Below::Choices(question, _) => short(&question.text),
+    let footer = Footer::new(lesson, theme, inside.width);
+    let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
+    let caption = match &footer {
+        Footer::Choices(question, _) => last_sentence(&question.text),
         _ => title,
     };
     // Letters shrink until the described part has its rows.
     let sizes: &[(bool, bool)] =
         if model.learn.small_letters { &[(false, false)] } else { &[(true, true), (true, false), (false, false)] };
-    let head = |is_large| Block::of(caption, inside.width, is_large);
+    let head = |is_large| TextBlock::new(caption, inside.width, is_large);
     let rest = |&&(head_is_large, is_large): &&(bool, bool)| {
-        let taken = head(head_is_large).height() + below.height(inside.width, is_large) + 2;
+        let taken = head(head_is_large).height() + footer.height(inside.width, is_large) + 2;
         inside.height.saturating_sub(taken) >= STAGE_ROWS
     };
     let (head_is_large, is_large) = sizes.iter().find(rest).copied().unwrap_or((false, false));
     let head = head(head_is_large);
-    head.draw(pen, Rect { height: head.height(), ..inside }, theme.bold(Role::Text));
+    head.draw(pen, Rect { height: head.height(), ..inside }, theme.bold(ColorRole::Text));
     let y = inside.y + head.height() + 1;
-    let rows = below.height(inside.width, is_large).min(inside.bottom().saturating_sub(y));
+    let rows = footer.height(inside.width, is_large).min(inside.bottom().saturating_sub(y));
     let foot = Rect { y: inside.bottom() - rows, height: rows, ..inside };
-    match &below {
-        Below::Choices(question, page) => {
-            choices(pen, &model.learn.votes, lesson, (question, page), foot, is_large);
+    match &footer {
+        Footer::Choices(question, page) => {
+            draw_choices(pen, &model.learn.votes, lesson, (question, page), foot, is_large);
         }
-        Below::Line(line) => Block::of(line, foot.width, is_large).draw(pen, foot, theme.fg(Role::Text)),
-        Below::Trouble(lines) => {
+        Footer::Line(line) => TextBlock::new(line, foot.width, is_large).draw(pen, foot, theme.fg(ColorRole::Text)),
+        Footer::Failure(lines) => {
             for (row, y) in lines.iter().zip(foot.y..foot.bottom()) {
-                pen.pieces(foot.x, y, foot.width, row);
+                pen.styled_text(foot.x, y, foot.width, row);
             }
         }
     }
     let stage = Rect { x: area.x, width: area.width, y, height: foot.y.saturating_sub(y + 1) };
     if stage.height >= 4 {
-        super::view::what(pen, model, view, lesson, Frame::within(stage));
+        super::view::draw_focused_screen(pen, model, view, lesson, FrameLayout::within(stage));
     }
-    keys(pen, model, lesson, area);
+    draw_keys(pen, model, lesson, area);
 }
 
 /// A choice in letters of one size. The complete text is below in small ones, if large letters shorten it.
-struct Choice {
-    block: Block,
-    rest: String,
+struct ChoiceBlock {
+    block: TextBlock,
+    full_text: String,
 }
 
-impl Choice {
+impl ChoiceBlock {
     /// With the row below it for the complete text or the hands.
     fn height(&self) -> u16 {
         self.block.height() + 1
@@ -166,78 +166,81 @@ impl Choice {
 }
 
 /// The indentation of a choice: a revealed answer has a mark before its letter.
-fn indent(page: &Page, is_large: bool) -> (u16, u16) {
+fn indent(page: &LessonPage, is_large: bool) -> (u16, u16) {
     let mark = match (page.is_revealed, is_large) {
         (false, _) => 0,
-        (true, true) => LARGE_LETTER + 1,
+        (true, true) => LARGE_LETTER_CELLS + 1,
         (true, false) => 2,
     };
-    (mark, mark + if is_large { 2 * LARGE_LETTER } else { 4 })
+    (mark, mark + if is_large { 2 * LARGE_LETTER_CELLS } else { 4 })
 }
 
-fn choices_of(question: &Question, page: &Page, cells: u16, is_large: bool) -> Vec<Choice> {
+fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_large: bool) -> Vec<ChoiceBlock> {
     let cells = cells.saturating_sub(indent(page, is_large).1);
-    let whole = |text: &str| Choice { block: Block::of(text, cells, is_large), rest: String::new() };
+    let unshortened =
+        |text: &str| ChoiceBlock { block: TextBlock::new(text, cells, is_large), full_text: String::new() };
     let texts = question.choices.iter().map(|choice| choice.text.as_str());
     if !is_large {
-        return texts.map(whole).collect();
+        return texts.map(unshortened).collect();
     }
-    let letters = usize::from(cells / LARGE_LETTER);
-    let gists: Vec<&str> = texts.clone().map(|text| gist(text, letters)).collect();
+    let letters = usize::from(cells / LARGE_LETTER_CELLS);
+    let gists: Vec<&str> = texts.clone().map(|text| leading_clauses(text, letters)).collect();
     // Choices are shortened only if they stay distinct.
     let are_distinct = gists.iter().enumerate().all(|(at, gist)| !gists[..at].contains(gist));
     let of = |(text, gist): (&str, &str)| {
-        let is_whole = gist.len() >= text.trim().trim_end_matches('.').len();
-        let rest = if is_whole { String::new() } else { text.to_owned() };
-        Choice { block: Block::of(gist, cells, true), rest }
+        let is_complete = gist.len() >= text.trim().trim_end_matches('.').len();
+        let full_text = if is_complete { String::new() } else { text.to_owned() };
+        ChoiceBlock { block: TextBlock::new(gist, cells, true), full_text }
     };
-    if are_distinct { texts.zip(gists).map(of).collect() } else { texts.map(whole).collect() }
+    if are_distinct { texts.zip(gists).map(of).collect() } else { texts.map(unshortened).collect() }
 }
 
 /// The choices, one below the other.
-fn choices(
+fn draw_choices(
     pen: &mut Pen<'_>,
     votes: &Votes,
     lesson: &LessonView,
-    (question, page): (&Question, &Page),
+    (question, page): (&QuizQuestion, &LessonPage),
     area: Rect,
     is_large: bool,
 ) {
     let theme = pen.theme;
     let (mark, indent) = indent(page, is_large);
     let mut y = area.y;
-    for (place, Choice { block, rest }) in choices_of(question, page, area.width, is_large).iter().enumerate() {
-        let choice = &question.choices[place];
-        let is_chosen = page.chosen == Some(place);
+    for (index, ChoiceBlock { block, full_text }) in
+        layout_choices(question, page, area.width, is_large).iter().enumerate()
+    {
+        let choice = &question.choices[index];
+        let is_chosen = page.chosen == Some(index);
         let role = match (page.is_revealed, choice.is_right, is_chosen) {
-            (true, true, _) => Role::Sync,
-            (true, false, true) => Role::Dead,
-            (true, false, false) => Role::Faint,
-            (false, ..) => Role::Text,
+            (true, true, _) => ColorRole::Sync,
+            (true, false, true) => ColorRole::Dead,
+            (true, false, false) => ColorRole::Faint,
+            (false, ..) => ColorRole::Text,
         };
         let row = Rect { y, height: block.height().min(area.bottom().saturating_sub(y)), ..area };
         if is_chosen && !page.is_revealed {
-            pen.ground(row, Ground::Sel);
+            pen.set_background(row, Background::Selection);
         }
-        let key = letter(place).to_ascii_uppercase().to_string();
-        let key_role = if page.is_revealed { role } else { Role::Focus };
+        let key = choice_letter(index).to_ascii_uppercase().to_string();
+        let key_role = if page.is_revealed { role } else { ColorRole::Focus };
         if page.is_revealed && (choice.is_right || is_chosen) {
-            verdict(pen, row, choice.is_right, is_large, theme.bold(role));
+            draw_verdict(pen, row, choice.is_right, is_large, theme.bold(role));
         }
         let beside = Rect { x: row.x + mark, width: row.width.saturating_sub(mark), ..row };
-        Block { lines: vec![key], is_large }.draw(pen, beside, theme.bold(key_role));
+        TextBlock { lines: vec![key], is_large }.draw(pen, beside, theme.bold(key_role));
         let text = Rect { x: row.x + indent, width: row.width.saturating_sub(indent), ..row };
         block.draw(pen, text, theme.bold(role));
         y += block.height() + 1;
         if y <= area.bottom() {
-            pen.text(text.x, y - 1, text.width, rest, theme.fg(Role::Dim));
-            votes.draw(pen, lesson, place, Rect { y: y - 1, height: 1, ..text }, role);
+            pen.text(text.x, y - 1, text.width, full_text, theme.fg(ColorRole::Dim));
+            votes.draw(pen, lesson, index, Rect { y: y - 1, height: 1, ..text }, role);
         }
     }
 }
 
 /// `✓` or `✕` as large as the letter beside it: the font of large letters has neither.
-fn verdict(pen: &mut Pen<'_>, area: Rect, is_right: bool, is_large: bool, style: Style) {
+fn draw_verdict(pen: &mut Pen<'_>, area: Rect, is_right: bool, is_large: bool, style: Style) {
     const RIGHT: [&str; 4] = ["   ▟", "▖ ▟▘", "▜▟▘ ", " ▘  "];
     const WRONG: [&str; 4] = ["▜▖▗▛", " ▜▛ ", "▗▛▜▖", "▀  ▀"];
     if !is_large {
@@ -246,22 +249,22 @@ fn verdict(pen: &mut Pen<'_>, area: Rect, is_right: bool, is_large: bool, style:
         return;
     }
     for (line, y) in if is_right { RIGHT } else { WRONG }.into_iter().zip(area.y..area.bottom()) {
-        pen.text(area.x, y, LARGE_LETTER, line, style);
+        pen.text(area.x, y, LARGE_LETTER_CELLS, line, style);
     }
 }
 
 /// The last row: the keys of the presenter.
-fn keys(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) {
+fn draw_keys(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) {
     let theme = pen.theme;
     let y = area.bottom() - 1;
     let on = match lesson.state {
-        LessonState::Asks => "let the clock run",
+        LessonState::Asking => "let the clock run",
         _ => "continue",
     };
     let mut row = Vec::new();
     let counts = [("0–9", "hands"), (glyphs::ENTER, "next choice"), ("Esc", "all counted")];
-    let letters = format!("a–{}", letter(model.learn.choices(lesson).saturating_sub(1)));
-    let asks = [
+    let letters = format!("a–{}", choice_letter(model.learn.choice_count(lesson).saturating_sub(1)));
+    let question_keys = [
         (letters.as_str(), "choose"),
         (glyphs::ENTER, on),
         ("#", "count hands"),
@@ -271,23 +274,26 @@ fn keys(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) {
     ];
     let others = [(glyphs::ENTER, on), ("←", "back"), ("P", "leave presenter"), ("Ctrl-↑ ↓", "bigger, smaller")];
     let shown = match lesson.state {
-        LessonState::Asks if model.learn.votes.counting(lesson).is_some() => &counts[..],
-        LessonState::Asks => &asks[..],
+        LessonState::Asking if model.learn.votes.counting(lesson).is_some() => &counts[..],
+        LessonState::Asking => &question_keys[..],
         _ => &others[..],
     };
     for (key, word) in shown {
-        row.push(piece(format!("  {key}"), theme.bold(Role::Focus)));
-        row.push(piece(format!(" {word}"), theme.fg(Role::Dim)));
+        row.push(styled(format!("  {key}"), theme.bold(ColorRole::Focus)));
+        row.push(styled(format!(" {word}"), theme.fg(ColorRole::Dim)));
     }
-    pen.pieces(area.x, y, area.width, &row);
-    let state =
-        if lesson.waits() { format!(" {} CLOCK STOPPED ", glyphs::HALTED) } else { format!(" {} ", glyphs::ALIVE) };
-    let step = format!("{}  {} / {}  ", lesson.demo.title, lesson.scene + 1, lesson.demo.scenes.len());
+    pen.styled_text(area.x, y, area.width, &row);
+    let state = if lesson.is_waiting() {
+        format!(" {} CLOCK STOPPED ", glyphs::HALTED)
+    } else {
+        format!(" {} ", glyphs::ALIVE)
+    };
+    let step = format!("{}  {} / {}  ", lesson.lesson.title, lesson.scene + 1, lesson.lesson.scenes.len());
     let right = [
-        piece(step, theme.fg(Role::Dim)),
-        piece(state, theme.chip(if lesson.waits() { Role::Lag } else { Role::Sync })),
+        styled(step, theme.fg(ColorRole::Dim)),
+        styled(state, theme.chip(if lesson.is_waiting() { ColorRole::Lag } else { ColorRole::Sync })),
     ];
-    pen.pieces_right(area.x + pieces_width(&row), area.right(), y, &right);
+    pen.styled_text_right(area.x + styled_width(&row), area.right(), y, &right);
 }
 
 #[cfg(test)]
@@ -296,16 +302,16 @@ mod tests {
 
     #[test]
     fn a_short_line_is_made_of_whole_clauses() {
-        assert_eq!(gist("Broker 3, because it has the most records.", 20), "Broker 3");
-        assert_eq!(gist("One, two, and three; four.", 14), "One, two");
-        assert_eq!(gist("It fits.", 8), "It fits");
-        assert_eq!(gist("Nothing of this fits, nor does that.", 5), "Nothing of this fits, nor does that");
+        assert_eq!(leading_clauses("Broker 3, because it has the most records.", 20), "Broker 3");
+        assert_eq!(leading_clauses("One, two, and three; four.", 14), "One, two");
+        assert_eq!(leading_clauses("It fits.", 8), "It fits");
+        assert_eq!(leading_clauses("Nothing of this fits, nor does that.", 5), "Nothing of this fits, nor does that");
     }
 
     #[test]
-    fn a_class_is_asked_the_last_sentence_of_a_question() {
-        assert_eq!(short("We kill the leader. Who leads next?"), "Who leads next?");
-        assert_eq!(short("Who leads next?"), "Who leads next?");
-        assert_eq!(short("Two leaders: which one is right?"), "which one is right?");
+    fn presenter_mode_shows_the_last_sentence_of_a_question() {
+        assert_eq!(last_sentence("We kill the leader. Who leads next?"), "Who leads next?");
+        assert_eq!(last_sentence("Who leads next?"), "Who leads next?");
+        assert_eq!(last_sentence("Two leaders: which one is right?"), "which one is right?");
     }
 }

@@ -14,25 +14,25 @@
 //! ```
 //! Invariants: the right side is drawn by the code of the other screens. Drawing and keys share [`layout`].
 
-use super::text::{self, Text};
-use super::{keys, list, meanwhile};
-use crate::common::picture::story::{Focus, Passage};
+use super::text::{self, LessonText};
+use super::{activity, keys, list};
+use crate::common::picture::lesson_model::{LessonFocus, ShownPart};
 use crate::common::picture::view::{ClusterView, LessonState, LessonView};
-use crate::tui::draw::armed_hint;
+use crate::tui::draw::draw_confirm_hint;
 use crate::tui::glyphs;
-use crate::tui::keymap::Keys;
-use crate::tui::layout::{Frame, Height, Width};
+use crate::tui::keymap::KeyTable;
+use crate::tui::layout::{FrameLayout, HeightClass, WidthClass};
 use crate::tui::model::Model;
-use crate::tui::numbers::{moment, plural};
-use crate::tui::pen::{Pen, Piece, cut_middle, piece, pieces_width, width};
+use crate::tui::numbers::{format_time, plural};
+use crate::tui::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::tui::screens::Screen;
-use crate::tui::theme::{Ground, Role};
+use crate::tui::theme::{Background, ColorRole};
 use crate::tui::widgets::hints::HintRow;
 use ratatui::layout::Rect;
 
 /// The areas of a lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Layout {
+pub(super) struct LessonLayout {
     /// The text with its border, if it has one.
     pub panel: Rect,
     /// The steps of the lesson; no height if there is no room.
@@ -41,21 +41,21 @@ pub(super) struct Layout {
     /// The part of the cluster that the lesson describes.
     pub stage: Rect,
     /// Other events; no height if there is no room.
-    pub meanwhile: Rect,
+    pub activity: Rect,
 }
 
 /// The areas for a lesson with this many steps.
-pub(super) fn layout(frame: Frame, steps: usize) -> Layout {
+pub(super) fn layout(frame: FrameLayout, steps: usize) -> LessonLayout {
     let body = frame.body;
     let none = Rect { height: 0, ..body };
-    if frame.width == Width::Narrow {
+    if frame.width == WidthClass::Narrow {
         let stage = (body.height * 2 / 5).clamp(4, 16);
         let panel = Rect { height: body.height.saturating_sub(stage), ..body };
         let text = Rect { x: panel.x + 1, width: panel.width.saturating_sub(2), ..panel };
         let stage = Rect { y: panel.bottom(), height: stage, ..body };
-        return Layout { panel, steps: none, text, stage, meanwhile: none };
+        return LessonLayout { panel, steps: none, text, stage, activity: none };
     }
-    let wide = if frame.width == Width::Medium { 50 } else { text::WIDEST + 4 };
+    let wide = if frame.width == WidthClass::Medium { 50 } else { text::MAX_WIDTH + 4 };
     let panel = Rect { width: wide, ..body };
     let inside = Rect {
         x: panel.x + 2,
@@ -69,196 +69,212 @@ pub(super) fn layout(frame: Frame, steps: usize) -> Layout {
     let text = Rect { y: steps.bottom(), height: inside.height - steps.height, ..inside };
     let right = Rect { x: panel.right() + 1, width: body.width.saturating_sub(wide + 1), ..body };
     let below = match frame.height {
-        Height::Short => 0,
-        Height::Middle => 7,
-        Height::Tall => 10,
+        HeightClass::Short => 0,
+        HeightClass::Middle => 7,
+        HeightClass::Tall => 10,
     };
     let stage = Rect { height: right.height.saturating_sub(below), ..right };
-    Layout { panel, steps, text, stage, meanwhile: Rect { y: stage.bottom(), height: below, ..right } }
+    LessonLayout { panel, steps, text, stage, activity: Rect { y: stage.bottom(), height: below, ..right } }
 }
 
 /// The frame of the described part, below its title.
-pub fn stage_frame(frame: Frame, steps: usize) -> Frame {
+pub fn stage_frame(frame: FrameLayout, steps: usize) -> FrameLayout {
     let stage = layout(frame, steps).stage;
-    Frame::within(Rect { y: stage.y + 1, height: stage.height.saturating_sub(1), ..stage })
+    FrameLayout::within(Rect { y: stage.y + 1, height: stage.height.saturating_sub(1), ..stage })
 }
 
 /// The screen that a lesson shows.
-pub fn screen_of(focus: &Focus) -> Screen {
+pub fn screen_for_focus(focus: &LessonFocus) -> Screen {
     match focus {
-        Focus::Cluster => Screen::Cluster,
-        Focus::Partition(_) => Screen::Partition,
-        Focus::Group(_) => Screen::Groups,
-        Focus::Quorum => Screen::Quorum,
-        Focus::Wire(_) => Screen::Wire,
-        Focus::Pipelines => Screen::Pipelines,
+        LessonFocus::Cluster => Screen::Cluster,
+        LessonFocus::Partition(_) => Screen::Partition,
+        LessonFocus::Group(_) => Screen::Groups,
+        LessonFocus::Quorum => Screen::Quorum,
+        LessonFocus::Wire(_) => Screen::Wire,
+        LessonFocus::Pipelines => Screen::Pipelines,
     }
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
     let Some(lesson) = &view.lesson else {
         list::draw(pen, &model.learn, frame);
         return;
     };
-    let layout = layout(frame, lesson.demo.scenes.len());
-    if frame.width > Width::Narrow {
-        let title = [piece(lesson.demo.title.as_str(), pen.theme.bold(Role::Focus))];
-        let border = pen.theme.fg(Role::Focus);
-        pen.frame(layout.panel, border, false, &title, &[]);
-        steps(pen, lesson, layout.steps);
+    let layout = layout(frame, lesson.lesson.scenes.len());
+    if frame.width > WidthClass::Narrow {
+        let title = [styled(lesson.lesson.title.as_str(), pen.theme.bold(ColorRole::Focus))];
+        let border = pen.theme.fg(ColorRole::Focus);
+        pen.draw_border(layout.panel, border, false, &title, &[]);
+        draw_steps(pen, lesson, layout.steps);
     }
-    told(pen, lesson, model.learn.scroll, layout.text);
-    stage(pen, model, view, lesson, layout.stage, frame);
-    if layout.meanwhile.height > 1 {
-        meanwhile::draw(pen, view, layout.meanwhile);
+    draw_text(pen, lesson, model.learn.scroll, layout.text);
+    draw_stage(pen, model, view, lesson, layout.stage, frame);
+    if layout.activity.height > 1 {
+        activity::draw(pen, view, layout.activity);
     }
 }
 
 /// The steps of the lesson, with the finished ones.
-fn steps(pen: &mut Pen<'_>, lesson: &LessonView, area: Rect) {
+fn draw_steps(pen: &mut Pen<'_>, lesson: &LessonView, area: Rect) {
     let theme = pen.theme;
-    for ((at, scene), y) in lesson.demo.scenes.iter().enumerate().zip(area.y..area.bottom()) {
+    for ((at, scene), y) in lesson.lesson.scenes.iter().enumerate().zip(area.y..area.bottom()) {
         let (glyph, role) = match at.cmp(&lesson.scene) {
-            std::cmp::Ordering::Less => (glyphs::DONE, Role::Dim),
-            std::cmp::Ordering::Equal => ("▸", Role::Focus),
-            std::cmp::Ordering::Greater => (" ", Role::Faint),
+            std::cmp::Ordering::Less => (glyphs::DONE, ColorRole::Dim),
+            std::cmp::Ordering::Equal => ("▸", ColorRole::Focus),
+            std::cmp::Ordering::Greater => (" ", ColorRole::Faint),
         };
         let style = if at == lesson.scene { theme.bold(role) } else { theme.fg(role) };
-        let done = if at < lesson.scene { theme.fg(Role::Sync) } else { style };
+        let done = if at < lesson.scene { theme.fg(ColorRole::Sync) } else { style };
         pen.text(area.x, y, 1, glyph, done);
         pen.text(area.x + 2, y, area.width.saturating_sub(2), &format!("{}  {}", at + 1, scene.title), style);
     }
 }
 
 /// The text, from a row on.
-fn told(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) {
-    let text = Text::of(lesson, pen.theme, area.width);
+fn draw_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) {
+    let text = LessonText::new(lesson, pen.theme, area.width);
     let below = text.rows.len().saturating_sub(scroll + usize::from(area.height));
     for ((at, row), y) in text.rows.iter().enumerate().skip(scroll).zip(area.y..area.bottom()) {
         if text.chosen.is_some_and(|chosen| (text.choices[chosen].0..text.choices[chosen].1).contains(&at)) {
-            pen.ground(Rect { y, height: 1, ..area }, Ground::Sel);
-            pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, pen.theme.fg(Role::Focus));
+            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
+            pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, pen.theme.fg(ColorRole::Focus));
         }
-        pen.pieces(area.x, y, area.width, row);
+        pen.styled_text(area.x, y, area.width, row);
     }
     if below > 0 {
-        let more = [piece(glyphs::ENTER, pen.theme.bold(Role::Focus)), piece(" more ", pen.theme.fg(Role::Dim))];
+        let more =
+            [styled(glyphs::ENTER, pen.theme.bold(ColorRole::Focus)), styled(" more ", pen.theme.fg(ColorRole::Dim))];
         let y = area.bottom().saturating_sub(1);
-        pen.clear(Rect { y, height: 1, ..area }, Ground::Canvas);
-        pen.pieces(area.x, y, area.width, &more);
+        pen.clear(Rect { y, height: 1, ..area }, Background::Canvas);
+        pen.styled_text(area.x, y, area.width, &more);
     }
 }
 
 /// The described part, with its name and whether time passes.
-fn stage(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, area: Rect, frame: Frame) {
+fn draw_stage(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    lesson: &LessonView,
+    area: Rect,
+    frame: FrameLayout,
+) {
     let theme = pen.theme;
     let name = match &lesson.focus {
-        Focus::Cluster => "The cluster".to_owned(),
-        Focus::Partition(name) => name.to_string(),
-        Focus::Group(name) => format!("Group {name}"),
-        Focus::Quorum => "The quorum".to_owned(),
-        Focus::Wire(_) => "Messages".to_owned(),
-        Focus::Pipelines => "Producers and consumers".to_owned(),
+        LessonFocus::Cluster => "The cluster".to_owned(),
+        LessonFocus::Partition(name) => name.to_string(),
+        LessonFocus::Group(name) => format!("Group {name}"),
+        LessonFocus::Quorum => "The quorum".to_owned(),
+        LessonFocus::Wire(_) => "Messages".to_owned(),
+        LessonFocus::Pipelines => "Producers and consumers".to_owned(),
     };
     let time = match (lesson.stopped_at_ms, view.host.world.is_some()) {
         (_, false) => "live".to_owned(),
-        (Some(at_ms), true) if !lesson.is_away => format!("paused at {}", moment(view, at_ms, 3)),
+        (Some(at_ms), true) if !lesson.is_away => format!("paused at {}", format_time(view, at_ms, 3)),
         _ => "time runs".to_owned(),
     };
-    let (title, time) = ([piece(name, theme.bold(Role::Text))], [piece(time, theme.fg(Role::Dim))]);
-    pen.rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
-    what(pen, model, view, lesson, stage_frame(frame, lesson.demo.scenes.len()));
+    let (title, time) = ([styled(name, theme.bold(ColorRole::Text))], [styled(time, theme.fg(ColorRole::Dim))]);
+    pen.draw_rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
+    draw_focused_screen(pen, model, view, lesson, stage_frame(frame, lesson.lesson.scenes.len()));
 }
 
 /// The described part.
-pub(super) fn what(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, inner: Frame) {
+pub(super) fn draw_focused_screen(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    lesson: &LessonView,
+    inner: FrameLayout,
+) {
     let theme = pen.theme;
-    let has_begun = lesson.scene > 0 || lesson.told.iter().any(|page| matches!(page.told, Passage::Did { .. }));
+    let has_begun = lesson.scene > 0 || lesson.pages.iter().any(|page| matches!(page.part, ShownPart::Command { .. }));
     if !has_begun && !lesson.is_away {
         let brokers = view.brokers.len() as u64;
         let are = if brokers == 1 { "is" } else { "are" };
         let text = format!("{} {are} about to start.", plural(brokers, "broker"));
         let row = [
-            piece(text, theme.fg(Role::Dim)),
-            piece("  ↵", theme.bold(Role::Focus)),
-            piece(" begins", theme.fg(Role::Dim)),
+            styled(text, theme.fg(ColorRole::Dim)),
+            styled("  ↵", theme.bold(ColorRole::Focus)),
+            styled(" begins", theme.fg(ColorRole::Dim)),
         ];
-        let x = inner.body.x + inner.body.width.saturating_sub(pieces_width(&row)) / 2;
-        pen.pieces(x, inner.body.y + inner.body.height / 2, inner.body.width, &row);
+        let x = inner.body.x + inner.body.width.saturating_sub(styled_width(&row)) / 2;
+        pen.styled_text(x, inner.body.y + inner.body.height / 2, inner.body.width, &row);
         return;
     }
-    (screen_of(&lesson.focus).parts().draw)(pen, model, view, inner);
+    (screen_for_focus(&lesson.focus).parts().draw)(pen, model, view, inner);
 }
 
 /// `2 / 5  The leader dies   Who leads now? ━━━━━━───`, in the row of the headline.
-pub(in crate::tui) fn headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Frame) {
+pub(in crate::tui) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: FrameLayout) {
     let theme = pen.theme;
-    let (x, y, end) = (frame.area.x + u16::from(frame.width != Width::Narrow), frame.headline, frame.area.right() - 1);
-    let (step, steps) = (lesson.scene + 1, lesson.demo.scenes.len());
-    let title = lesson.demo.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
-    let mut pieces: Vec<Piece<'_>> = vec![piece(format!(" {step} / {steps} "), theme.chip(Role::Focus))];
+    let (x, y, end) =
+        (frame.area.x + u16::from(frame.width != WidthClass::Narrow), frame.headline, frame.area.right() - 1);
+    let (step, steps) = (lesson.scene + 1, lesson.lesson.scenes.len());
+    let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
+    let mut pieces: Vec<StyledText<'_>> = vec![styled(format!(" {step} / {steps} "), theme.chip(ColorRole::Focus))];
     if lesson.is_away {
-        pieces.push(piece(" You are elsewhere.", theme.bold(Role::Lag)));
-        pieces.push(piece(" →", theme.bold(Role::Focus)));
-        pieces.push(piece(" returns to the lesson, as it was.", theme.fg(Role::Text)));
+        pieces.push(styled(" You are elsewhere.", theme.bold(ColorRole::Lag)));
+        pieces.push(styled(" →", theme.bold(ColorRole::Focus)));
+        pieces.push(styled(" returns to the lesson, as it was.", theme.fg(ColorRole::Text)));
     } else {
-        pieces.push(piece(format!(" {title}"), theme.bold(Role::Text)));
+        pieces.push(styled(format!(" {title}"), theme.bold(ColorRole::Text)));
         let (right, answered) = lesson.score;
         if answered > 0 {
-            pieces.push(piece(format!("   {right} of {answered} predicted"), theme.fg(Role::Dim)));
+            pieces.push(styled(format!("   {right} of {answered} predicted"), theme.fg(ColorRole::Dim)));
         }
     }
-    let at = pen.pieces(x, y, end.saturating_sub(x), &pieces) + 3;
+    let at = pen.styled_text(x, y, end.saturating_sub(x), &pieces) + 3;
     let (played, beats) = lesson.beats;
     let cells = end.saturating_sub(at).min(40);
     if cells >= 12 && !lesson.is_away {
         let done = u16::try_from(usize::from(cells) * played / beats.max(1)).unwrap_or(cells).min(cells);
-        let after = pen.repeat(at, y, done, "━", theme.fg(Role::Focus));
-        pen.repeat(after, y, cells - done, "─", theme.fg(Role::Line));
+        let after = pen.repeat(at, y, done, "━", theme.fg(ColorRole::Focus));
+        pen.repeat(after, y, cells - done, "─", theme.fg(ColorRole::Line));
     }
 }
 
 /// The hint row of this screen. The effect of a key takes all of it.
-pub(super) fn hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame) {
-    if let Some(armed) = &model.armed {
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+    if let Some(armed) = &model.pending_confirm {
         let end = frame.area.right().saturating_sub(1);
-        return armed_hint(pen, armed, frame.area.x + 1, end, frame.hints);
+        return draw_confirm_hint(pen, armed, frame.area.x + 1, end, frame.hints);
     }
     let row = HintRow::begin(pen, frame);
-    let mut hints: Vec<(&str, &str)> = Keys(keys::KEYS).hints(model);
-    let asking = view.lesson.as_ref().filter(|lesson| lesson.state == LessonState::Asks && !lesson.is_away);
-    let letters = asking.map(|lesson| text::letter(model.learn.choices(lesson).saturating_sub(1)));
+    let mut hints: Vec<(&str, &str)> = KeyTable(keys::KEYS).hints(model);
+    let asking = view.lesson.as_ref().filter(|lesson| lesson.state == LessonState::Asking && !lesson.is_away);
+    let letters = asking.map(|lesson| text::choice_letter(model.learn.choice_count(lesson).saturating_sub(1)));
     let letters = letters.map(|last| format!("a–{last}"));
     if let Some(letters) = &letters {
         hints.insert(0, (letters, "predict"));
     }
-    row.keys(pen, &hints);
+    row.draw_keys(pen, &hints);
 }
 
 /// A title that fits.
-pub(super) fn fitted(text: &str, cells: u16) -> String {
-    if width(text) <= cells { text.to_owned() } else { cut_middle(text, cells).into_owned() }
+pub(super) fn fit_title(text: &str, cells: u16) -> String {
+    if width(text) <= cells { text.to_owned() } else { truncate_middle(text, cells).into_owned() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tui::layout::Share;
+    use crate::tui::layout::TimelineShare;
 
     #[test]
     fn nothing_overlaps_at_any_size() {
         for (columns, rows) in [(60, 16), (80, 24), (100, 30), (120, 36), (160, 45), (200, 60)] {
             for steps in [1, 5, 9] {
-                let frame = Frame::of(Rect::new(0, 0, columns, rows), Share::Usual).expect("large enough");
+                let frame =
+                    FrameLayout::new(Rect::new(0, 0, columns, rows), TimelineShare::Usual).expect("large enough");
                 let layout = layout(frame, steps);
-                let told = format!("{columns}x{rows} {steps} {layout:?}");
-                assert!(layout.text.height >= 6 && layout.stage.height >= 4, "{told}");
-                assert!(layout.panel.intersection(layout.stage).is_empty(), "{told}");
-                assert!(layout.stage.intersection(layout.meanwhile).is_empty(), "{told}");
-                assert!(layout.meanwhile.bottom() <= frame.body.bottom(), "{told}");
-                assert!(layout.steps.intersection(layout.text).is_empty(), "{told}");
-                assert!(layout.panel.union(layout.text) == layout.panel, "{told}");
+                let context = format!("{columns}x{rows} {steps} {layout:?}");
+                assert!(layout.text.height >= 6 && layout.stage.height >= 4, "{context}");
+                assert!(layout.panel.intersection(layout.stage).is_empty(), "{context}");
+                assert!(layout.stage.intersection(layout.activity).is_empty(), "{context}");
+                assert!(layout.activity.bottom() <= frame.body.bottom(), "{context}");
+                assert!(layout.steps.intersection(layout.text).is_empty(), "{context}");
+                assert!(layout.panel.union(layout.text) == layout.panel, "{context}");
             }
         }
     }

@@ -3,58 +3,58 @@
 //!
 //! Invariant: while hands are counted, digits do not open other screens.
 
-use crate::common::picture::view::{LessonView, Turn};
+use crate::common::picture::view::{LessonAction, LessonView};
 use crate::sorted::SortedMap;
 use crate::tui::msg::Cmd;
 use crate::tui::pen::{Pen, width};
-use crate::tui::theme::Role;
+use crate::tui::theme::ColorRole;
 use crossterm::event::KeyCode;
 use ratatui::layout::Rect;
 
 /// More hands than in any hall.
-const HANDS_MAX: u32 = 99_999;
+const VOTES_MAX: u32 = 99_999;
 
 /// A question: the step, and the number of pages.
-type Question = (usize, usize);
+type QuestionKey = (usize, usize);
 
 /// The choice whose hands are being counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Counting {
-    question: Question,
+struct VoteEntry {
+    question: QuestionKey,
     choice: usize,
     /// Nothing was typed yet: the first digit replaces an earlier count.
     is_fresh: bool,
 }
 
-/// See the module.
+/// The votes of a class for the answers of each question, and the count that the presenter is typing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Votes {
-    hands: SortedMap<Question, Vec<u32>>,
-    counting: Option<Counting>,
+    counts: SortedMap<QuestionKey, Vec<u32>>,
+    counting: Option<VoteEntry>,
 }
 
-fn question(lesson: &LessonView) -> Question {
-    (lesson.scene, lesson.told.len())
+fn question_key(lesson: &LessonView) -> QuestionKey {
+    (lesson.scene, lesson.pages.len())
 }
 
 impl Votes {
     /// The hands for each choice of the last question; `None` if they were not counted.
-    pub fn hands(&self, lesson: &LessonView) -> Option<&[u32]> {
-        self.hands.get(&question(lesson)).map(Vec::as_slice)
+    pub fn counts(&self, lesson: &LessonView) -> Option<&[u32]> {
+        self.counts.get(&question_key(lesson)).map(Vec::as_slice)
     }
 
     /// The choice that is being counted.
     pub fn counting(&self, lesson: &LessonView) -> Option<usize> {
-        self.counting.filter(|counting| counting.question == question(lesson)).map(|counting| counting.choice)
+        self.counting.filter(|counting| counting.question == question_key(lesson)).map(|counting| counting.choice)
     }
 
     /// A key at a question with this many choices; `None` if it is not for the count.
-    pub fn key(&mut self, lesson: &LessonView, choices: usize, code: KeyCode) -> Option<Vec<Cmd>> {
-        let question = question(lesson);
+    pub fn on_key(&mut self, lesson: &LessonView, choices: usize, code: KeyCode) -> Option<Vec<Cmd>> {
+        let question = question_key(lesson);
         let choice = self.counting(lesson);
         let to = match (choice, code) {
             (None, KeyCode::Char('#')) => {
-                self.hands.insert(question, vec![0; choices]);
+                self.counts.insert(question, vec![0; choices]);
                 Some(0)
             }
             (None, _) => return None,
@@ -72,13 +72,13 @@ impl Votes {
             }
             (Some(_), _) => return None,
         };
-        self.counting = to.map(|choice| Counting { question, choice, is_fresh: true });
-        Some(if to.is_none() { self.answer(question) } else { Vec::new() })
+        self.counting = to.map(|choice| VoteEntry { question, choice, is_fresh: true });
+        Some(if to.is_none() { self.choose_winner(question) } else { Vec::new() })
     }
 
     fn edit(&mut self, code: KeyCode) {
         let Some(counting) = &mut self.counting else { return };
-        let Some(count) = self.hands.get_mut(&counting.question).and_then(|hands| hands.get_mut(counting.choice))
+        let Some(count) = self.counts.get_mut(&counting.question).and_then(|hands| hands.get_mut(counting.choice))
         else {
             return;
         };
@@ -87,7 +87,7 @@ impl Votes {
             KeyCode::Backspace => *count / 10,
             KeyCode::Char(letter) => match digit(letter) {
                 Some(digit) if counting.is_fresh => digit,
-                Some(digit) => Some(*count * 10 + digit).filter(|count| *count <= HANDS_MAX).unwrap_or(*count),
+                Some(digit) => Some(*count * 10 + digit).filter(|count| *count <= VOTES_MAX).unwrap_or(*count),
                 None => return,
             },
             _ => return,
@@ -96,23 +96,23 @@ impl Votes {
     }
 
     /// The class's answer: the choice with the most hands. If two are equal, the presenter chooses.
-    fn answer(&mut self, question: Question) -> Vec<Cmd> {
-        let hands = self.hands.get(&question).map_or(&[][..], Vec::as_slice);
+    fn choose_winner(&mut self, question: QuestionKey) -> Vec<Cmd> {
+        let hands = self.counts.get(&question).map_or(&[][..], Vec::as_slice);
         let most = hands.iter().copied().max().unwrap_or(0);
         if most == 0 {
-            self.hands.remove(&question);
+            self.counts.remove(&question);
             return Vec::new();
         }
         let mut first = hands.iter().enumerate().filter(|(_, count)| **count == most).map(|(choice, _)| choice);
         match (first.next(), first.next()) {
-            (Some(choice), None) => vec![Cmd::Turn(Turn::Choose(choice))],
+            (Some(choice), None) => vec![Cmd::Lesson(LessonAction::Choose(choice))],
             _ => Vec::new(),
         }
     }
 
     /// A row with the hands for a choice: a bar as long as its share of the class, and the number.
-    pub fn draw(&self, pen: &mut Pen<'_>, lesson: &LessonView, choice: usize, row: Rect, role: Role) {
-        let Some(hands) = self.hands(lesson) else { return };
+    pub fn draw(&self, pen: &mut Pen<'_>, lesson: &LessonView, choice: usize, row: Rect, role: ColorRole) {
+        let Some(hands) = self.counts(lesson) else { return };
         let (count, all) = (hands[choice], hands.iter().sum::<u32>());
         let is_counted = self.counting(lesson) == Some(choice);
         let theme = pen.theme;
@@ -125,7 +125,7 @@ impl Votes {
         let room = u32::from(row.width.saturating_sub(width(&number)));
         let bar = u16::try_from(room * count / all.max(1)).unwrap_or(row.width);
         pen.repeat(row.x, row.y, bar, "▆", theme.fg(role));
-        let role = if is_counted { Role::Focus } else { role };
+        let role = if is_counted { ColorRole::Focus } else { role };
         pen.text(row.x + bar, row.y, row.width.saturating_sub(bar), &number, theme.bold(role));
     }
 }

@@ -3,47 +3,47 @@
 mod help;
 mod keys;
 mod state;
-mod strip;
 mod tables;
 mod tracks;
+mod truncation;
 mod update;
 mod view;
 
 pub use state::PartitionScreen;
 
-pub(in crate::tui) use update::{on_view, open, place_axis, show};
+pub(in crate::tui) use update::{on_view, open, open_at, update_axis};
 
-use super::{Parts, none};
-use crate::common::picture::view::XrayRequest;
-use crate::tui::keymap::{Keys, key};
-use crate::tui::layout::Share;
+use super::{ScreenSpec, defaults};
+use crate::common::picture::view::PartitionDetailRequest;
+use crate::tui::keymap::{KeyTable, key};
+use crate::tui::layout::TimelineShare;
 use crate::tui::model::Model;
 
 /// What the screen brings.
-pub const PARTS: Parts = Parts {
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Partition",
     tab: key("2", "replicas of a partition", open).runs(&["xray"]),
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Less,
-    request: |model, want| want.xray = xray_request(model),
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Less,
+    request: |model, want| want.partition_detail = detail_request(model),
     on_view,
-    on_other_cluster: |model| model.partition = PartitionScreen::default(),
-    typed: none::typed,
-    pasted: none::pasted,
-    filtering: none::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: update::wheeled,
-    headline: none::headline,
+    on_cluster_change: |model| model.partition = PartitionScreen::default(),
+    on_key: defaults::on_key,
+    on_paste: defaults::on_paste,
+    filter_prompt: defaults::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: update::on_wheel,
+    headline: defaults::headline,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };
 
 /// The visible range of offsets.
-fn xray_request(model: &Model) -> Option<XrayRequest> {
-    let partition = model.cluster.list.selected.clone().filter(|name| !name.is_whole())?;
+fn detail_request(model: &Model) -> Option<PartitionDetailRequest> {
+    let partition = model.cluster.list.selected.clone().filter(|name| !name.is_all_of_topic())?;
     let PartitionScreen { from, per_cell, cells, .. } = model.partition;
     let length = i64::try_from(per_cell.saturating_mul(u64::from(cells))).unwrap_or(i64::MAX);
-    Some(XrayRequest { partition, from, to: from.saturating_add(length) })
+    Some(PartitionDetailRequest { partition, from, to: from.saturating_add(length) })
 }

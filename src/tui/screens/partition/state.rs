@@ -1,9 +1,9 @@
 //! The state of the Partition screen. The Cluster screen has the selected partition and broker.
 
 /// How long each step of a replayed truncation is shown, in milliseconds of real time.
-const FRAME_MS: u64 = 1_500;
+const REPLAY_STEP_MS: u64 = 1_500;
 
-/// See the module.
+/// The state of the Partition screen: the visible range of offsets, its scale, and the replay of a truncation.
 #[derive(Debug, Clone, Default)]
 pub struct PartitionScreen {
     /// The first visible offset.
@@ -11,7 +11,7 @@ pub struct PartitionScreen {
     /// Offsets per cell.
     pub per_cell: u64,
     /// Cells per offset, if a short log is completely visible.
-    pub wide: u16,
+    pub cells_per_offset: u16,
     /// Cells of the axis.
     pub cells: u16,
     /// The first offset that the user chose; `None` while the axis follows the end.
@@ -19,7 +19,7 @@ pub struct PartitionScreen {
     /// The scale that the user chose; `None` while it is automatic.
     pub zoom: Option<u64>,
     /// Each record has several cells, so that the user can distinguish them.
-    pub single: bool,
+    pub shows_single_records: bool,
     /// The first table, if there is no room for all.
     pub pane: u8,
     /// The start of the replay of the last truncation, in real time.
@@ -28,8 +28,8 @@ pub struct PartitionScreen {
 
 impl PartitionScreen {
     /// The present step of the replayed truncation, from 1 to 4.
-    pub fn frame(&self, now_ms: u64) -> Option<u8> {
-        let frame = now_ms.saturating_sub(self.replay_since_ms?) / FRAME_MS + 1;
-        u8::try_from(frame).ok().filter(|frame| *frame <= 4)
+    pub fn replay_step(&self, now_ms: u64) -> Option<u8> {
+        let step = now_ms.saturating_sub(self.replay_since_ms?) / REPLAY_STEP_MS + 1;
+        u8::try_from(step).ok().filter(|step| *step <= 4)
     }
 }

@@ -4,18 +4,20 @@
 //! Invariants: a column is the same offset in every row. The colour is the epoch of the first offset in a cell, and
 //! unknown epochs have none.
 
-use super::view::{Layout, Track, names, selected_replica};
-use crate::common::picture::view::{BrokerState, ClusterView, ReplicaRole, TruncationStage, XrayReplica, XrayView};
+use super::view::{PartitionLayout, ReplicaTrack, name_width, selected_replica};
+use crate::common::picture::view::{
+    BrokerState, ClusterView, PartitionDetailView, ReplicaDetail, ReplicaRole, TruncationStage,
+};
 use crate::sorted::SortedSet;
 use crate::tui::glyphs;
-use crate::tui::layout::{Frame, Width};
+use crate::tui::layout::{FrameLayout, WidthClass};
 use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, lag, offset, plural};
-use crate::tui::pen::{Pen, Piece, cut_middle, piece, pieces_width, width};
-use crate::tui::theme::Role;
-use crate::tui::widgets::large::{LARGE_LETTER, large};
+use crate::tui::numbers::{UNKNOWN, format_lag, format_offset, plural};
+use crate::tui::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
+use crate::tui::theme::ColorRole;
+use crate::tui::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::tui::widgets::mark;
-use crate::tui::widgets::offsets::Offsets;
+use crate::tui::widgets::offset_axis::OffsetAxis;
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 use std::ops::Range;
@@ -25,30 +27,30 @@ const LSO: &str = "┊";
 /// The point of a truncation.
 const CUT_POINT: &str = "⇤";
 /// For records that only a dead broker has.
-const ALONE: &str = "only here";
+const ONLY_HERE_LABEL: &str = "only here";
 /// For records that only other replicas have.
-const NOTHING: &str = "nothing here";
+const NOTHING_HERE_LABEL: &str = "nothing here";
 /// For records that were deleted by compaction.
 const COMPACTED: &str = " compacted ";
 /// For a replica whose log was not read before its broker died.
-const NOT_READ: &str = "not read since it died";
+const NOT_READ_LABEL: &str = "not read since it died";
 /// For a dead broker of an attached cluster, whose logs can never be read from outside.
-const AS_TOLD: &str = "as last reported";
+const LAST_REPORTED_LABEL: &str = "as last reported";
 /// Between batches.
 const BORDER: &str = "▏";
 
 /// The visible leader epochs, in order.
-pub(super) fn epochs_in_view(xray: &XrayView, axis: &Offsets) -> Vec<i32> {
+pub(super) fn epochs_in_view(xray: &PartitionDetailView, axis: &OffsetAxis) -> Vec<i32> {
     let mut epochs = SortedSet::new();
     for replica in &xray.replicas {
-        epochs.extend(spans(replica, axis).into_iter().map(|(epoch, ..)| epoch));
+        epochs.extend(epoch_spans(replica, axis).into_iter().map(|(epoch, ..)| epoch));
     }
     epochs.into_iter().collect()
 }
 
 /// The visible ranges of a replica, one for each epoch and without compacted offsets: epoch, first offset, and the offset after the last.
-fn spans(replica: &XrayReplica, axis: &Offsets) -> Vec<(i32, i64, i64)> {
-    let end = replica.log_end.unwrap_or(0).min(axis.to());
+fn epoch_spans(replica: &ReplicaDetail, axis: &OffsetAxis) -> Vec<(i32, i64, i64)> {
+    let end = replica.log_end.unwrap_or(0).min(axis.end_offset());
     let first = replica.log_start.max(axis.from);
     let ends = replica.epochs.iter().skip(1).map(|(_, start)| *start).chain([i64::MAX]);
     let spans =
@@ -64,16 +66,16 @@ fn spans(replica: &XrayReplica, axis: &Offsets) -> Vec<(i32, i64, i64)> {
 }
 
 /// The offsets that compaction has removed.
-fn gaps(pen: &mut Pen<'_>, replica: &XrayReplica, track: &Track, axis: &Offsets) {
+fn draw_compacted(pen: &mut Pen<'_>, replica: &ReplicaDetail, track: &ReplicaTrack, axis: &OffsetAxis) {
     let end = replica.log_end.unwrap_or(0);
     for (from, to) in replica.compacted() {
         let columns = axis.columns(from.max(axis.from), to.min(end));
         let cells = columns.end.saturating_sub(columns.start);
         for y in track.y..track.y + track.height {
-            pen.repeat(columns.start, y, cells, "·", pen.theme.fg(Role::Faint));
+            pen.repeat(columns.start, y, cells, "·", pen.theme.fg(ColorRole::Faint));
         }
         if cells > width(COMPACTED) + 1 {
-            pen.text(columns.start + 1, track.y + track.height / 2, cells, COMPACTED, pen.theme.fg(Role::Dim));
+            pen.text(columns.start + 1, track.y + track.height / 2, cells, COMPACTED, pen.theme.fg(ColorRole::Dim));
         }
     }
 }
@@ -82,52 +84,52 @@ pub(super) fn draw(
     pen: &mut Pen<'_>,
     model: &Model,
     view: &ClusterView,
-    xray: &XrayView,
-    axis: &Offsets,
-    layout: &Layout,
-    frame: Frame,
+    xray: &PartitionDetailView,
+    axis: &OffsetAxis,
+    layout: &PartitionLayout,
+    frame: FrameLayout,
 ) {
-    ruler(pen, axis, layout, frame);
+    draw_ruler(pen, axis, layout, frame);
     // Beside a lesson there is no selected replica.
-    let selected = selected_replica(model, xray).filter(|_| !frame.is_stage);
-    let frame_shown = model.partition.frame(model.now_ms);
+    let selected = selected_replica(model, xray).filter(|_| !frame.is_lesson_view);
+    let frame_shown = model.partition.replay_step(model.now_ms);
     for track in &layout.tracks {
         let replica = &xray.replicas[track.index];
-        name(pen, view, xray, replica, track, selected == Some(track.index), frame);
-        let dead = if view.host.attached.is_some() { AS_TOLD } else { NOT_READ };
-        fill(pen, replica, track, axis, dead);
-        gaps(pen, replica, track, axis);
-        numbers(pen, xray, replica, track, layout);
-        if frame.is_stage && track.height > 2 {
-            words(pen, xray, replica, track, axis);
+        draw_replica_name(pen, view, xray, replica, track, selected == Some(track.index), frame);
+        let dead = if view.host.attached.is_some() { LAST_REPORTED_LABEL } else { NOT_READ_LABEL };
+        draw_log(pen, replica, track, axis, dead);
+        draw_compacted(pen, replica, track, axis);
+        draw_log_end(pen, xray, replica, track, layout);
+        if frame.is_lesson_view && track.height > 2 {
+            draw_annotations(pen, xray, replica, track, axis);
         }
     }
-    lines(pen, xray, axis, layout);
+    draw_watermarks(pen, xray, axis, layout);
     for track in &layout.tracks {
-        tail(pen, xray, &xray.replicas[track.index], track, axis, frame_shown);
+        draw_divergent_tail(pen, xray, &xray.replicas[track.index], track, axis, frame_shown);
     }
     if layout.hidden > 0 {
         let text = format!("+{} more replicas  j k", layout.hidden);
-        pen.text(frame.body.x + 1, layout.lines, layout.x - frame.body.x, &text, pen.theme.fg(Role::Dim));
+        pen.text(frame.body.x + 1, layout.watermark_row, layout.x - frame.body.x, &text, pen.theme.fg(ColorRole::Dim));
     }
 }
 
-fn ruler(pen: &mut Pen<'_>, axis: &Offsets, layout: &Layout, frame: Frame) {
+fn draw_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionLayout, frame: FrameLayout) {
     let theme = pen.theme;
-    pen.text(frame.body.x + 1, layout.ruler, 8, "OFFSET", theme.fg(Role::Faint));
-    let every = axis.mark_every();
+    pen.text(frame.body.x + 1, layout.ruler, 8, "OFFSET", theme.fg(ColorRole::Faint));
+    let every = axis.tick_interval();
     if let Some(y) = layout.marks {
-        pen.repeat(axis.x, y, axis.cells, "─", theme.fg(Role::Line));
+        pen.repeat(axis.x, y, axis.cells, "─", theme.fg(ColorRole::Line));
     }
     let mut at = axis.from.div_euclid(every) * every;
-    while at < axis.to() {
+    while at < axis.end_offset() {
         if let Some(column) = axis.column(at) {
             if let Some(y) = layout.marks {
-                pen.text(column, y, 1, "┬", theme.fg(Role::Line));
+                pen.text(column, y, 1, "┬", theme.fg(ColorRole::Line));
             }
-            let text = offset(at);
-            if column + width(&text) <= axis.end() {
-                pen.text(column, layout.ruler, 20, &text, theme.fg(Role::Dim));
+            let text = format_offset(at);
+            if column + width(&text) <= axis.end_column() {
+                pen.text(column, layout.ruler, 20, &text, theme.fg(ColorRole::Dim));
             }
         }
         at = at.saturating_add(every);
@@ -135,56 +137,56 @@ fn ruler(pen: &mut Pen<'_>, axis: &Offsets, layout: &Layout, frame: Frame) {
 }
 
 /// The name and state of a replica.
-fn name(
+fn draw_replica_name(
     pen: &mut Pen<'_>,
     view: &ClusterView,
-    xray: &XrayView,
-    replica: &XrayReplica,
-    track: &Track,
+    xray: &PartitionDetailView,
+    replica: &ReplicaDetail,
+    track: &ReplicaTrack,
     is_selected: bool,
-    frame: Frame,
+    frame: FrameLayout,
 ) {
     let theme = pen.theme;
-    let mark = mark::replica(replica.role);
+    let mark = mark::for_replica(replica.role);
     let card = view.brokers.iter().find(|card| card.id == replica.broker);
-    let has_cut = replica.role != ReplicaRole::InSync && cut_of(xray, replica).is_some();
+    let has_cut = replica.role != ReplicaRole::InSync && truncated_range(xray, replica).is_some();
     let is_cutting = replica.diverges_at.is_some() || has_cut;
-    let believes = replica.role != ReplicaRole::Leader
+    let is_stale_leader = replica.role != ReplicaRole::Leader
         && replica.diverges_at.is_some()
-        && card.is_some_and(|card| card.state.answers());
+        && card.is_some_and(|card| card.state.is_responsive());
     let word = match (replica.role, card.map(|card| &card.state)) {
-        _ if believes && is_before(xray, TruncationStage::Asks) => "cut off",
-        (ReplicaRole::Dead | ReplicaRole::LastComplete, _) => mark.word,
+        _ if is_stale_leader && is_before(xray, TruncationStage::FindingDivergence) => "cut off",
+        (ReplicaRole::Dead | ReplicaRole::LastComplete, _) => mark.label,
         (_, Some(BrokerState::Starting)) => "starting",
         _ if is_cutting => "truncating",
-        _ => mark.word,
+        _ => mark.label,
     };
-    let (x, cells) = (frame.body.x, names(frame) - 4);
+    let (x, cells) = (frame.body.x, name_width(frame) - 4);
     // `eligible leader` becomes `eligible` if there is no room.
     let word = if width(word) <= cells { word } else { word.split(' ').next().unwrap_or(word) };
     if is_selected {
         for y in track.y..track.y + track.height {
-            pen.text(x, y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+            pen.text(x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
     }
-    if frame.is_stage && track.height >= LARGE_LETTER && frame.width >= Width::Full {
+    if frame.is_lesson_view && track.height >= LARGE_LETTER_CELLS && frame.width >= WidthClass::Full {
         let number = replica.broker.to_string();
-        let after = x + 2 + LARGE_LETTER * width(&number);
-        let area = Rect { x: x + 1, y: track.y, width: after - x, height: LARGE_LETTER };
-        large(pen, area, &[number], theme.bold(mark.role));
+        let after = x + 2 + LARGE_LETTER_CELLS * width(&number);
+        let area = Rect { x: x + 1, y: track.y, width: after - x, height: LARGE_LETTER_CELLS };
+        draw_large_text(pen, area, &[number], theme.bold(mark.role));
         pen.text(after, track.y + 1, 1, mark.glyph, theme.bold(mark.role));
-        pen.text(after + 2, track.y + 1, cells, word, theme.fg(Role::Dim));
+        pen.text(after + 2, track.y + 1, cells, word, theme.fg(ColorRole::Dim));
         return;
     }
     pen.text(x + 1, track.y, 1, mark.glyph, theme.bold(mark.role));
     pen.text(x + 3, track.y, cells, &format!("broker {}", replica.broker), theme.bold(mark.role));
     if track.height > 1 {
-        pen.text(x + 3, track.y + 1, cells, word, theme.fg(Role::Dim));
+        pen.text(x + 3, track.y + 1, cells, word, theme.fg(ColorRole::Dim));
     }
     let is_preferred = xray.replicas.first().is_some_and(|first| first.broker == replica.broker);
     let rack = card.and_then(|card| card.rack.as_ref()).map(|rack| format!("rack {rack}"));
     let readers: Vec<&str> =
-        xray.near_readers.iter().filter(|one| one.broker == replica.broker).map(|one| &*one.client).collect();
+        xray.follower_readers.iter().filter(|one| one.broker == replica.broker).map(|one| &*one.client).collect();
     let read = match readers[..] {
         [] => None,
         [reader] => Some(format!("read by {reader}")),
@@ -192,37 +194,37 @@ fn name(
     };
     let notes = is_preferred.then(|| "preferred".to_owned()).into_iter().chain(rack).chain(read);
     for (note, y) in notes.zip(track.y + 2..track.y + track.height) {
-        pen.text(x + 3, y, cells, &cut_middle(&note, cells), theme.fg(Role::Faint));
+        pen.text(x + 3, y, cells, &truncate_middle(&note, cells), theme.fg(ColorRole::Faint));
     }
 }
 
-fn is_before(xray: &XrayView, stage: TruncationStage) -> bool {
+fn is_before(xray: &PartitionDetailView, stage: TruncationStage) -> bool {
     xray.truncation.as_ref().is_some_and(|truncation| truncation.stage < stage)
 }
 
 /// The range that a replica has just truncated.
-fn cut_of(xray: &XrayView, replica: &XrayReplica) -> Option<(i64, i64)> {
+fn truncated_range(xray: &PartitionDetailView, replica: &ReplicaDetail) -> Option<(i64, i64)> {
     let truncation = xray.truncation.as_ref()?;
-    let is_it = truncation.broker == replica.broker && truncation.stage == TruncationStage::Cuts;
+    let is_it = truncation.broker == replica.broker && truncation.stage == TruncationStage::Truncated;
     is_it.then_some((truncation.to, truncation.from))
 }
 
 /// The visible log: a colour for each leader epoch, a line and three digits for each batch. `dead`: the text for a dead broker.
-fn fill(pen: &mut Pen<'_>, replica: &XrayReplica, track: &Track, axis: &Offsets, dead: &str) {
+fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaDetail, track: &ReplicaTrack, axis: &OffsetAxis, dead: &str) {
     let theme = pen.theme;
     let rows = track.y..track.y + track.height;
-    let known = spans(replica, axis);
+    let known = epoch_spans(replica, axis);
     let end = replica.log_end.unwrap_or(0);
     let unknown_end = if replica.epochs.is_empty() { end } else { replica.epochs[0].1.min(end) };
     for column in axis.columns(replica.log_start, unknown_end) {
         for y in rows.clone() {
-            pen.text(column, y, 1, " ", theme.chip(Role::Faint));
+            pen.text(column, y, 1, " ", theme.chip(ColorRole::Faint));
         }
     }
     if replica.epochs.is_empty() && matches!(replica.role, ReplicaRole::Dead | ReplicaRole::LastComplete) {
         let columns = axis.columns(replica.log_start, end);
-        let room = columns.end.saturating_sub(columns.start + 1);
-        pen.text(columns.start + 1, track.y + track.height / 2, room, dead, theme.chip(Role::Faint));
+        let available = columns.end.saturating_sub(columns.start + 1);
+        pen.text(columns.start + 1, track.y + track.height / 2, available, dead, theme.chip(ColorRole::Faint));
     }
     for (epoch, from, to) in &known {
         let columns = axis.columns(*from, *to);
@@ -237,7 +239,7 @@ fn fill(pen: &mut Pen<'_>, replica: &XrayReplica, track: &Track, axis: &Offsets,
     for head in heads.iter().filter(|head| head.base_offset < end) {
         let Some(column) = axis.column(head.base_offset) else { continue };
         let cells = axis.columns(head.base_offset, (head.last_offset + 1).min(end)).len();
-        let is_wide = match axis.wide {
+        let is_wide = match axis.cells_per_offset {
             ..=1 => cells >= 2 && axis.column(head.last_offset) != Some(column),
             _ => cells >= 4,
         };
@@ -248,37 +250,43 @@ fn fill(pen: &mut Pen<'_>, replica: &XrayReplica, track: &Track, axis: &Offsets,
         for y in rows.clone() {
             pen.text(column, y, 1, BORDER, style);
         }
-        let room = u16::try_from(cells).unwrap_or(0).saturating_sub(1);
-        if room >= 3 {
+        let available = u16::try_from(cells).unwrap_or(0).saturating_sub(1);
+        if available >= 3 {
             let digits = match head.base_offset {
                 ..1_000 => head.base_offset.to_string(),
                 offset => format!("{:03}", offset % 1_000),
             };
-            pen.text(column + 1, track.y, room, &digits, style);
+            pen.text(column + 1, track.y, available, &digits, style);
         }
-        if head.is_control && track.height > 2 && room >= 1 {
-            pen.text(column + 1, track.y + 2, room, "end", style);
+        if head.is_control && track.height > 2 && available >= 1 {
+            pen.text(column + 1, track.y + 2, available, "end", style);
         }
     }
     if track.height > 1 {
         for (epoch, from, to) in &known {
             let columns = axis.columns(*from, *to);
-            let room = columns.end.saturating_sub(columns.start + 1);
+            let available = columns.end.saturating_sub(columns.start + 1);
             let long = format!("epoch {epoch}");
-            let text = if room > width(&long) { long } else { format!("e{epoch}") };
-            if room >= width(&text) {
+            let text = if available > width(&long) { long } else { format!("e{epoch}") };
+            if available >= width(&text) {
                 let style = theme.epoch(*epoch).add_modifier(Modifier::BOLD);
-                pen.text(columns.start + 1, track.y + 1, room, &text, style);
+                pen.text(columns.start + 1, track.y + 1, available, &text, style);
             }
         }
     }
 }
 
 /// Describes the records of a replica with a text on its log, for the reader of a lesson who sees the picture for the first time.
-fn words(pen: &mut Pen<'_>, xray: &XrayView, replica: &XrayReplica, track: &Track, axis: &Offsets) {
+fn draw_annotations(
+    pen: &mut Pen<'_>,
+    xray: &PartitionDetailView,
+    replica: &ReplicaDetail,
+    track: &ReplicaTrack,
+    axis: &OffsetAxis,
+) {
     let theme = pen.theme;
     let (Some(_), Some(end), None) = (xray.leader, replica.log_end, replica.diverges_at) else { return };
-    if cut_of(xray, replica).is_some() {
+    if truncated_range(xray, replica).is_some() {
         // `tail` describes the truncated records.
         return;
     }
@@ -294,7 +302,7 @@ fn words(pen: &mut Pen<'_>, xray: &XrayView, replica: &XrayReplica, track: &Trac
         Some(high) if high > columns.start && high < columns.end => columns.start..high,
         _ => columns,
     };
-    let known = spans(replica, axis).into_iter().rev();
+    let known = epoch_spans(replica, axis).into_iter().rev();
     let known = known.map(|(epoch, from, to)| (epoch, up_to_line(axis.columns(from, to))));
     let known: Vec<_> = known.filter(|(epoch, _)| !is_leader || *epoch == xray.leader_epoch).collect();
     let fitting = texts.iter().find_map(|text| {
@@ -305,23 +313,23 @@ fn words(pen: &mut Pen<'_>, xray: &XrayView, replica: &XrayReplica, track: &Trac
         pen.text(x, y, width(text), text, theme.epoch(epoch));
     }
     if xray.end() == Some(0) && is_leader {
-        pen.text(axis.x + 2, y, axis.cells, "no records yet", theme.fg(Role::Dim));
+        pen.text(axis.x + 2, y, axis.cells, "no records yet", theme.fg(ColorRole::Dim));
         return;
     }
     let is_behind = xray.replicas.iter().any(|other| other.log_end.is_some_and(|other| other > end));
     let Some(column) = axis.column(end).filter(|_| is_behind) else { return };
-    let cells = width(NOTHING);
+    let cells = width(NOTHING_HERE_LABEL);
     let x = match high_watermark {
         Some(high) if (column + 1..column + 2 + cells).contains(&high) => high + 2,
         _ => column + 2,
     };
-    if x + cells <= axis.end() {
-        pen.text(x, y, cells, NOTHING, theme.fg(Role::Dim));
+    if x + cells <= axis.end_column() {
+        pen.text(x, y, cells, NOTHING_HERE_LABEL, theme.fg(ColorRole::Dim));
     }
 }
 
 /// The first offset of the records that only a dead broker has.
-fn alone_from(xray: &XrayView, replica: &XrayReplica) -> Option<i64> {
+fn unreplicated_from(xray: &PartitionDetailView, replica: &ReplicaDetail) -> Option<i64> {
     let is_dead = matches!(replica.role, ReplicaRole::Dead | ReplicaRole::LastComplete);
     let others = xray.replicas.iter().filter(|other| other.broker != replica.broker);
     let ends: Option<Vec<i64>> = others.map(|other| other.log_end).collect();
@@ -329,11 +337,18 @@ fn alone_from(xray: &XrayView, replica: &XrayReplica) -> Option<i64> {
 }
 
 /// Records that will be truncated, were just truncated, or are out of reach: hatched, with their number.
-fn tail(pen: &mut Pen<'_>, xray: &XrayView, replica: &XrayReplica, track: &Track, axis: &Offsets, shown: Option<u8>) {
+fn draw_divergent_tail(
+    pen: &mut Pen<'_>,
+    xray: &PartitionDetailView,
+    replica: &ReplicaDetail,
+    track: &ReplicaTrack,
+    axis: &OffsetAxis,
+    shown: Option<u8>,
+) {
     let theme = pen.theme;
     let now = replica.diverges_at.and_then(|at| Some((at, replica.log_end?, "to cut")));
-    let done = cut_of(xray, replica).map(|(to, from)| (to, from, "cut"));
-    let alone = alone_from(xray, replica).and_then(|from| Some((from, replica.log_end?, ALONE)));
+    let done = truncated_range(xray, replica).map(|(to, from)| (to, from, "cut"));
+    let alone = unreplicated_from(xray, replica).and_then(|from| Some((from, replica.log_end?, ONLY_HERE_LABEL)));
     let replayed = xray.truncation.as_ref().filter(|cut| shown.is_some() && cut.broker == replica.broker);
     let replayed = replayed.and_then(|cut| match shown? {
         1 => Some((cut.to, cut.from, "extra")),
@@ -343,7 +358,7 @@ fn tail(pen: &mut Pen<'_>, xray: &XrayView, replica: &XrayReplica, track: &Track
     });
     let Some((from, to, word)) = (if shown.is_some() { replayed } else { now.or(done).or(alone) }) else { return };
     let mut columns = axis.columns(from, to);
-    if word == ALONE && xray.high_watermark.and_then(|high| axis.column(high)) == Some(columns.start) {
+    if word == ONLY_HERE_LABEL && xray.high_watermark.and_then(|high| axis.column(high)) == Some(columns.start) {
         // The line of the high watermark passes all replicas.
         columns.start += 1;
     }
@@ -352,83 +367,84 @@ fn tail(pen: &mut Pen<'_>, xray: &XrayView, replica: &XrayReplica, track: &Track
         return;
     }
     // Records that were fetched since are drawn normally, and only the last row shows the truncation.
-    let has_regrown = word != ALONE && replica.diverges_at.is_none() && replica.log_end.is_some_and(|end| end > from);
+    let has_regrown =
+        word != ONLY_HERE_LABEL && replica.diverges_at.is_none() && replica.log_end.is_some_and(|end| end > from);
     if has_regrown && track.height == 1 {
         return;
     }
     let top = if has_regrown { track.y + track.height - 1 } else { track.y };
     for y in top..track.y + track.height {
-        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::tui::theme::Ground::Canvas);
-        pen.repeat(columns.start, y, cells, glyphs::CUT, theme.fg(Role::Dead));
-        if word != ALONE {
-            pen.text(columns.start, y, 1, CUT_POINT, theme.bold(Role::Dead));
+        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::tui::theme::Background::Canvas);
+        pen.repeat(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
+        if word != ONLY_HERE_LABEL {
+            pen.text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
         }
     }
-    let chip = format!(" {} {word} ", offset(to - from));
+    let chip = format!(" {} {word} ", format_offset(to - from));
     let middle = track.y + track.height.saturating_sub(2).max(u16::from(track.height > 1));
     let y = middle.max(top);
     // Beside the range, over the text of newer records.
     let beside = columns.end + u16::from(!has_regrown);
     let x = if cells >= width(&chip) + 2 { columns.start + 2 } else { beside };
-    if x + width(&chip) <= axis.end() {
-        pen.text(x, y, width(&chip), &chip, theme.chip(Role::Dead));
+    if x + width(&chip) <= axis.end_column() {
+        pen.text(x, y, width(&chip), &chip, theme.chip(ColorRole::Dead));
     } else {
-        pen.right(axis.x, columns.start, y, &chip, theme.chip(Role::Dead));
+        pen.text_right(axis.x, columns.start, y, &chip, theme.chip(ColorRole::Dead));
     }
 }
 
 /// The high watermark and, with an open transaction, the last stable offset, through all rows, with their names below.
-fn lines(pen: &mut Pen<'_>, xray: &XrayView, axis: &Offsets, layout: &Layout) {
+fn draw_watermarks(pen: &mut Pen<'_>, xray: &PartitionDetailView, axis: &OffsetAxis, layout: &PartitionLayout) {
     let theme = pen.theme;
     let top = layout.marks.unwrap_or(layout.ruler + 1);
     let high_watermark = xray.high_watermark;
     let stable = xray.last_stable_offset.filter(|stable| high_watermark.is_some_and(|high| *stable < high));
     let drawn = |pen: &mut Pen<'_>, at: Option<i64>, glyph: &str| {
         let column = at.and_then(|at| axis.column(at))?;
-        for y in top..layout.lines {
-            let style = theme.bold(Role::Text);
+        for y in top..layout.watermark_row {
+            let style = theme.bold(ColorRole::Text);
             pen.text(column, y, 1, glyph, style);
         }
         Some(column)
     };
     let stable_at = drawn(pen, stable, LSO);
     let high_at = drawn(pen, high_watermark, glyphs::BAR);
-    let y = layout.lines;
-    let mut end = axis.end();
+    let y = layout.watermark_row;
+    let mut end = axis.end_column();
     if let (Some(high), Some(column)) = (high_watermark, high_at) {
-        let label = format!(" HW {}", offset(high));
-        pen.text(column, y, 1, glyphs::BAR, theme.bold(Role::Text));
-        let room = pen.buffer.area.right().saturating_sub(column + 1);
-        if width(&label) <= room {
-            pen.text(column + 1, y, room, &label, theme.bold(Role::Text));
+        let label = format!(" HW {}", format_offset(high));
+        pen.text(column, y, 1, glyphs::BAR, theme.bold(ColorRole::Text));
+        let available = pen.buffer.area.right().saturating_sub(column + 1);
+        if width(&label) <= available {
+            pen.text(column + 1, y, available, &label, theme.bold(ColorRole::Text));
             end = column;
         } else {
             end = pen
-                .right(axis.x, column, y, &format!("HW {} ", offset(high)), theme.bold(Role::Text))
+                .text_right(axis.x, column, y, &format!("HW {} ", format_offset(high)), theme.bold(ColorRole::Text))
                 .saturating_sub(1);
         }
     }
     let (Some(stable), Some(column)) = (stable, stable_at) else { return };
-    let who = xray.producers.iter().find(|producer| producer.known.summary.open_since().is_some());
-    let who = who.map(|producer| match &producer.transactional_id {
+    let owner = xray.producers.iter().find(|producer| producer.state.summary.open_transaction_offset().is_some());
+    let owner = owner.map(|producer| match &producer.transactional_id {
         Some(id) => id.to_string(),
-        None => producer.known.summary.producer_id.to_string(),
+        None => producer.state.summary.producer_id.to_string(),
     });
-    let who = who.map_or(String::new(), |who| format!(": transaction {who} is open"));
-    let label = format!("LSO {} ", offset(stable));
-    let (dim, line) = (theme.fg(Role::Dim), theme.fg(Role::Line));
+    let owner = owner.map_or(String::new(), |owner| format!(": transaction {owner} is open"));
+    let label = format!("LSO {} ", format_offset(stable));
+    let (dim, line) = (theme.fg(ColorRole::Dim), theme.fg(ColorRole::Line));
     for before in
-        [format!("readers with read_committed stop at the LSO{who} "), "open transaction ".to_owned(), String::new()]
+        [format!("readers with read_committed stop at the LSO{owner} "), "open transaction ".to_owned(), String::new()]
     {
-        let pieces: [Piece<'_>; 4] = [
-            piece(before, dim),
-            piece("─", line),
-            piece(label.as_str(), theme.fg(Role::Text)),
-            piece("┘", theme.fg(Role::Text)),
+        let pieces: [StyledText<'_>; 4] = [
+            styled(before, dim),
+            styled("─", line),
+            styled(label.as_str(), theme.fg(ColorRole::Text)),
+            styled("┘", theme.fg(ColorRole::Text)),
         ];
-        let cells = pieces_width(&pieces);
+        let cells = styled_width(&pieces);
         if column + 1 >= axis.x + cells && column < end {
-            pen.pieces(column + 1 - cells, y, cells, &pieces);
+            pen.styled_text(column + 1 - cells, y, cells, &pieces);
             pen.repeat(column + 1, y, end.saturating_sub(column + 1), "─", line);
             return;
         }
@@ -436,38 +452,54 @@ fn lines(pen: &mut Pen<'_>, xray: &XrayView, axis: &Offsets, layout: &Layout) {
 }
 
 /// The log end offset, and its meaning.
-fn numbers(pen: &mut Pen<'_>, xray: &XrayView, replica: &XrayReplica, track: &Track, layout: &Layout) {
+fn draw_log_end(
+    pen: &mut Pen<'_>,
+    xray: &PartitionDetailView,
+    replica: &ReplicaDetail,
+    track: &ReplicaTrack,
+    layout: &PartitionLayout,
+) {
     let theme = pen.theme;
     let x = layout.right + 1;
     let cells = pen.buffer.area.right().saturating_sub(x + 1);
     if cells < 8 {
         return;
     }
-    let end = replica.log_end.map_or(UNKNOWN.to_owned(), offset);
-    let mut first = vec![piece("LEO ", theme.fg(Role::Dim)), piece(end, theme.bold(Role::Text))];
+    let end = replica.log_end.map_or(UNKNOWN.to_owned(), format_offset);
+    let mut first = vec![styled("LEO ", theme.fg(ColorRole::Dim)), styled(end, theme.bold(ColorRole::Text))];
     if let Some(at) = replica.diverges_at {
-        first.push(piece(format!(" → {}", offset(at)), theme.fg(Role::Dead)));
+        first.push(styled(format!(" → {}", format_offset(at)), theme.fg(ColorRole::Dead)));
     }
-    if pieces_width(&first) > cells {
+    if styled_width(&first) > cells {
         first.remove(0);
     }
-    pen.pieces(x, track.y, cells, &first);
+    pen.styled_text(x, track.y, cells, &first);
     if track.height < 2 {
         return;
     }
     let (role, text) = match replica.role {
-        ReplicaRole::Leader if xray.isr.len() < xray.min_isr as usize => (Role::Dead, "refuses acks=all".to_owned()),
-        ReplicaRole::Leader if xray.min_isr == 0 => (Role::Lead, "leader".to_owned()),
-        ReplicaRole::Leader => (Role::Lead, "accepts writes".to_owned()),
-        _ if replica.log_end.is_none() => (Role::Dim, "unknown".to_owned()),
-        ReplicaRole::Dead | ReplicaRole::LastComplete => (Role::Dim, format!("lag {}, down", lag(replica.behind))),
-        _ if replica.diverges_at.is_some() => (Role::Lag, format!("lag {} after cut", lag(replica.behind))),
-        ReplicaRole::InSync if replica.behind == 0 => (Role::Sync, "lag 0".to_owned()),
-        ReplicaRole::InSync => (Role::Sync, format!("lag {}", lag(replica.behind))),
-        _ => (Role::Lag, format!("lag {}", lag(replica.behind))),
+        ReplicaRole::Leader if xray.isr.len() < xray.min_isr as usize => {
+            (ColorRole::Dead, "refuses acks=all".to_owned())
+        }
+        ReplicaRole::Leader if xray.min_isr == 0 => (ColorRole::Lead, "leader".to_owned()),
+        ReplicaRole::Leader => (ColorRole::Lead, "accepts writes".to_owned()),
+        _ if replica.log_end.is_none() => (ColorRole::Dim, "unknown".to_owned()),
+        ReplicaRole::Dead | ReplicaRole::LastComplete => {
+            (ColorRole::Dim, format!("lag {}, down", format_lag(replica.behind)))
+        }
+        _ if replica.diverges_at.is_some() => (ColorRole::Lag, format!("lag {} after cut", format_lag(replica.behind))),
+        ReplicaRole::InSync if replica.behind == 0 => (ColorRole::Sync, "lag 0".to_owned()),
+        ReplicaRole::InSync => (ColorRole::Sync, format!("lag {}", format_lag(replica.behind))),
+        _ => (ColorRole::Lag, format!("lag {}", format_lag(replica.behind))),
     };
     pen.text(x, track.y + 1, cells, &text, theme.fg(role));
     if track.height > 2 && replica.log_start > 0 {
-        pen.text(x, track.y + 2, cells, &format!("from {}", offset(replica.log_start)), theme.fg(Role::Faint));
+        pen.text(
+            x,
+            track.y + 2,
+            cells,
+            &format!("from {}", format_offset(replica.log_start)),
+            theme.fg(ColorRole::Faint),
+        );
     }
 }

@@ -10,29 +10,29 @@
 //! ```
 //! Invariants: drawing and the mouse share [`layout`]. Only one range of offsets of one partition is drawn.
 
-use super::{PartitionScreen, keys, strip, tables, tracks};
-use crate::common::picture::view::{BrokerId, ClockMode, ClusterView, Truncation, XrayView};
-use crate::tui::draw::armed_hint;
+use super::{PartitionScreen, keys, tables, tracks, truncation};
+use crate::common::picture::view::{BrokerId, ClockMode, ClusterView, PartitionDetailView, Truncation};
+use crate::tui::draw::draw_confirm_hint;
 use crate::tui::glyphs;
-use crate::tui::keymap::Keys;
-use crate::tui::layout::{Frame, Height, Width};
+use crate::tui::keymap::KeyTable;
+use crate::tui::layout::{FrameLayout, HeightClass, WidthClass};
 use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, count, offset, plural};
-use crate::tui::pen::{Pen, Piece, cut_middle, piece, pieces_width, width};
-use crate::tui::theme::Role;
+use crate::tui::numbers::{UNKNOWN, format_count, format_offset, plural};
+use crate::tui::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
+use crate::tui::theme::ColorRole;
 use crate::tui::widgets::hints::HintRow;
-use crate::tui::widgets::offsets::Offsets;
+use crate::tui::widgets::offset_axis::OffsetAxis;
 use ratatui::layout::Rect;
 
 /// The rows of the screen on the smallest terminal.
-const LEAST_ROWS: u16 = 12;
+const MIN_ROWS: u16 = 12;
 /// Beside a lesson, a table is left out if it has fewer rows.
-const LEAST_TABLE_ROWS: u16 = 5;
+const MIN_TABLE_ROWS: u16 = 5;
 
 /// A replica's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Track {
-    /// Its index in [`XrayView::replicas`].
+pub(super) struct ReplicaTrack {
+    /// Its index in [`PartitionDetailView::replicas`].
     pub index: usize,
     /// Its first row.
     pub y: u16,
@@ -42,7 +42,7 @@ pub(super) struct Track {
 
 /// The areas of the screen.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Layout {
+pub(super) struct PartitionLayout {
     /// Row of the facts.
     pub title: u16,
     /// Row of the ruler's numbers.
@@ -50,7 +50,7 @@ pub(super) struct Layout {
     /// Row of the ruler's marks.
     pub marks: Option<u16>,
     /// The visible replicas.
-    pub tracks: Vec<Track>,
+    pub tracks: Vec<ReplicaTrack>,
     /// Replicas that do not fit.
     pub hidden: usize,
     /// The axis, without its content.
@@ -59,81 +59,81 @@ pub(super) struct Layout {
     /// The column of the numbers at the right.
     pub right: u16,
     /// The row with the names of the lines.
-    pub lines: u16,
+    pub watermark_row: u16,
     /// The steps of a truncation.
-    pub strip: Rect,
+    pub truncation: Rect,
     pub tables: Rect,
 }
 
 /// The heights of the truncation's steps and of the tables, at least. Beside a lesson the logs get all rows.
-fn below(has_strip: bool, frame: Frame) -> (u16, u16) {
+fn lower_heights(has_truncation: bool, frame: FrameLayout) -> (u16, u16) {
     let (strip, tables) = match frame.height {
         // Two rows of text below each sketch.
-        _ if frame.is_stage => (6, 0),
-        Height::Short => (5, 4),
-        Height::Middle => (6, 6),
-        Height::Tall => (8, 6),
+        _ if frame.is_lesson_view => (6, 0),
+        HeightClass::Short => (5, 4),
+        HeightClass::Middle => (6, 6),
+        HeightClass::Tall => (8, 6),
     };
-    let has_tables = frame.body.height >= LEAST_ROWS;
-    (if has_strip { strip } else { 0 }, if has_tables { tables } else { 0 })
+    let has_tables = frame.body.height >= MIN_ROWS;
+    (if has_truncation { strip } else { 0 }, if has_tables { tables } else { 0 })
 }
 
 /// The width of the replicas' names.
-pub(super) fn names(frame: Frame) -> u16 {
+pub(super) fn name_width(frame: FrameLayout) -> u16 {
     match frame.width {
-        Width::Narrow if frame.body.width < 90 => 15,
-        Width::Narrow | Width::Medium => 17,
-        Width::Full => 20,
-        Width::Wide => 22,
+        WidthClass::Narrow if frame.body.width < 90 => 15,
+        WidthClass::Narrow | WidthClass::Medium => 17,
+        WidthClass::Full => 20,
+        WidthClass::Wide => 22,
     }
 }
 
 /// The layout for this many replicas. `selected` stays visible.
-pub(super) fn layout(frame: Frame, replicas: usize, selected: usize, has_strip: bool) -> Layout {
+pub(super) fn layout(frame: FrameLayout, replicas: usize, selected: usize, has_truncation: bool) -> PartitionLayout {
     let body = frame.body;
-    let is_short = frame.height == Height::Short;
+    let is_short = frame.height == HeightClass::Short;
     let at_right = match frame.width {
-        Width::Narrow => 0,
-        Width::Medium => 20,
-        Width::Full => 23,
-        Width::Wide => 26,
+        WidthClass::Narrow => 0,
+        WidthClass::Medium => 20,
+        WidthClass::Full => 23,
+        WidthClass::Wide => 26,
     };
     let title = body.y;
-    let ruler = if frame.height == Height::Tall { body.y + 2 } else { body.y + 1 };
+    let ruler = if frame.height == HeightClass::Tall { body.y + 2 } else { body.y + 1 };
     let marks = (!is_short).then_some(ruler + 1);
     let top = marks.unwrap_or(ruler) + 1;
-    let gap = u16::from(!is_short || frame.is_stage);
-    let has_strip = has_strip && body.height >= LEAST_ROWS;
-    let (strip_height, least_tables) = below(has_strip, frame);
+    let gap = u16::from(!is_short || frame.is_lesson_view);
+    let has_truncation = has_truncation && body.height >= MIN_ROWS;
+    let (strip_height, least_tables) = lower_heights(has_truncation, frame);
     // Below the replicas: the names of the lines, the steps and the tables, each after a gap.
-    let below = 1 + strip_height + gap * u16::from(has_strip) + least_tables + gap * u16::from(least_tables > 0);
-    let room = body.bottom().saturating_sub(top + below).max(2);
+    let below = 1 + strip_height + gap * u16::from(has_truncation) + least_tables + gap * u16::from(least_tables > 0);
+    let available = body.bottom().saturating_sub(top + below).max(2);
     let count = u16::try_from(replicas.max(1)).unwrap_or(u16::MAX);
     let tallest = match frame.height {
-        _ if frame.is_stage => 5,
-        Height::Short => 2,
-        Height::Middle => 3,
-        Height::Tall => 4,
+        _ if frame.is_lesson_view => 5,
+        HeightClass::Short => 2,
+        HeightClass::Middle => 3,
+        HeightClass::Tall => 4,
     };
     // Without gaps rather than with one row for each replica, which has no room for its state.
     let shapes = (2..=tallest).rev().map(|height| (height, gap)).chain((1..=tallest).rev().map(|height| (height, 0)));
-    let fits = |(height, gap): &(u16, u16)| count.saturating_mul(height + gap) <= room + gap;
+    let fits = |(height, gap): &(u16, u16)| count.saturating_mul(height + gap) <= available + gap;
     let (height, between) = shapes.into_iter().find(fits).unwrap_or((1, 0));
-    let in_view = usize::from(((room + between) / (height + between)).max(1)).min(replicas.max(1));
+    let in_view = usize::from(((available + between) / (height + between)).max(1)).min(replicas.max(1));
     let first = (selected + 1).saturating_sub(in_view).min(replicas.saturating_sub(in_view));
-    let tracks: Vec<Track> = (first..replicas.min(first + in_view))
+    let tracks: Vec<ReplicaTrack> = (first..replicas.min(first + in_view))
         .zip(0_u16..)
-        .map(|(index, row)| Track { index, y: top + row * (height + between), height })
+        .map(|(index, row)| ReplicaTrack { index, y: top + row * (height + between), height })
         .collect();
-    let lines = tracks.last().map_or(top, |track| track.y + track.height);
-    let strip_y = lines + 1 + gap;
-    let strip = Rect { x: body.x, y: strip_y, width: body.width, height: strip_height };
-    let tables_y = if has_strip { strip.bottom() + gap } else { lines + 1 + gap };
+    let watermark_row = tracks.last().map_or(top, |track| track.y + track.height);
+    let strip_y = watermark_row + 1 + gap;
+    let truncation = Rect { x: body.x, y: strip_y, width: body.width, height: strip_height };
+    let tables_y = if has_truncation { truncation.bottom() + gap } else { watermark_row + 1 + gap };
     let left_over = body.bottom().saturating_sub(tables_y);
-    let tables_height = if frame.is_stage && left_over < LEAST_TABLE_ROWS { 0 } else { left_over };
-    let x = body.x + names(frame);
+    let tables_height = if frame.is_lesson_view && left_over < MIN_TABLE_ROWS { 0 } else { left_over };
+    let x = body.x + name_width(frame);
     let right = body.right().saturating_sub(at_right);
-    Layout {
+    PartitionLayout {
         title,
         ruler,
         marks,
@@ -142,20 +142,20 @@ pub(super) fn layout(frame: Frame, replicas: usize, selected: usize, has_strip: 
         x,
         cells: right.saturating_sub(x + 1),
         right,
-        lines,
-        strip,
+        watermark_row,
+        truncation,
         tables: Rect { x: body.x + 1, y: tables_y, width: body.width.saturating_sub(2), height: tables_height },
     }
 }
 
 /// The present layout.
-pub(super) fn layout_of(model: &Model, xray: &XrayView, frame: Frame) -> Layout {
+pub(super) fn current_layout(model: &Model, xray: &PartitionDetailView, frame: FrameLayout) -> PartitionLayout {
     let selected = selected_replica(model, xray).unwrap_or(0);
     layout(frame, xray.replicas.len(), selected, xray.truncation.is_some())
 }
 
 /// The replica on the selected broker.
-pub(super) fn selected_replica(model: &Model, xray: &XrayView) -> Option<usize> {
+pub(super) fn selected_replica(model: &Model, xray: &PartitionDetailView) -> Option<usize> {
     let broker = model.cluster.broker?;
     xray.replicas.iter().position(|replica| replica.broker == broker)
 }
@@ -169,15 +169,15 @@ pub(super) enum Hit {
     /// The partition after.
     Next,
     /// The steps of a truncation.
-    Strip,
+    Truncation,
     Tables,
     /// Anything else.
     Nothing,
 }
 
 /// The target at a place.
-pub(super) fn hit(model: &Model, xray: &XrayView, frame: Frame, (x, y): (u16, u16)) -> Hit {
-    let layout = layout_of(model, xray, frame);
+pub(super) fn hit_test(model: &Model, xray: &PartitionDetailView, frame: FrameLayout, (x, y): (u16, u16)) -> Hit {
+    let layout = current_layout(model, xray, frame);
     let name_end = frame.body.x + 3 + width(&xray.name.to_string());
     if y == layout.title {
         return match x {
@@ -191,45 +191,45 @@ pub(super) fn hit(model: &Model, xray: &XrayView, frame: Frame, (x, y): (u16, u1
     }
     let within = |area: Rect| (area.y..area.bottom()).contains(&y);
     match () {
-        () if within(layout.strip) => Hit::Strip,
+        () if within(layout.truncation) => Hit::Truncation,
         () if within(layout.tables) => Hit::Tables,
         () => Hit::Nothing,
     }
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame) {
-    let Some(xray) = view.xray.as_deref() else {
-        nothing(pen, model, frame.body);
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+    let Some(xray) = view.partition_detail.as_deref() else {
+        draw_empty_state(pen, model, frame.body);
         return;
     };
-    let layout = layout_of(model, xray, frame);
-    let PartitionScreen { from, per_cell, wide, .. } = model.partition;
-    let axis = Offsets { x: layout.x, cells: layout.cells, from, per_cell, wide };
-    facts(pen, xray, &axis, &layout, frame, is_not_recorded(view, xray));
+    let layout = current_layout(model, xray, frame);
+    let PartitionScreen { from, per_cell, cells_per_offset, .. } = model.partition;
+    let axis = OffsetAxis { x: layout.x, cells: layout.cells, from, per_cell, cells_per_offset };
+    draw_summary(pen, xray, &axis, &layout, frame, is_not_recorded(view, xray));
     tracks::draw(pen, model, view, xray, &axis, &layout, frame);
-    if let Some(truncation) = xray.truncation.as_ref().filter(|_| layout.strip.height > 0) {
-        strip::draw(pen, xray, truncation, model.partition.frame(model.now_ms), layout.strip, frame);
+    if let Some(truncation) = xray.truncation.as_ref().filter(|_| layout.truncation.height > 0) {
+        truncation::draw(pen, xray, truncation, model.partition.replay_step(model.now_ms), layout.truncation, frame);
     }
     tables::draw(pen, xray, model.partition.pane, layout.tables, frame);
 }
 
 /// Whether the content of the logs is unknown because it was not recorded at the time that is shown.
-fn is_not_recorded(view: &ClusterView, xray: &XrayView) -> bool {
-    let is_told = xray.replicas.iter().any(|replica| replica.batches.is_some());
-    !is_told && view.host.can.recall && matches!(view.clock, ClockMode::Rewound { .. })
+fn is_not_recorded(view: &ClusterView, xray: &PartitionDetailView) -> bool {
+    let has_batches = xray.replicas.iter().any(|replica| replica.batches.is_some());
+    !has_batches && view.host.can.recall && matches!(view.clock, ClockMode::Rewound { .. })
 }
 
-fn nothing(pen: &mut Pen<'_>, model: &Model, body: Rect) {
+fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, body: Rect) {
     let theme = pen.theme;
     let text = match &model.cluster.list.selected {
         Some(name) => format!("There is no partition {name}."),
         None => "There is no partition yet.".to_owned(),
     };
     let lines = [
-        (text.as_str(), theme.bold(Role::Text)),
-        ("This screen shows the replicas of one partition beside each other.", theme.fg(Role::Dim)),
-        ("1 and ↵ choose one, :xray orders-0 goes to it", theme.fg(Role::Client)),
+        (text.as_str(), theme.bold(ColorRole::Text)),
+        ("This screen shows the replicas of one partition beside each other.", theme.fg(ColorRole::Dim)),
+        ("1 and ↵ choose one, :xray orders-0 goes to it", theme.fg(ColorRole::Client)),
     ];
     let mut y = body.y + body.height.saturating_sub(5) / 2;
     for (text, style) in lines {
@@ -239,145 +239,156 @@ fn nothing(pen: &mut Pen<'_>, model: &Model, body: Rect) {
     }
 }
 
-pub(super) fn joined(brokers: &[BrokerId]) -> String {
+pub(super) fn join_brokers(brokers: &[BrokerId]) -> String {
     let ids: Vec<String> = brokers.iter().map(ToString::to_string).collect();
     if ids.is_empty() { "none".to_owned() } else { ids.join(", ") }
 }
 
 /// `‹ orders-0 ›  ◆ leader 3  epoch 8 …`, with the legend of the colours at the right if there is room.
-fn facts(pen: &mut Pen<'_>, xray: &XrayView, axis: &Offsets, layout: &Layout, frame: Frame, is_unknown: bool) {
+fn draw_summary(
+    pen: &mut Pen<'_>,
+    xray: &PartitionDetailView,
+    axis: &OffsetAxis,
+    layout: &PartitionLayout,
+    frame: FrameLayout,
+    is_unknown: bool,
+) {
     let theme = pen.theme;
-    let (dim, strong) = (theme.fg(Role::Dim), theme.bold(Role::Text));
-    let is_narrow = frame.width == Width::Narrow;
+    let (dim, strong) = (theme.fg(ColorRole::Dim), theme.bold(ColorRole::Text));
+    let is_narrow = frame.width == WidthClass::Narrow;
     let gap = if is_narrow { "  " } else { "   " };
-    let arrow = |there: bool| theme.bold(if there { Role::Focus } else { Role::Line });
+    let arrow = |there: bool| theme.bold(if there { ColorRole::Focus } else { ColorRole::Line });
     let name = xray.name.to_string();
-    let mut pieces: Vec<Piece<'_>> = vec![
-        piece("‹ ", arrow(xray.previous.is_some())),
-        piece(cut_middle(&name, frame.body.width / 3).into_owned(), strong),
-        piece(" ›", arrow(xray.next.is_some())),
-        piece(gap, dim),
+    let mut pieces: Vec<StyledText<'_>> = vec![
+        styled("‹ ", arrow(xray.previous.is_some())),
+        styled(truncate_middle(&name, frame.body.width / 3).into_owned(), strong),
+        styled(" ›", arrow(xray.next.is_some())),
+        styled(gap, dim),
     ];
     match xray.leader {
         Some(leader) => {
-            pieces.push(piece(if is_narrow { "◆ " } else { "◆ leader " }, theme.fg(Role::Lead)));
-            pieces.push(piece(leader.to_string(), strong));
+            pieces.push(styled(if is_narrow { "◆ " } else { "◆ leader " }, theme.fg(ColorRole::Lead)));
+            pieces.push(styled(leader.to_string(), strong));
         }
-        None => pieces.push(piece(format!("{} no leader", glyphs::DEAD), theme.bold(Role::Dead))),
+        None => pieces.push(styled(format!("{} no leader", glyphs::DEAD), theme.bold(ColorRole::Dead))),
     }
     let is_below = xray.isr.len() < xray.min_isr as usize;
-    let isr = if is_below { theme.bold(Role::Dead) } else { strong };
-    let told = |value: Option<i64>| value.map_or(UNKNOWN.to_owned(), offset);
+    let isr = if is_below { theme.bold(ColorRole::Dead) } else { strong };
+    let told = |value: Option<i64>| value.map_or(UNKNOWN.to_owned(), format_offset);
     pieces.extend([
-        piece(format!("{gap}epoch "), dim),
-        piece(xray.leader_epoch.to_string(), strong),
-        piece(format!("{gap}ISR "), dim),
-        piece(joined(&xray.isr), isr),
+        styled(format!("{gap}epoch "), dim),
+        styled(xray.leader_epoch.to_string(), strong),
+        styled(format!("{gap}ISR "), dim),
+        styled(join_brokers(&xray.isr), isr),
     ]);
     if !is_narrow {
         let least = if xray.min_isr > 0 { xray.min_isr.to_string() } else { UNKNOWN.to_owned() };
-        pieces.extend([piece(format!("{gap}min ISR "), dim), piece(least, strong)]);
+        pieces.extend([styled(format!("{gap}min ISR "), dim), styled(least, strong)]);
     }
-    pieces.extend([piece(format!("{gap}HW "), dim), piece(told(xray.high_watermark), strong)]);
+    pieces.extend([styled(format!("{gap}HW "), dim), styled(told(xray.high_watermark), strong)]);
     match (xray.stalled_since_ms, xray.records_per_s) {
-        (Some(_), _) => pieces.push(piece(format!(" {} stalled", glyphs::HALTED), theme.fg(Role::Lag))),
-        (None, Some(rate)) => pieces.push(piece(format!(" +{}/s", count(rate)), dim)),
+        (Some(_), _) => pieces.push(styled(format!(" {} stalled", glyphs::HALTED), theme.fg(ColorRole::Lag))),
+        (None, Some(rate)) => pieces.push(styled(format!(" +{}/s", format_count(rate)), dim)),
         (None, None) => {}
     }
     let x = frame.body.x + 1;
     let end = frame.body.right().saturating_sub(1);
-    let after = pen.pieces(x, layout.title, end.saturating_sub(x), &pieces);
+    let after = pen.styled_text(x, layout.title, end.saturating_sub(x), &pieces);
     if is_unknown {
-        let role = theme.fg(Role::Lag);
+        let role = theme.fg(ColorRole::Lag);
         for text in
             ["batches were not in view at this moment: not recorded", "not in view then: not recorded", "not recorded"]
         {
             if after + 2 + width(text) <= end {
-                pen.right(after + 2, end, layout.title, text, role);
+                pen.text_right(after + 2, end, layout.title, text, role);
                 return;
             }
         }
     }
-    let scale = match axis.wide {
+    let scale = match axis.cells_per_offset {
         ..=1 => format!("1 cell = {}", plural(axis.per_cell.max(1), "record")),
         wide => format!("1 record = {wide} cells"),
     };
-    let mut legend: Vec<Piece<'_>> = Vec::new();
+    let mut legend: Vec<StyledText<'_>> = Vec::new();
     let mut epochs: Vec<i32> = tracks::epochs_in_view(xray, axis);
     epochs.reverse();
     epochs.truncate(3);
     for epoch in epochs {
-        legend.push(piece("  ", theme.epoch(epoch)));
-        legend.push(piece(format!(" epoch {epoch}   "), dim));
+        legend.push(styled("  ", theme.epoch(epoch)));
+        legend.push(styled(format!(" epoch {epoch}   "), dim));
     }
     if xray.replicas.iter().any(|replica| replica.diverges_at.is_some()) {
-        legend.push(piece("╱╱", theme.fg(Role::Dead)));
-        legend.push(piece(" will be removed   ", dim));
+        legend.push(styled("╱╱", theme.fg(ColorRole::Dead)));
+        legend.push(styled(" will be removed   ", dim));
     }
-    legend.push(piece(scale, theme.fg(Role::Text)));
-    while !legend.is_empty() && after + 2 + pieces_width(&legend) > end {
+    legend.push(styled(scale, theme.fg(ColorRole::Text)));
+    while !legend.is_empty() && after + 2 + styled_width(&legend) > end {
         legend.drain(..legend.len().min(2));
     }
-    pen.pieces_right(after + 2, end, layout.title, &legend);
+    pen.styled_text_right(after + 2, end, layout.title, &legend);
 }
 
 /// The hint row of this screen.
-pub(super) fn hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Frame) {
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
     let row = HintRow::begin(pen, frame);
-    match &model.armed {
-        Some(armed) => armed_hint(pen, armed, row.x, row.until, row.y),
-        None => row.keys(pen, &Keys(keys::KEYS).hints(model)),
+    match &model.pending_confirm {
+        Some(armed) => draw_confirm_hint(pen, armed, row.x, row.until, row.y),
+        None => row.draw_keys(pen, &KeyTable(keys::KEYS).hints(model)),
     }
 }
 
 /// `14 records`.
-pub(super) fn records(truncation: &Truncation) -> String {
+pub(super) fn format_record_count(truncation: &Truncation) -> String {
     plural(truncation.records(), "record")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tui::layout::Share;
+    use crate::tui::layout::TimelineShare;
 
-    fn frame(columns: u16, rows: u16) -> Frame {
-        Frame::of(Rect::new(0, 0, columns, rows), Share::Less).expect("large enough")
+    fn frame(columns: u16, rows: u16) -> FrameLayout {
+        FrameLayout::new(Rect::new(0, 0, columns, rows), TimelineShare::Less).expect("large enough")
     }
 
     #[test]
     fn nothing_overlaps_at_any_size() {
         for (columns, rows) in [(60, 16), (80, 24), (100, 30), (120, 36), (160, 45), (200, 60)] {
-            for (replicas, has_strip) in [(1, false), (3, true), (3, false), (5, true), (9, true)] {
+            for (replicas, has_truncation) in [(1, false), (3, true), (3, false), (5, true), (9, true)] {
                 let frame = frame(columns, rows);
-                let layout = layout(frame, replicas, replicas - 1, has_strip);
-                let told = format!("{columns}x{rows} {replicas} {layout:?}");
-                assert!(layout.tracks.windows(2).all(|pair| pair[0].y + pair[0].height <= pair[1].y), "{told}");
-                assert_eq!(layout.tracks.last().expect("one at least").index, replicas - 1, "{told}");
-                assert!(layout.lines >= layout.tracks.last().expect("one").y, "{told}");
-                assert!(layout.strip.y > layout.lines && layout.tables.y > layout.lines, "{told}");
-                assert!(layout.tables.bottom() <= frame.body.bottom().max(layout.tables.y), "{told}");
-                assert!(layout.cells >= 40, "{told}");
+                let layout = layout(frame, replicas, replicas - 1, has_truncation);
+                let context = format!("{columns}x{rows} {replicas} {layout:?}");
+                assert!(layout.tracks.windows(2).all(|pair| pair[0].y + pair[0].height <= pair[1].y), "{context}");
+                assert_eq!(layout.tracks.last().expect("one at least").index, replicas - 1, "{context}");
+                assert!(layout.watermark_row >= layout.tracks.last().expect("one").y, "{context}");
+                assert!(
+                    layout.truncation.y > layout.watermark_row && layout.tables.y > layout.watermark_row,
+                    "{context}"
+                );
+                assert!(layout.tables.bottom() <= frame.body.bottom().max(layout.tables.y), "{context}");
+                assert!(layout.cells >= 40, "{context}");
             }
         }
     }
 
     #[test]
-    fn beside_a_lesson_the_copies_have_the_room() {
-        let layout = |rows, has_strip| super::layout(Frame::within(Rect::new(65, 6, 95, rows)), 3, 0, has_strip);
+    fn beside_a_lesson_the_replicas_get_all_rows() {
+        let layout =
+            |rows, has_truncation| super::layout(FrameLayout::within(Rect::new(65, 6, 95, rows)), 3, 0, has_truncation);
         let (large, small, with_strip) = (layout(21, false), layout(16, false), layout(21, true));
         assert_eq!((large.tracks[0].height, large.tables.height), (5, 0));
         assert_eq!((small.tracks[0].height, small.tables.height), (3, 0));
-        assert_eq!((with_strip.tracks[0].height, with_strip.strip.height), (3, 6));
-        assert!(with_strip.strip.bottom() <= 6 + 21);
+        assert_eq!((with_strip.tracks[0].height, with_strip.truncation.height), (3, 6));
+        assert!(with_strip.truncation.bottom() <= 6 + 21);
     }
 
     #[test]
-    fn the_picture_s_size_shows_all_of_it() {
+    fn the_screenshot_size_shows_all_parts() {
         let layout = layout(frame(160, 45), 3, 0, true);
         assert_eq!((layout.tracks.len(), layout.tracks[0].height, layout.hidden), (3, 4, 0));
         assert!(layout.tables.height >= 7, "{layout:?}");
         let small = super::layout(frame(80, 24), 3, 0, true);
-        assert_eq!((small.tracks.len(), small.tracks[0].height, small.strip.height), (3, 2, 5));
+        assert_eq!((small.tracks.len(), small.tracks[0].height, small.truncation.height), (3, 2, 5));
         assert!(small.tables.height >= 4, "{small:?}");
     }
 }

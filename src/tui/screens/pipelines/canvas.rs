@@ -1,22 +1,22 @@
 //! The graph in terminal cells: the positions of boxes, and the lines between them.
 //!
-//! Invariants: drawing and clicks use the same [`Grid`]. Each cell of a line knows its direction, so lines that join
+//! Invariants: drawing and clicks use the same [`BoxGrid`]. Each cell of a line knows its direction, so lines that join
 //! and lines that cross look different. The selected item is always visible.
 //!
 //! Not here: the content of boxes (`view`).
 
-use super::Node;
-use super::plan::{NodePlace, Piece, Plan};
-use crate::common::picture::view::{Edge, Pipelines};
+use super::PipelineNode;
+use super::layout::{EdgeSegment, GraphLayout, NodeSlot};
+use crate::common::picture::view::{PipelineEdge, Pipelines};
 use crate::sorted::{SortedMap, SortedSet};
-use crate::tui::numbers::{count, lag};
+use crate::tui::numbers::{format_count, format_lag};
 use crate::tui::pen::{Pen, width};
-use crate::tui::theme::Role;
+use crate::tui::theme::ColorRole;
 use ratatui::layout::{Position, Rect};
 
-/// The least and greatest width of a box,
+/// The least and greatest width of a box.
 const BOX: (u16, u16) = (16, 24);
-/// ... and of a gap.
+/// The least and greatest width of the gap between two boxes.
 const GAP: (u16, u16) = (9, 14);
 
 /// The directions in which a line leaves a cell.
@@ -27,7 +27,7 @@ const WEST: u8 = 8;
 
 /// The positions of the boxes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Grid {
+pub(super) struct BoxGrid {
     area: Rect,
     box_width: u16,
     gap: u16,
@@ -42,8 +42,8 @@ pub(super) struct Grid {
     rows: usize,
 }
 
-impl Grid {
-    pub(super) fn of(plan: &Plan, area: Rect, selected: Option<&Node>) -> Grid {
+impl BoxGrid {
+    pub(super) fn new(plan: &GraphLayout, area: Rect, selected: Option<&PipelineNode>) -> BoxGrid {
         let most = usize::from((area.width + GAP.0) / (BOX.0 + GAP.0)).max(1);
         let columns = plan.columns.clamp(1, most);
         let each = area.width / u16::try_from(columns).unwrap_or(1);
@@ -54,9 +54,9 @@ impl Grid {
             [(5, 1), (5, 0), (4, 0)].into_iter().find(|(height, between)| fits(*height, *between)).unwrap_or((4, 0));
         let step = box_height + between;
         let rows = usize::from((area.height + between) / step).max(1);
-        let place = selected.and_then(|node| plan.place_of(node));
+        let place = selected.and_then(|node| plan.slot_of(node));
         let first = |at: usize, room: usize, all: usize| at.saturating_sub(room / 2).min(all.saturating_sub(room));
-        Grid {
+        BoxGrid {
             area,
             box_width,
             gap,
@@ -70,7 +70,7 @@ impl Grid {
     }
 
     /// The cells of a place, if it is visible.
-    pub(super) fn cells(&self, place: &NodePlace) -> Option<Rect> {
+    pub(super) fn box_area(&self, place: &NodeSlot) -> Option<Rect> {
         let column = place.column.checked_sub(self.first_column).filter(|column| *column < self.columns)?;
         let row = place.row.checked_sub(self.first_row).filter(|row| *row < self.rows)?;
         let (column, row) = (u16::try_from(column).ok()?, u16::try_from(row).ok()?);
@@ -79,26 +79,26 @@ impl Grid {
     }
 
     /// The item at a cell.
-    pub(super) fn node_at(&self, plan: &Plan, (x, y): (u16, u16)) -> Option<Node> {
-        let is_there = |place: &&NodePlace| self.cells(place).is_some_and(|cells| cells.contains(Position { x, y }));
-        plan.places.iter().filter(|place| place.node.is_some()).find(is_there)?.node.clone()
+    pub(super) fn node_at(&self, plan: &GraphLayout, (x, y): (u16, u16)) -> Option<PipelineNode> {
+        let is_there = |place: &&NodeSlot| self.box_area(place).is_some_and(|cells| cells.contains(Position { x, y }));
+        plan.slots.iter().filter(|place| place.node.is_some()).find(is_there)?.node.clone()
     }
 }
 
 /// The lines, cell by cell.
 #[derive(Debug, Default)]
-struct Wires {
+struct EdgeCanvas {
     cells: SortedMap<(u16, u16), (u8, bool)>,
 }
 
-impl Wires {
-    fn mark(&mut self, at: (u16, u16), ways: u8, is_heavy: bool) {
+impl EdgeCanvas {
+    fn mark(&mut self, at: (u16, u16), directions: u8, is_heavy: bool) {
         let cell = self.cells.entry(at).or_default();
-        *cell = (cell.0 | ways, cell.1 || is_heavy);
+        *cell = (cell.0 | directions, cell.1 || is_heavy);
     }
 
     /// From one box to the next: right, up or down at `turn`, and right.
-    fn lead(&mut self, (x1, y1): (u16, u16), (x2, y2): (u16, u16), turn: u16, is_heavy: bool) {
+    fn connect(&mut self, (x1, y1): (u16, u16), (x2, y2): (u16, u16), turn: u16, is_heavy: bool) {
         for x in x1..=x2 {
             let y = if x < turn { y1 } else { y2 };
             if x != turn || y1 == y2 {
@@ -121,7 +121,7 @@ impl Wires {
     }
 }
 
-fn glyph(ways: u8, is_heavy: bool) -> &'static str {
+fn line_glyph(directions: u8, is_heavy: bool) -> &'static str {
     const ALONG: u8 = EAST | WEST;
     const UPRIGHT: u8 = NORTH | SOUTH;
     const HEAVY: [(u8, &str); 6] = [
@@ -144,13 +144,17 @@ fn glyph(ways: u8, is_heavy: bool) -> &'static str {
         (ALONG | SOUTH, "┬"),
         (ALONG | NORTH, "┴"),
     ];
-    let found = HEAVY.iter().filter(|_| is_heavy).chain(&LIGHT).find(|(known, _)| *known == ways);
+    let found = HEAVY.iter().filter(|_| is_heavy).chain(&LIGHT).find(|(known, _)| *known == directions);
     found.map_or("┼", |(_, glyph)| glyph)
 }
 
 /// The traffic of a line, and whether its records wait for the bottleneck.
-fn edge_of<'a>(pipelines: &'a Pipelines, plan: &Plan, piece: &Piece) -> Option<(&'a Edge, bool)> {
-    let line = plan.lines.get(piece.line)?;
+fn segment_edge<'a>(
+    pipelines: &'a Pipelines,
+    plan: &GraphLayout,
+    segment: &EdgeSegment,
+) -> Option<(&'a PipelineEdge, bool)> {
+    let line = plan.lines.get(segment.line)?;
     let one = pipelines.applications.get(line.application)?;
     let edge = if line.reads { one.reads.get(line.edge) } else { one.writes.get(line.edge) }?;
     let slow = pipelines.bottleneck.as_ref();
@@ -159,77 +163,83 @@ fn edge_of<'a>(pipelines: &'a Pipelines, plan: &Plan, piece: &Piece) -> Option<(
 }
 
 /// A visible piece of a line.
-struct Drawn<'a> {
-    piece: &'a Piece,
+struct VisibleSegment<'a> {
+    segment: &'a EdgeSegment,
     from: (u16, u16),
     to: (u16, u16),
     turn: u16,
 }
 
 /// Draws all lines with their traffic.
-pub(super) fn lines(pen: &mut Pen<'_>, pipelines: &Pipelines, plan: &Plan, grid: &Grid) {
-    let drawn = in_sight(plan, grid);
-    let mut wires = Wires::default();
+pub(super) fn draw_edges(pen: &mut Pen<'_>, pipelines: &Pipelines, plan: &GraphLayout, grid: &BoxGrid) {
+    let drawn = visible_segments(plan, grid);
+    let mut wires = EdgeCanvas::default();
     for one in &drawn {
-        let waits = edge_of(pipelines, plan, one.piece).is_some_and(|(_, waits)| waits);
-        wires.lead(one.from, one.to, one.turn, waits);
+        let waits = segment_edge(pipelines, plan, one.segment).is_some_and(|(_, waits)| waits);
+        wires.connect(one.from, one.to, one.turn, waits);
         // A line passes through its own place between two boxes.
-        let place = &plan.places[one.piece.to];
-        if let Some(cells) = grid.cells(place).filter(|_| place.node.is_none()) {
+        let place = &plan.slots[one.segment.to];
+        if let Some(cells) = grid.box_area(place).filter(|_| place.node.is_none()) {
             (cells.x..cells.right()).for_each(|x| wires.mark((x, one.to.1), EAST | WEST, waits));
         }
     }
     let theme = pen.theme;
-    for ((x, y), (ways, is_heavy)) in &wires.cells {
-        let style = if *is_heavy { theme.bold(Role::Lag) } else { theme.fg(Role::SyncLow) };
-        pen.text(*x, *y, 1, glyph(*ways, *is_heavy), style);
+    for ((x, y), (directions, is_heavy)) in &wires.cells {
+        let style = if *is_heavy { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::SyncLow) };
+        pen.text(*x, *y, 1, line_glyph(*directions, *is_heavy), style);
     }
-    for one in drawn.iter().filter(|one| plan.places[one.piece.to].node.is_some()) {
-        let waits = edge_of(pipelines, plan, one.piece).is_some_and(|(_, waits)| waits);
-        let style = if waits { theme.bold(Role::Lag) } else { theme.fg(Role::SyncLow) };
+    for one in drawn.iter().filter(|one| plan.slots[one.segment.to].node.is_some()) {
+        let waits = segment_edge(pipelines, plan, one.segment).is_some_and(|(_, waits)| waits);
+        let style = if waits { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::SyncLow) };
         pen.text(one.to.0, one.to.1, 1, "►", style);
     }
-    labels(pen, pipelines, plan, &drawn, &wires);
+    draw_labels(pen, pipelines, plan, &drawn, &wires);
 }
 
-fn in_sight<'a>(plan: &'a Plan, grid: &Grid) -> Vec<Drawn<'a>> {
+fn visible_segments<'a>(plan: &'a GraphLayout, grid: &BoxGrid) -> Vec<VisibleSegment<'a>> {
     let mut drawn = Vec::new();
     // Lines from different places turn at different columns, so that users can follow them.
     let mut turns: SortedMap<usize, SortedSet<usize>> = SortedMap::new();
-    for piece in &plan.pieces {
-        if plan.places[piece.from].row != plan.places[piece.to].row {
-            turns.entry(plan.places[piece.from].column).or_default().insert(piece.from);
+    for segment in &plan.segments {
+        if plan.slots[segment.from].row != plan.slots[segment.to].row {
+            turns.entry(plan.slots[segment.from].column).or_default().insert(segment.from);
         }
     }
-    for piece in &plan.pieces {
-        let (from, to) = (&plan.places[piece.from], &plan.places[piece.to]);
-        let (Some(left), Some(right)) = (grid.cells(from), grid.cells(to)) else { continue };
+    for segment in &plan.segments {
+        let (from, to) = (&plan.slots[segment.from], &plan.slots[segment.to]);
+        let (Some(left), Some(right)) = (grid.box_area(from), grid.box_area(to)) else { continue };
         let (x1, x2) = (left.right(), right.x.saturating_sub(1));
         let turning = turns.get(&from.column);
-        let at = turning.and_then(|all| all.iter().position(|place| *place == piece.from)).unwrap_or(0);
+        let at = turning.and_then(|all| all.iter().position(|place| *place == segment.from)).unwrap_or(0);
         let room = usize::from(x2.saturating_sub(x1 + 3)).max(1);
         let turn = x1 + 1 + u16::try_from(at * 2 % room).unwrap_or(0);
-        drawn.push(Drawn { piece, from: (x1, left.y + 2), to: (x2, right.y + 2), turn });
+        drawn.push(VisibleSegment { segment, from: (x1, left.y + 2), to: (x2, right.y + 2), turn });
     }
     drawn
 }
 
 /// Writes the traffic of each line beside it, if there is room.
-fn labels(pen: &mut Pen<'_>, pipelines: &Pipelines, plan: &Plan, drawn: &[Drawn<'_>], wires: &Wires) {
+fn draw_labels(
+    pen: &mut Pen<'_>,
+    pipelines: &Pipelines,
+    plan: &GraphLayout,
+    drawn: &[VisibleSegment<'_>],
+    wires: &EdgeCanvas,
+) {
     let theme = pen.theme;
     let mut taken: Vec<Rect> = Vec::new();
     for one in drawn {
-        let Some((edge, waits)) = edge_of(pipelines, plan, one.piece) else { continue };
-        let line = &plan.lines[one.piece.line];
+        let Some((edge, waits)) = segment_edge(pipelines, plan, one.segment) else { continue };
+        let line = &plan.lines[one.segment.line];
         // Beside the application, where no other line has the same traffic.
-        let is_last = plan.places[one.piece.to].node.is_some();
-        let is_first = plan.places[one.piece.from].node.is_some();
+        let is_last = plan.slots[one.segment.to].node.is_some();
+        let is_first = plan.slots[one.segment.from].node.is_some();
         if (line.reads && !is_last) || (!line.reads && !is_first) {
             continue;
         }
         let text = match (waits, edge.waits, edge.records_per_s) {
-            (true, Some(waits), _) => format!("{} wait", count(waits)),
-            (_, _, Some(rate)) => format!("{}/s", lag(rate)),
+            (true, Some(waits), _) => format!("{} wait", format_count(waits)),
+            (_, _, Some(rate)) => format!("{}/s", format_lag(rate)),
             _ => continue,
         };
         let cells = width(&text);
@@ -247,7 +257,7 @@ fn labels(pen: &mut Pen<'_>, pipelines: &Pipelines, plan: &Plan, drawn: &[Drawn<
         };
         if let Some((x, y)) = places.into_iter().find(is_free) {
             taken.push(Rect { x, y, width: cells, height: 1 });
-            let style = if waits { theme.bold(Role::Lag) } else { theme.fg(Role::Sync) };
+            let style = if waits { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::Sync) };
             pen.text(x, y, cells, &text, style);
         }
     }
@@ -259,19 +269,19 @@ mod tests {
 
     #[test]
     fn lines_that_meet_are_joined() {
-        let mut wires = Wires::default();
-        wires.lead((0, 0), (6, 0), 2, false);
-        wires.lead((0, 0), (6, 3), 2, false);
-        let at = |x, y| glyph(wires.cells[&(x, y)].0, wires.cells[&(x, y)].1);
+        let mut wires = EdgeCanvas::default();
+        wires.connect((0, 0), (6, 0), 2, false);
+        wires.connect((0, 0), (6, 3), 2, false);
+        let at = |x, y| line_glyph(wires.cells[&(x, y)].0, wires.cells[&(x, y)].1);
         assert_eq!([at(1, 0), at(2, 0), at(2, 1), at(2, 3), at(6, 3)], ["─", "┬", "│", "╰", "─"]);
         assert!(wires.is_free(3, 1, 4) && !wires.is_free(1, 1, 4));
     }
 
     #[test]
-    fn a_heavy_line_turns_heavily() {
-        let mut wires = Wires::default();
-        wires.lead((0, 4), (6, 0), 3, true);
-        let at = |x, y| glyph(wires.cells[&(x, y)].0, wires.cells[&(x, y)].1);
+    fn a_heavy_line_has_heavy_corners() {
+        let mut wires = EdgeCanvas::default();
+        wires.connect((0, 4), (6, 0), 3, true);
+        let at = |x, y| line_glyph(wires.cells[&(x, y)].0, wires.cells[&(x, y)].1);
         assert_eq!([at(0, 4), at(3, 4), at(3, 2), at(3, 0), at(5, 0)], ["━", "┛", "┃", "┏", "━"]);
     }
 }

@@ -2,90 +2,90 @@
 //!
 //! Not here: problems of the cluster, which come first.
 
-use crate::common::picture::view::{Bottleneck, ClusterView, Pipelines, WhyAbout};
-use crate::tui::headline::{Headline, Mood, headline, plain, strong, waits};
-use crate::tui::numbers::{count, plural, span_ms};
+use crate::common::picture::view::{Bottleneck, ClusterView, ExplainSubject, Pipelines};
+use crate::tui::headline::{Headline, HeadlineLevel, headline, plain, strong, waiting};
+use crate::tui::numbers::{format_count, format_span, plural};
 use std::sync::Arc;
 
 /// The headline of the screen if the cluster has no problem.
-pub(super) fn of(view: &ClusterView) -> Option<Headline> {
+pub(super) fn for_pipelines(view: &ClusterView) -> Option<Headline> {
     let pipelines = view.pipelines.as_deref()?;
     match &pipelines.bottleneck {
-        Some(slow) => Some(bottleneck(slow)),
-        None => throttled(pipelines).or_else(|| calm(pipelines)),
+        Some(bottleneck) => Some(bottleneck_headline(bottleneck)),
+        None => throttled_headline(pipelines).or_else(|| healthy_headline(pipelines)),
     }
 }
 
-fn bottleneck(slow: &Bottleneck) -> Headline {
-    let Bottleneck { application, topic, waits: behind, takes_per_s, offered_per_s } = slow;
-    let (takes, offered, behind) = (count(*takes_per_s), count(*offered_per_s), count(*behind));
-    let delay = match slow.delay_ms() {
-        Some(delay_ms) => format!("a record waits {}", span_ms(delay_ms)),
+fn bottleneck_headline(bottleneck: &Bottleneck) -> Headline {
+    let Bottleneck { application, topic, waits: behind, takes_per_s, offered_per_s } = bottleneck;
+    let (takes, offered, behind) = (format_count(*takes_per_s), format_count(*offered_per_s), format_count(*behind));
+    let delay = match bottleneck.delay_ms() {
+        Some(delay_ms) => format!("a record waits {}", format_span(delay_ms)),
         None => "it takes none".to_owned(),
     };
     headline(
         "SLOW",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
-            vec![waits(format!("{application} is the bottleneck: {behind} wait."))],
+            vec![waiting(format!("{application} is the bottleneck: {behind} wait."))],
             vec![
                 strong(format!("{application} is the bottleneck. ")),
                 plain(format!("It takes {takes} records/s of {offered}; ")),
-                waits(format!("{behind} wait.")),
+                waiting(format!("{behind} wait.")),
             ],
             vec![
                 strong(format!("{application} is the bottleneck. ")),
                 plain(format!("It takes {takes} records/s of {offered} from {topic}; ")),
-                waits(format!("{behind} wait")),
+                waiting(format!("{behind} wait")),
                 plain(format!(", and {delay}.")),
             ],
         ],
     )
-    .about(WhyAbout::Application(Arc::clone(application)))
+    .about(ExplainSubject::Application(Arc::clone(application)))
 }
 
 /// The application with the longest throttle time, because it exceeds a quota.
-fn throttled(pipelines: &Pipelines) -> Option<Headline> {
+fn throttled_headline(pipelines: &Pipelines) -> Option<Headline> {
     let slowed = pipelines.applications.iter().filter(|one| one.throttle_ms > 0);
     let others = slowed.clone().count().saturating_sub(1);
     let worst = slowed.max_by_key(|one| one.throttle_ms)?;
-    let (name, wait) = (&worst.name, span_ms(worst.throttle_ms));
-    let others = if others > 0 { format!(" {} more.", count(others as u64)) } else { String::new() };
+    let (name, wait) = (&worst.name, format_span(worst.throttle_ms));
+    let others = if others > 0 { format!(" {} more.", format_count(others as u64)) } else { String::new() };
     let text = headline(
         "QUOTA",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
-            vec![waits(format!("A quota slows {name}: it waits {wait}."))],
+            vec![waiting(format!("A quota slows {name}: it waits {wait}."))],
             vec![
                 strong(format!("A quota slows {name}. ")),
-                waits(format!("It waits up to {wait} after a request.{others}")),
+                waiting(format!("It waits up to {wait} after a request.{others}")),
             ],
             vec![
                 strong(format!("A quota slows {name}. ")),
                 plain("It has used more than it may. "),
-                waits(format!("Brokers make it wait up to {wait} after a request.{others}")),
+                waiting(format!("Brokers make it wait up to {wait} after a request.{others}")),
             ],
         ],
     );
-    Some(text.about(WhyAbout::Application(Arc::clone(name))))
+    Some(text.about(ExplainSubject::Application(Arc::clone(name))))
 }
 
-fn calm(pipelines: &Pipelines) -> Option<Headline> {
+fn healthy_headline(pipelines: &Pipelines) -> Option<Headline> {
     if pipelines.applications.is_empty() {
         return None;
     }
     let applications = plural(pipelines.applications.len() as u64, "application");
     let topics = plural(pipelines.topics.len() as u64, "topic");
     let rate: u64 = pipelines.topics.iter().map(|topic| topic.records_per_s).sum();
-    let short = || strong(format!("{applications}, {topics}, {} records/s.", count(rate)));
+    let short = || strong(format!("{applications}, {topics}, {} records/s.", format_count(rate)));
     Some(headline(
         "FLOWS",
-        Mood::Good,
+        HeadlineLevel::Good,
         [
             vec![short()],
             vec![short(), plain(" Every application keeps up.")],
             vec![
-                strong(format!("{applications} and {topics} pass {} records/s on. ", count(rate))),
+                strong(format!("{applications} and {topics} pass {} records/s on. ", format_count(rate))),
                 plain("Every application reads as fast as it is offered records."),
             ],
         ],

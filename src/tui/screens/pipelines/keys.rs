@@ -1,20 +1,24 @@
 //! The keys of the Pipelines screen.
 
 use super::update;
-use crate::tui::keymap::{Binding, Need, hinted, key, told};
-use crate::tui::widgets::hints::space;
+use crate::tui::keymap::{KeyBinding, Requirement, help_only, hint_only, key};
+use crate::tui::widgets::hints::space_hint;
 
-/// The table.
-pub(super) const KEYS: &[Binding] = &[
-    told("h j k l", "select").hint(1, "hjkl", |_| "step"),
-    key("↵", "open the group or topic", update::open).hint(2, "↵", update::opens),
-    key("b", "browse the topic's records", update::browse).needs(Need::Cluster).in_present().hint(
+/// The key bindings of this screen.
+pub(super) const KEYS: &[KeyBinding] = &[
+    help_only("h j k l", "select").hint(1, "hjkl", |_| "step"),
+    key("↵", "open the group or topic", update::open_selected).hint(2, "↵", update::open_hint),
+    key("b", "browse the topic's records", update::browse_topic).needs(Requirement::Cluster).present_only().hint(
         3,
         "b",
-        update::browses,
+        update::browse_hint,
     ),
-    key("t", "input and output records", update::tap).needs(Need::Cluster).in_present().hint(4, "t", update::taps),
-    key("/", "search", update::search).instead().hint(5, "/", |_| "find"),
-    hinted("Space", 6, |model| space(&model.view)).needs(Need::Pause),
-    key("Esc", "", update::back).hint(7, "Esc", |_| "cluster"),
+    key("t", "input and output records", update::toggle_tap).needs(Requirement::Cluster).present_only().hint(
+        4,
+        "t",
+        update::tap_hint,
+    ),
+    key("/", "search", update::search).overriding().hint(5, "/", |_| "find"),
+    hint_only("Space", 6, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    key("Esc", "", update::go_back).hint(7, "Esc", |_| "cluster"),
 ];

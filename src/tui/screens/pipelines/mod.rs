@@ -5,44 +5,44 @@ mod details;
 mod headline;
 mod help;
 mod keys;
+mod layout;
 mod list;
-mod plan;
 mod records;
 mod state;
 mod update;
 mod view;
 
-pub use state::{Node, PipelinesScreen, Question, Tapping};
+pub use state::{PipelineNode, PipelinesScreen, TapRequest, TapState};
 
-pub(in crate::tui) use update::{ask_for_records, on_records};
+pub(in crate::tui) use update::{on_records, request_records};
 
-use super::{Parts, Screen, none};
-use crate::tui::keymap::{Keys, key};
-use crate::tui::layout::Share;
+use super::{Screen, ScreenSpec, defaults};
+use crate::tui::keymap::{KeyTable, key};
+use crate::tui::layout::TimelineShare;
 
 /// How many samples the histories have: as many cells as a box shows.
 const SAMPLES: usize = 16;
 
 /// What the screen brings.
-pub const PARTS: Parts = Parts {
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Pipelines",
     tab: key("8", "pipelines", |model| {
         model.screen = Screen::Pipelines;
         Vec::new()
     }),
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Less,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Less,
     request: |_, want| want.pipelines = Some(SAMPLES),
-    on_view: none::on_view,
-    on_other_cluster: |model| model.pipelines = PipelinesScreen::default(),
-    typed: update::typed,
-    pasted: |model, text| model.pipelines.search.on_paste(text),
-    filtering: view::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: none::wheeled,
-    headline: headline::of,
+    on_view: defaults::on_view,
+    on_cluster_change: |model| model.pipelines = PipelinesScreen::default(),
+    on_key: update::on_key,
+    on_paste: |model, text| model.pipelines.search.on_paste(text),
+    filter_prompt: view::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: defaults::on_wheel,
+    headline: headline::for_pipelines,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };

@@ -4,24 +4,24 @@
 //!
 //! Not here: which records are shown (the command `pipelines APPLICATION --records`).
 
-use super::state::Tapping;
-use crate::common::picture::pipelines::tap::{Passage, Tap, Tapped};
+use super::state::TapState;
+use crate::common::picture::pipelines::record_pairs::{RecordPair, RecordSample, SampledRecord};
 use crate::common::picture::view::ClusterView;
-use crate::tui::pen::{Pen, beginning, cut_middle, width, wrap};
-use crate::tui::screens::messages::{one_line, when};
-use crate::tui::theme::Role;
+use crate::tui::pen::{Pen, truncate_middle, truncate_words, width, wrap};
+use crate::tui::screens::records::{format_timestamp, to_single_line};
+use crate::tui::theme::ColorRole;
 use crate::tui::widgets::json;
 use ratatui::layout::Rect;
 use serde_json::Value;
 
 /// Cells of a key, at most.
-const KEY: u16 = 14;
+const KEY_CELLS: u16 = 14;
 /// The text if no record was read or written.
-const NOTHING: &str = "–";
+const NO_RECORD: &str = "–";
 
 /// The topics that are read and written, for the title.
-pub(super) fn topics(tapping: &Tapping, name: &str) -> String {
-    match tapping.told(name) {
+pub(super) fn format_topics(tapping: &TapState, name: &str) -> String {
+    match tapping.result_for(name) {
         Some(Ok(tap)) if !tap.reads.is_empty() && !tap.writes.is_empty() => {
             format!("{} ► {}", tap.reads.join(", "), tap.writes.join(", "))
         }
@@ -31,42 +31,42 @@ pub(super) fn topics(tapping: &Tapping, name: &str) -> String {
 }
 
 /// Draws them, the newest first.
-pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, tapping: &Tapping, name: &str, area: Rect) {
+pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, tapping: &TapState, name: &str, area: Rect) {
     let theme = pen.theme;
-    let tap = match tapping.told(name) {
+    let tap = match tapping.result_for(name) {
         Some(Ok(tap)) => tap,
-        Some(Err(reason)) => return say(pen, reason, Role::Lag, area),
-        None => return say(pen, "Its last records are being read.", Role::Dim, area),
+        Some(Err(reason)) => return draw_message(pen, reason, ColorRole::Lag, area),
+        None => return draw_message(pen, "Its last records are being read.", ColorRole::Dim, area),
     };
     let mut rows = area;
     if let Some(note) = tap.notes.first().filter(|_| area.height > 2) {
-        pen.text(area.x, area.y, area.width, &beginning(note, area.width), theme.fg(Role::Dim));
+        pen.text(area.x, area.y, area.width, &truncate_words(note, area.width), theme.fg(ColorRole::Dim));
         rows = Rect { y: area.y + 1, height: area.height - 1, ..area };
     }
     if tap.passages.is_empty() {
-        return say(pen, "No record has passed it that is still there.", Role::Dim, rows);
+        return draw_message(pen, "No record has passed it that is still there.", ColorRole::Dim, rows);
     }
-    table(pen, view, tap, rows);
+    draw_table(pen, view, tap, rows);
 }
 
-fn say(pen: &mut Pen<'_>, text: &str, role: Role, area: Rect) {
+fn draw_message(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     for (line, y) in wrap(text, area.width).iter().zip(area.y..area.bottom()) {
         pen.text(area.x, y, area.width, line, pen.theme.fg(role));
     }
 }
 
-fn table(pen: &mut Pen<'_>, view: &ClusterView, tap: &Tap, area: Rect) {
+fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &RecordSample, area: Rect) {
     let theme = pen.theme;
-    let one_of = |passage: &Passage| passage.before.clone().or_else(|| passage.after.clone()).unwrap_or_default();
-    let told = |passage: &Passage| {
+    let one_of = |passage: &RecordPair| passage.before.clone().or_else(|| passage.after.clone()).unwrap_or_default();
+    let time_and_key = |passage: &RecordPair| {
         let record = one_of(passage);
         // The records are recent, so hours and minutes are known.
-        let time = when(view, record.timestamp).rsplit(':').next().unwrap_or_default().to_owned();
-        (time, record.key.as_deref().map_or_else(|| NOTHING.to_owned(), one_line))
+        let time = format_timestamp(view, record.timestamp).rsplit(':').next().unwrap_or_default().to_owned();
+        (time, record.key.as_deref().map_or_else(|| NO_RECORD.to_owned(), to_single_line))
     };
-    let rows: Vec<(String, String)> = tap.passages.iter().take(area.height.into()).map(told).collect();
+    let rows: Vec<(String, String)> = tap.passages.iter().take(area.height.into()).map(time_and_key).collect();
     let widest = |cells: fn(&(String, String)) -> &String| rows.iter().map(|row| width(cells(row))).max().unwrap_or(0);
-    let (time_cells, key_cells) = (widest(|row| &row.0).max(4), widest(|row| &row.1).clamp(3, KEY));
+    let (time_cells, key_cells) = (widest(|row| &row.0).max(4), widest(|row| &row.1).clamp(3, KEY_CELLS));
     let key_at = area.x + time_cells + 2;
     let before_at = key_at + key_cells + 2;
     let is_split = !tap.reads.is_empty() && !tap.writes.is_empty();
@@ -77,31 +77,33 @@ fn table(pen: &mut Pen<'_>, view: &ClusterView, tap: &Tap, area: Rect) {
     for (x, head) in
         heads.into_iter().filter(|(x, head)| is_split || *x != before_at || (*head == "READ") == tap.writes.is_empty())
     {
-        pen.text(x, area.y, area.right().saturating_sub(x), head, theme.fg(Role::Faint));
+        pen.text(x, area.y, area.right().saturating_sub(x), head, theme.fg(ColorRole::Faint));
     }
     for ((passage, (time, key)), y) in tap.passages.iter().zip(&rows).zip(area.y + 1..area.bottom()) {
-        pen.text(area.x, y, time_cells, time, theme.fg(Role::Dim));
-        pen.text(key_at, y, key_cells, &cut_middle(key, key_cells), theme.fg(Role::Client));
+        pen.text(area.x, y, time_cells, time, theme.fg(ColorRole::Dim));
+        pen.text(key_at, y, key_cells, &truncate_middle(key, key_cells), theme.fg(ColorRole::Client));
         if is_split || tap.writes.is_empty() {
-            let before =
-                passage.before.as_ref().map_or_else(|| NOTHING.to_owned(), |record| short(record.value.as_deref()));
-            pen.text(before_at, y, cells, &cut(&before, cells), theme.fg(Role::Text));
+            let before = passage
+                .before
+                .as_ref()
+                .map_or_else(|| NO_RECORD.to_owned(), |record| format_value(record.value.as_deref()));
+            pen.text(before_at, y, cells, &truncate(&before, cells), theme.fg(ColorRole::Text));
         }
         if is_split {
-            pen.text(after_at - 2, y, 1, "►", theme.fg(Role::Focus));
+            pen.text(after_at - 2, y, 1, "►", theme.fg(ColorRole::Focus));
         }
         if !tap.writes.is_empty() {
             let (text, role) = match (&passage.before, &passage.after) {
-                (_, None) => (NOTHING.to_owned(), Role::Dim),
-                (before, Some(after)) => (made(before.as_ref(), after), Role::Text),
+                (_, None) => (NO_RECORD.to_owned(), ColorRole::Dim),
+                (before, Some(after)) => (format_output_record(before.as_ref(), after), ColorRole::Text),
             };
-            pen.text(after_at, y, cells, &cut(&text, cells), theme.fg(role));
+            pen.text(after_at, y, cells, &truncate(&text, cells), theme.fg(role));
         }
     }
 }
 
 /// The part of a text that fits.
-fn cut(text: &str, cells: u16) -> String {
+fn truncate(text: &str, cells: u16) -> String {
     if width(text) <= cells {
         return text.to_owned();
     }
@@ -116,8 +118,8 @@ fn cut(text: &str, cells: u16) -> String {
 }
 
 /// The new record: all of it, or only its new fields if both are JSON objects.
-fn made(before: Option<&Tapped>, after: &Tapped) -> String {
-    let object = |record: &Tapped| match serde_json::from_str(record.value.as_deref()?) {
+fn format_output_record(before: Option<&SampledRecord>, after: &SampledRecord) -> String {
+    let object = |record: &SampledRecord| match serde_json::from_str(record.value.as_deref()?) {
         Ok(Value::Object(fields)) => Some(fields),
         _ => None,
     };
@@ -125,37 +127,38 @@ fn made(before: Option<&Tapped>, after: &Tapped) -> String {
     if before.is_some_and(|before| before.value.as_deref() == value) {
         return "the same".to_owned();
     }
-    let (Some(old), Some(new)) = (before.and_then(object), object(after)) else { return short(value) };
-    let is_kept = new.iter().any(|(name, value)| old.get(name) == Some(value));
-    if !is_kept {
-        return short(value);
+    let (Some(old), Some(new)) = (before.and_then(object), object(after)) else { return format_value(value) };
+    let shares_fields = new.iter().any(|(name, value)| old.get(name) == Some(value));
+    if !shares_fields {
+        return format_value(value);
     }
     let changed = new.iter().filter(|(name, value)| old.get(*name) != Some(value));
-    let gone = old.keys().filter(|name| !new.contains_key(*name)).map(|name| format!("without {}", one_line(name)));
-    let parts: Vec<String> = changed.map(|(name, value)| field(name, value)).chain(gone).collect();
+    let gone =
+        old.keys().filter(|name| !new.contains_key(*name)).map(|name| format!("without {}", to_single_line(name)));
+    let parts: Vec<String> = changed.map(|(name, value)| format_field(name, value)).chain(gone).collect();
     if parts.is_empty() { "the same".to_owned() } else { format!("… {}", parts.join(", ")) }
 }
 
-fn field(name: &str, value: &Value) -> String {
-    format!("{}: {}", one_line(name), short(Some(&value.to_string())))
+fn format_field(name: &str, value: &Value) -> String {
+    format!("{}: {}", to_single_line(name), format_value(Some(&value.to_string())))
 }
 
-fn short(value: Option<&str>) -> String {
+fn format_value(value: Option<&str>) -> String {
     let Some(value) = value else { return "– tombstone".to_owned() };
-    one_line(&json::in_one_line(value).unwrap_or_else(|| value.to_owned()))
+    to_single_line(&json::format_inline(value).unwrap_or_else(|| value.to_owned()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn record(value: &str) -> Tapped {
-        Tapped { value: Some(value.to_owned()), ..Tapped::default() }
+    fn record(value: &str) -> SampledRecord {
+        SampledRecord { value: Some(value.to_owned()), ..SampledRecord::default() }
     }
 
     #[test]
-    fn what_is_new_is_told_of_json_and_all_of_anything_else() {
-        for (before, after, told) in [
+    fn json_shows_only_changed_fields_and_other_values_show_in_full() {
+        for (before, after, expected) in [
             (r#"{"total":2}"#, r#"{"total":2,"country":"NL","tier":3}"#, r#"… country: "NL", tier: 3"#),
             (r#"{"total":2,"card":"4"}"#, r#"{"total":2}"#, "… without card"),
             (r#"{"total":2}"#, r#"{ "total": 2 }"#, "the same"),
@@ -164,10 +167,10 @@ mod tests {
             ("a", "A\n", "A "),
             (r#"{"total":2}"#, "2", "2"),
         ] {
-            assert_eq!(made(Some(&record(before)), &record(after)), told, "{before} {after}");
+            assert_eq!(format_output_record(Some(&record(before)), &record(after)), expected, "{before} {after}");
         }
-        assert_eq!(made(None, &record(r#"{"a":1}"#)), "{a: 1}");
-        assert_eq!(made(None, &Tapped::default()), "– tombstone");
-        assert_eq!((cut("abcdef", 4), cut("abcd", 4)), ("abc…".to_owned(), "abcd".to_owned()));
+        assert_eq!(format_output_record(None, &record(r#"{"a":1}"#)), "{a: 1}");
+        assert_eq!(format_output_record(None, &SampledRecord::default()), "– tombstone");
+        assert_eq!((truncate("abcdef", 4), truncate("abcd", 4)), ("abc…".to_owned(), "abcd".to_owned()));
     }
 }

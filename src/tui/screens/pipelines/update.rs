@@ -2,66 +2,66 @@
 //!
 //! Invariant: the selection is a name, because the layout can change with every view.
 
-use super::canvas::Grid;
-use super::plan::{NodePlace, Plan};
-use super::{Node, Question, Tapping, list, view};
+use super::canvas::BoxGrid;
+use super::layout::{GraphLayout, NodeSlot};
+use super::{PipelineNode, TapRequest, TapState, list, view};
 use crate::common::language::{self as wish, Command, Reply};
 use crate::sorted::Sorting;
-use crate::tui::layout::Frame;
-use crate::tui::list::Move;
+use crate::tui::layout::FrameLayout;
+use crate::tui::list::ListMove;
 use crate::tui::model::Model;
 use crate::tui::msg::Cmd;
-use crate::tui::screens::{Click, Screen, messages};
-use crate::tui::search::fits;
+use crate::tui::screens::{Click, Screen, records};
+use crate::tui::search::matches_search;
 use crate::tui::update::dismiss;
 use crossterm::event::KeyEvent;
 use std::sync::Arc;
 
 /// A key of movement: along the lines, and up and down in a column.
-pub(super) fn moved(model: &mut Model, to: Move) -> Vec<Cmd> {
+pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
     let shown = Arc::clone(&model.view);
     let Some(pipelines) = shown.pipelines.as_deref() else { return Vec::new() };
-    let plan = Plan::of(pipelines);
+    let plan = GraphLayout::new(pipelines);
     let Some(selected) = model.pipelines.selected(pipelines) else { return Vec::new() };
     let is_list = model.frame().is_some_and(view::is_list);
-    if let Some(next) = if is_list { next_row(&plan, &selected, to) } else { next(&plan, &selected, to) } {
+    if let Some(next) = if is_list { next_row(&plan, &selected, to) } else { next_node(&plan, &selected, to) } {
         model.pipelines.chosen = Some(next);
     }
     Vec::new()
 }
 
 /// The target of a movement in the list, where data flows from top to bottom.
-fn next_row(plan: &Plan, selected: &Node, to: Move) -> Option<Node> {
+fn next_row(plan: &GraphLayout, selected: &PipelineNode, to: ListMove) -> Option<PipelineNode> {
     let rows = list::rows(plan);
     let at = rows.iter().position(|row| row.node == *selected)?;
     match to {
-        Move::Left => rows[at].from.clone(),
-        Move::Right => rows.iter().find(|row| row.from.as_ref() == Some(selected)).map(|row| row.node.clone()),
-        _ => rows.get(to.lead(at, rows.len(), 5)).map(|row| row.node.clone()),
+        ListMove::Left => rows[at].from.clone(),
+        ListMove::Right => rows.iter().find(|row| row.from.as_ref() == Some(selected)).map(|row| row.node.clone()),
+        _ => rows.get(to.apply(at, rows.len(), 5)).map(|row| row.node.clone()),
     }
 }
 
 /// The target of a movement.
-fn next(plan: &Plan, selected: &Node, to: Move) -> Option<Node> {
-    let here = plan.place_of(selected)?;
-    let nodes = || plan.places.iter().filter(|place| place.node.is_some());
+fn next_node(plan: &GraphLayout, selected: &PipelineNode, to: ListMove) -> Option<PipelineNode> {
+    let here = plan.slot_of(selected)?;
+    let nodes = || plan.slots.iter().filter(|place| place.node.is_some());
     let found = match to {
-        Move::Left | Move::Right => {
-            let tied = list::neighbours(plan, selected, to == Move::Right);
-            let places = tied.iter().filter_map(|node| plan.place_of(node));
+        ListMove::Left | ListMove::Right => {
+            let tied = list::neighbours(plan, selected, to == ListMove::Right);
+            let places = tied.iter().filter_map(|node| plan.slot_of(node));
             places.min_by_key(|place| place.row.abs_diff(here.row))
         }
         _ => {
-            let mut column: Vec<&NodePlace> = nodes().filter(|place| place.column == here.column).collect();
+            let mut column: Vec<&NodeSlot> = nodes().filter(|place| place.column == here.column).collect();
             column.order_by_key(|place| place.row);
             let at = column.iter().position(|place| place.row == here.row)?;
-            column.get(to.lead(at, column.len(), 5)).copied()
+            column.get(to.apply(at, column.len(), 5)).copied()
         }
     };
     found?.node.clone()
 }
 
-fn selected(model: &Model) -> Option<Node> {
+fn selected_node(model: &Model) -> Option<PipelineNode> {
     model.pipelines.selected(model.view.pipelines.as_deref()?)
 }
 
@@ -71,29 +71,29 @@ fn group_of(model: &Model, name: &str) -> Option<Arc<str>> {
 }
 
 /// What `↵` opens, in a word.
-pub(super) fn opens(model: &Model) -> &'static str {
-    match selected(model) {
-        Some(Node::Topic(_)) => "topic",
-        Some(Node::Application(name)) if group_of(model, &name).is_some() => "group",
+pub(super) fn open_hint(model: &Model) -> &'static str {
+    match selected_node(model) {
+        Some(PipelineNode::Topic(_)) => "topic",
+        Some(PipelineNode::Application(name)) if group_of(model, &name).is_some() => "group",
         _ => "",
     }
 }
 
 /// What `b` does, in a word.
-pub(super) fn browses(model: &Model) -> &'static str {
-    if matches!(selected(model), Some(Node::Topic(_))) { "records" } else { "" }
+pub(super) fn browse_hint(model: &Model) -> &'static str {
+    if matches!(selected_node(model), Some(PipelineNode::Topic(_))) { "records" } else { "" }
 }
 
 /// Opens a topic on the Topics screen, or the application's group on the Groups screen.
-pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
-    match selected(model) {
-        Some(Node::Topic(name)) => {
-            model.topics.list.jump(name);
+pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
+    match selected_node(model) {
+        Some(PipelineNode::Topic(name)) => {
+            model.topics.list.jump_to(name);
             model.screen = Screen::Topics;
         }
-        Some(Node::Application(name)) => {
+        Some(PipelineNode::Application(name)) => {
             if let Some(group) = group_of(model, &name) {
-                model.groups.list.jump(group);
+                model.groups.list.jump_to(group);
                 model.screen = Screen::Groups;
             }
         }
@@ -103,70 +103,70 @@ pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Reads the records of the selected topic.
-pub(super) fn browse(model: &mut Model) -> Vec<Cmd> {
-    let Some(Node::Topic(name)) = selected(model) else { return Vec::new() };
+pub(super) fn browse_topic(model: &mut Model) -> Vec<Cmd> {
+    let Some(PipelineNode::Topic(name)) = selected_node(model) else { return Vec::new() };
     model.screen = Screen::Topics;
-    messages::open(model, &name)
+    records::open(model, &name)
 }
 
 /// What `t` does, in a word.
-pub(super) fn taps(model: &Model) -> &'static str {
-    match selected(model) {
-        Some(Node::Application(_)) if model.pipelines.tapping.is_some() => "rates",
-        Some(Node::Application(_)) => "records",
+pub(super) fn tap_hint(model: &Model) -> &'static str {
+    match selected_node(model) {
+        Some(PipelineNode::Application(_)) if model.pipelines.tap_state.is_some() => "rates",
+        Some(PipelineNode::Application(_)) => "records",
         _ => "",
     }
 }
 
 /// Shows records before and after the selected application, or its traffic again.
-pub(super) fn tap(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_tap(model: &mut Model) -> Vec<Cmd> {
     // The bottleneck may be another application when the records arrive.
-    model.pipelines.chosen = selected(model);
-    model.pipelines.tapping = match model.pipelines.tapping {
-        None => Some(Tapping::default()),
+    model.pipelines.chosen = selected_node(model);
+    model.pipelines.tap_state = match model.pipelines.tap_state {
+        None => Some(TapState::default()),
         Some(_) => None,
     };
-    ask_for_records(model)
+    request_records(model)
 }
 
 /// The interval between requests for newer records, in milliseconds; it is shorter in a simulated cluster, where they cost nothing.
-const ASK_EVERY_MS: u64 = 2_000;
-const ASK_WORLD_EVERY_MS: u64 = 400;
+const POLL_INTERVAL_MS: u64 = 2_000;
+const SIM_POLL_INTERVAL_MS: u64 = 400;
 /// The timeout of a request, in milliseconds.
-const PATIENCE_MS: u64 = 30_000;
+const REQUEST_TIMEOUT_MS: u64 = 30_000;
 /// The number of requested records: more than any terminal has rows.
 const RECORDS: usize = 60;
 
 /// Requests the records of the selected application, if they are shown and there may be newer ones.
-pub(in crate::tui) fn ask_for_records(model: &mut Model) -> Vec<Cmd> {
-    if model.screen != Screen::Pipelines || model.past.is_some() || model.pipelines.tapping.is_none() {
+pub(in crate::tui) fn request_records(model: &mut Model) -> Vec<Cmd> {
+    if model.screen != Screen::Pipelines || model.past.is_some() || model.pipelines.tap_state.is_none() {
         return Vec::new();
     }
-    let Some(Node::Application(name)) = selected(model) else { return Vec::new() };
-    let (now_ms, moment_ms) = (model.now_ms, model.view.at_ms);
-    let rest_ms = if model.view.host.world.is_some() { ASK_WORLD_EVERY_MS } else { ASK_EVERY_MS };
-    let Some(tapping) = &mut model.pipelines.tapping else { return Vec::new() };
-    let is_due = tapping.asked.as_ref().is_none_or(|asked| {
-        let since_ms = now_ms.saturating_sub(asked.at_ms);
-        let may_be_newer = since_ms >= rest_ms && asked.moment_ms != moment_ms;
-        if asked.is_answered { asked.name != name || may_be_newer } else { since_ms >= PATIENCE_MS }
+    let Some(PipelineNode::Application(name)) = selected_node(model) else { return Vec::new() };
+    let (now_ms, cluster_ms) = (model.now_ms, model.view.at_ms);
+    let interval_ms = if model.view.host.world.is_some() { SIM_POLL_INTERVAL_MS } else { POLL_INTERVAL_MS };
+    let Some(tapping) = &mut model.pipelines.tap_state else { return Vec::new() };
+    let is_due = tapping.request.as_ref().is_none_or(|request| {
+        let since_ms = now_ms.saturating_sub(request.at_ms);
+        let may_be_newer = since_ms >= interval_ms && request.cluster_ms != cluster_ms;
+        if request.has_response { request.name != name || may_be_newer } else { since_ms >= REQUEST_TIMEOUT_MS }
     });
     if !is_due {
         return Vec::new();
     }
-    let wish = wish::Tapping { records: true, max: RECORDS, ..wish::Tapping::default() };
-    let line = Command::Pipelines { name: Some(name.to_string()), tapping: wish }.to_string();
-    tapping.asked = Some(Question { name, at_ms: now_ms, moment_ms, is_answered: false });
-    vec![Cmd::Tap(line)]
+    let options = wish::PipelineRecordsArgs { records: true, max: RECORDS, ..wish::PipelineRecordsArgs::default() };
+    let line = Command::Pipelines { name: Some(name.to_string()), tapping: options }.to_string();
+    tapping.request = Some(TapRequest { name, at_ms: now_ms, cluster_ms, has_response: false });
+    vec![Cmd::Query(line)]
 }
 
-/// The answer to [`Cmd::Tap`].
+/// The answer to [`Cmd::Query`].
 pub(in crate::tui) fn on_records(model: &mut Model, reply: Reply) -> Vec<Cmd> {
-    if let Some(tapping) = &mut model.pipelines.tapping {
-        tapping.answered(reply);
+    if let Some(tapping) = &mut model.pipelines.tap_state {
+        tapping.on_response(reply);
     }
     // The user may have selected another application meanwhile.
-    ask_for_records(model)
+    request_records(model)
 }
 
 /// Starts the search for an application or a topic.
@@ -176,29 +176,29 @@ pub(super) fn search(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A key while the user types a name: the first match is selected.
-pub(super) fn typed(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
+pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
     if !model.pipelines.search.on_key(key) {
         return None;
     }
-    if let Some(first) = found(model).into_iter().next() {
+    if let Some(first) = search_matches(model).into_iter().next() {
         model.pipelines.chosen = Some(first);
     }
-    if model.pipelines.search.typed.is_none() {
+    if model.pipelines.search.filter_input.is_none() {
         model.pipelines.search.filter.clear();
     }
     Some(Vec::new())
 }
 
 /// The items whose name contains the typed text; none without a text.
-pub(super) fn found(model: &Model) -> Vec<Node> {
-    let wanted = model.pipelines.search.wanted().trim();
-    let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !wanted.is_empty()) else { return Vec::new() };
-    let nodes = list::rows(&Plan::of(pipelines)).into_iter().map(|row| row.node);
-    nodes.filter(|node| fits(wanted, &[node.name()])).collect()
+pub(super) fn search_matches(model: &Model) -> Vec<PipelineNode> {
+    let filter = model.pipelines.search.active_filter().trim();
+    let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !filter.is_empty()) else { return Vec::new() };
+    let nodes = list::rows(&GraphLayout::new(pipelines)).into_iter().map(|row| row.node);
+    nodes.filter(|node| matches_search(filter, &[node.name()])).collect()
 }
 
 /// Back to the cluster.
-pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if !dismiss(model) {
         model.screen = Screen::Cluster;
     }
@@ -206,16 +206,16 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A click selects; a double click opens.
-pub(super) fn clicked(model: &mut Model, frame: Frame, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
     let shown = Arc::clone(&model.view);
     let pipelines = shown.pipelines.as_deref()?;
-    let plan = Plan::of(pipelines);
+    let plan = GraphLayout::new(pipelines);
     let selected = model.pipelines.selected(pipelines);
     let found = if view::is_list(frame) {
         list::node_at(&plan, selected.as_ref()?, frame, click.at)
     } else {
-        Grid::of(&plan, view::graph_area(frame), selected.as_ref()).node_at(&plan, click.at)
+        BoxGrid::new(&plan, view::graph_area(frame), selected.as_ref()).node_at(&plan, click.at)
     };
     model.pipelines.chosen = Some(found?);
-    Some(if click.is_double { open(model) } else { Vec::new() })
+    Some(if click.is_double { open_selected(model) } else { Vec::new() })
 }

@@ -1,37 +1,37 @@
 //! The SQL editor with its result. It replaces the Topics screen while it is open.
 
+mod completion;
 mod help;
 mod keys;
 mod state;
 mod update;
 mod view;
-mod words;
 
-pub use state::Query;
+pub use state::QueryScreen;
 
-pub(in crate::tui) use update::{choose, open, open_with, opened};
+pub(in crate::tui) use update::{open, open_and_run, open_saved_menu, run_saved};
 
-use super::{Parts, none, topics};
-use crate::tui::keymap::Keys;
-use crate::tui::layout::Share;
+use super::{ScreenSpec, defaults, topics};
+use crate::tui::keymap::KeyTable;
+use crate::tui::layout::TimelineShare;
 
 /// The parts of a screen; it has no tab of its own.
-pub const PARTS: Parts = Parts {
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "SQL",
     tab: topics::PARTS.tab,
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Usual,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Usual,
     request: |_, _| {},
-    on_view: none::on_view,
-    on_other_cluster: |model| model.query = None,
-    typed: update::typed,
-    pasted: update::pasted,
-    filtering: none::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: none::wheeled,
-    headline: none::headline,
+    on_view: defaults::on_view,
+    on_cluster_change: |model| model.query = None,
+    on_key: update::on_key,
+    on_paste: update::on_paste,
+    filter_prompt: defaults::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: defaults::on_wheel,
+    headline: defaults::headline,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };

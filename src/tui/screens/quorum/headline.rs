@@ -1,32 +1,32 @@
 //! Headlines about the metadata quorum: a controller that is cut off, a lost quorum, a split vote, an election; on the
 //! Quorum screen also the healthy state.
 
-use crate::common::picture::view::{BrokerId, ClusterView, Contest, Reach, WhyAbout};
-use crate::tui::headline::{Headline, Mood, bad, headline, plain, strong, waits};
-use crate::tui::numbers::{plural, span_ms};
+use crate::common::picture::view::{BrokerId, ClusterView, ElectionStatus, ExplainSubject, QuorumReach};
+use crate::tui::headline::{Headline, HeadlineLevel, bad, headline, plain, strong, waiting};
+use crate::tui::numbers::{format_span, plural};
 
-/// How long an election is news.
-const NEWS_MS: u64 = 5_000;
+/// How long the headline reports an election.
+const RECENT_ELECTION_MS: u64 = 5_000;
 
 /// The problem that stops the quorum.
-pub(in crate::tui) fn of(view: &ClusterView) -> Option<Headline> {
-    let since = view.situation.no_controller_since_ms;
-    let ago = since.map(|since| span_ms(view.at_ms.saturating_sub(since)));
-    match (&view.situation.contest, ago) {
+pub(in crate::tui) fn quorum_problem(view: &ClusterView) -> Option<Headline> {
+    let since = view.health.no_controller_since_ms;
+    let ago = since.map(|since| format_span(view.at_ms.saturating_sub(since)));
+    match (&view.health.election, ago) {
         (Some(contest), ago) => Some(match (&contest.split, contest.cut_off) {
-            (_, Some((leader, resigns))) => cut_off(view, contest, leader, resigns),
-            _ if contest.reachable < contest.needed => lost(view, contest, &ago.unwrap_or_default()),
-            (Some(split), None) => split_vote(view, contest, split),
-            (None, None) if !contest.standing.is_empty() => election(contest, &ago.unwrap_or_default()),
-            (None, None) => waiting(&ago.unwrap_or_default()),
+            (_, Some((leader, resigns))) => cut_off_headline(view, contest, leader, resigns),
+            _ if contest.reachable < contest.needed => quorum_lost_headline(view, contest, &ago.unwrap_or_default()),
+            (Some(split), None) => split_vote_headline(view, contest, split),
+            (None, None) if !contest.candidates.is_empty() => election_headline(contest, &ago.unwrap_or_default()),
+            (None, None) => no_controller_headline(&ago.unwrap_or_default()),
         }),
-        (None, Some(ago)) => Some(waiting(&ago)),
+        (None, Some(ago)) => Some(no_controller_headline(&ago)),
         (None, None) => None,
     }
 }
 
-fn lost(view: &ClusterView, contest: &Contest, ago: &str) -> Headline {
-    let Contest { up, voters, needed, reachable, .. } = contest;
+fn quorum_lost_headline(view: &ClusterView, contest: &ElectionStatus, ago: &str) -> Headline {
+    let ElectionStatus { up, voters, needed, reachable, .. } = contest;
     let (have, short, word) = if up < needed {
         (up, "up", if *up == 1 { "is up" } else { "are up" })
     } else {
@@ -34,7 +34,7 @@ fn lost(view: &ClusterView, contest: &Contest, ago: &str) -> Headline {
     };
     let word = if *have == 1 && word == "is up" { "are up" } else { word };
     let leaderless = plural(u64::from(view.totals.no_leader), "partition");
-    let (gone, what_goes_on) = match view.totals.no_leader {
+    let (gone, consequence) = match view.totals.no_leader {
         0 => (
             "Nothing can be elected or changed.".to_owned(),
             "Leaders serve; nothing can be elected or changed.".to_owned(),
@@ -50,27 +50,27 @@ fn lost(view: &ClusterView, contest: &Contest, ago: &str) -> Headline {
     };
     headline(
         "NO CONTROLLER",
-        Mood::Bad,
+        HeadlineLevel::Bad,
         [
             vec![bad(format!("{have} of {voters} voters {short}, {needed} needed"))],
             vec![bad(format!("Only {have} of {voters} voters {word} and {needed} are needed. ")), plain(gone)],
             vec![
                 bad(format!("No controller for {ago}: {have} of {voters} voters {word} and {needed} are needed. ")),
-                plain(what_goes_on),
+                plain(consequence),
             ],
         ],
     )
 }
 
-fn cut_off(view: &ClusterView, contest: &Contest, leader: BrokerId, resigns: Option<u64>) -> Headline {
+fn cut_off_headline(view: &ClusterView, contest: &ElectionStatus, leader: BrokerId, resigns: Option<u64>) -> Headline {
     let resigns = resigns.map_or_else(
         || "It resigns soon.".to_owned(),
-        |at_ms| format!("It resigns in {}.", span_ms(at_ms.saturating_sub(view.at_ms))),
+        |at_ms| format!("It resigns in {}.", format_span(at_ms.saturating_sub(view.at_ms))),
     );
-    let Some((broker, votes, _)) = contest.standing.iter().find(|(broker, ..)| *broker != leader) else {
+    let Some((broker, votes, _)) = contest.candidates.iter().find(|(broker, ..)| *broker != leader) else {
         return headline(
             "CUT OFF",
-            Mood::Bad,
+            HeadlineLevel::Bad,
             [
                 vec![bad(format!("Controller {leader} reaches no majority of voters."))],
                 vec![bad(format!("Controller {leader} reaches no majority of voters. ")), plain(resigns.clone())],
@@ -81,7 +81,7 @@ fn cut_off(view: &ClusterView, contest: &Contest, leader: BrokerId, resigns: Opt
             ],
         );
     };
-    let Contest { epoch, needed, .. } = contest;
+    let ElectionStatus { epoch, needed, .. } = contest;
     let missing = needed.saturating_sub(*votes);
     let makes = if missing == 1 { "one more makes a majority.".to_owned() } else { format!("{missing} are needed.") };
     let own = match votes {
@@ -91,53 +91,53 @@ fn cut_off(view: &ClusterView, contest: &Contest, leader: BrokerId, resigns: Opt
     };
     headline(
         "ELECTION",
-        Mood::Election,
+        HeadlineLevel::Election,
         [
             vec![strong(format!("{leader} is cut off; {broker} has {votes} of {needed} votes."))],
             vec![
                 strong(format!("Controller {leader} is cut off. ")),
                 plain(format!("Broker {broker} is a candidate in epoch {epoch}: ")),
-                waits(format!("{votes} of {needed} votes.")),
+                waiting(format!("{votes} of {needed} votes.")),
             ],
             vec![
                 strong(format!("The controller on broker {leader} is cut off. ")),
                 plain(format!("Broker {broker} is a candidate in epoch {epoch} {own}; ")),
-                waits(makes),
+                waiting(makes),
             ],
         ],
     )
 }
 
-fn split_vote(view: &ClusterView, contest: &Contest, split: &[(BrokerId, usize)]) -> Headline {
+fn split_vote_headline(view: &ClusterView, contest: &ElectionStatus, split: &[(BrokerId, usize)]) -> Headline {
     let needed = contest.needed;
     let epoch = view.quorum.as_ref().map_or(contest.epoch, |quorum| quorum.epoch);
-    let epoch = if contest.standing.iter().any(|(.., is_pre_vote)| *is_pre_vote) { contest.epoch - 1 } else { epoch };
+    let epoch = if contest.candidates.iter().any(|(.., is_pre_vote)| *is_pre_vote) { contest.epoch - 1 } else { epoch };
     let score: Vec<String> = split.iter().map(|(_, votes)| votes.to_string()).collect();
-    let told: Vec<String> = split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
-    let told = told.join(", ");
+    let tally: Vec<String> = split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
+    let tally = tally.join(", ");
     let next = match contest.next {
         Some((broker, at_ms)) => {
-            format!("Broker {broker} tries again in {}.", span_ms(at_ms.saturating_sub(view.at_ms)))
+            format!("Broker {broker} tries again in {}.", format_span(at_ms.saturating_sub(view.at_ms)))
         }
         None => "Each tries again after a wait of its own.".to_owned(),
     };
     headline(
         "SPLIT VOTE",
-        Mood::Election,
+        HeadlineLevel::Election,
         [
             vec![strong(format!("Epoch {epoch}: votes split {}, no winner.", score.join(" to ")))],
-            vec![strong(format!("No winner in epoch {epoch}: {told}, {needed} needed. ")), waits(next.clone())],
+            vec![strong(format!("No winner in epoch {epoch}: {tally}, {needed} needed. ")), waiting(next.clone())],
             vec![
-                strong(format!("The votes for epoch {epoch} are split: {told}, and {needed} are needed. ")),
-                waits(next),
+                strong(format!("The votes for epoch {epoch} are split: {tally}, and {needed} are needed. ")),
+                waiting(next),
             ],
         ],
     )
 }
 
-fn election(contest: &Contest, ago: &str) -> Headline {
-    let Contest { epoch, needed, .. } = contest;
-    let (broker, votes, is_pre_vote) = contest.standing[0];
+fn election_headline(contest: &ElectionStatus, ago: &str) -> Headline {
+    let ElectionStatus { epoch, needed, .. } = contest;
+    let (broker, votes, is_pre_vote) = contest.candidates[0];
     let missing = needed.saturating_sub(votes);
     let makes =
         if missing == 1 { "one more makes a majority".to_owned() } else { format!("{missing} more are needed") };
@@ -145,7 +145,7 @@ fn election(contest: &Contest, ago: &str) -> Headline {
     let own = if votes == 1 { "with its own vote".to_owned() } else { format!("with {votes} votes") };
     headline(
         "ELECTION",
-        Mood::Election,
+        HeadlineLevel::Election,
         [
             vec![strong(format!("Broker {broker} is a candidate in epoch {epoch}: {votes} of {needed}."))],
             vec![
@@ -155,17 +155,17 @@ fn election(contest: &Contest, ago: &str) -> Headline {
             vec![
                 strong(format!("No controller for {ago}. ")),
                 plain(format!("Broker {broker} {stands} epoch {epoch} {own}; ")),
-                waits(format!("{makes}. ")),
+                waiting(format!("{makes}. ")),
                 plain("Leaders serve."),
             ],
         ],
     )
 }
 
-fn waiting(ago: &str) -> Headline {
+fn no_controller_headline(ago: &str) -> Headline {
     headline(
         "ELECTION",
-        Mood::Election,
+        HeadlineLevel::Election,
         [
             vec![strong(format!("No controller for {ago}; the voters elect one."))],
             vec![
@@ -181,16 +181,16 @@ fn waiting(ago: &str) -> Headline {
 }
 
 /// On the Quorum screen: a new leader was elected.
-pub(in crate::tui) fn elected(view: &ClusterView) -> Option<Headline> {
+pub(in crate::tui) fn new_controller(view: &ClusterView) -> Option<Headline> {
     let quorum = view.quorum.as_ref()?;
     let [.., before, term] = quorum.terms.as_slice() else { return None };
     let ago_ms = view.at_ms.saturating_sub(term.from_ms);
-    if term.until_ms.is_some() || ago_ms >= NEWS_MS {
+    if term.until_ms.is_some() || ago_ms >= RECENT_ELECTION_MS {
         return None;
     }
-    let (leader, epoch, ago) = (term.leader, term.epoch, span_ms(ago_ms));
+    let (leader, epoch, ago) = (term.leader, term.epoch, format_span(ago_ms));
     let gap_ms = term.from_ms.saturating_sub(before.until_ms.unwrap_or(term.from_ms));
-    let gap = span_ms(gap_ms);
+    let gap = format_span(gap_ms);
     // A leader that is cut off keeps its epoch until another one is elected.
     let (took, gap) = match gap_ms {
         0 => (
@@ -206,7 +206,7 @@ pub(in crate::tui) fn elected(view: &ClusterView) -> Option<Headline> {
     });
     Some(headline(
         "ELECTED",
-        Mood::Election,
+        HeadlineLevel::Election,
         [
             vec![strong(format!("Broker {leader} has led epoch {epoch} for {ago}."))],
             vec![strong(format!("Broker {leader} was elected for epoch {epoch} {ago} ago{votes}. ")), plain(took)],
@@ -216,43 +216,43 @@ pub(in crate::tui) fn elected(view: &ClusterView) -> Option<Headline> {
 }
 
 /// On the Quorum screen: one more voter must not fail.
-pub(in crate::tui) fn no_spare(view: &ClusterView) -> Option<Headline> {
+pub(in crate::tui) fn no_spare_voter(view: &ClusterView) -> Option<Headline> {
     let quorum = view.quorum.as_ref()?;
     let voters = || quorum.replicas.iter().filter(|replica| replica.is_voter);
-    let (all, up) = (voters().count(), voters().filter(|replica| replica.reach == Reach::Majority).count());
+    let (all, up) = (voters().count(), voters().filter(|replica| replica.reach == QuorumReach::Majority).count());
     if all < 3 || up != quorum.needed {
         return None;
     }
-    let missing = voters().find(|replica| replica.reach != Reach::Majority).map(|replica| replica.broker);
+    let missing = voters().find(|replica| replica.reach != QuorumReach::Majority).map(|replica| replica.broker);
     let fine = format!("{up} of {all} voters are up and connected, just a majority");
     Some(
         headline(
             "NO SPARE VOTER",
-            Mood::Notice,
+            HeadlineLevel::Notice,
             [
-                vec![waits(format!("{up} of {all} voters: one more loss stops it."))],
-                vec![strong(format!("{fine}. ")), waits("One more loss stops every change.")],
-                vec![strong(format!("{fine}. ")), waits("One more loss, and nothing can be elected or changed.")],
+                vec![waiting(format!("{up} of {all} voters: one more loss stops it."))],
+                vec![strong(format!("{fine}. ")), waiting("One more loss stops every change.")],
+                vec![strong(format!("{fine}. ")), waiting("One more loss, and nothing can be elected or changed.")],
             ],
         )
-        .about(missing.map_or(WhyAbout::Quorum, WhyAbout::Broker)),
+        .about(missing.map_or(ExplainSubject::Quorum, ExplainSubject::Broker)),
     )
 }
 
 /// On the Quorum screen, when nothing is wrong.
-pub(in crate::tui) fn calm(view: &ClusterView) -> Option<Headline> {
+pub(in crate::tui) fn healthy(view: &ClusterView) -> Option<Headline> {
     let quorum = view.quorum.as_ref().filter(|_| view.faults.is_empty())?;
     let term = quorum.terms.last().filter(|term| term.until_ms.is_none())?;
-    let since = span_ms(view.at_ms.saturating_sub(term.from_ms));
+    let since = format_span(view.at_ms.saturating_sub(term.from_ms));
     // When its epoch began is unknown from outside.
     let since = if view.host.attached.is_some() { format!("at least {since}") } else { since };
     let (leader, epoch) = (term.leader, term.epoch);
     let voters = quorum.replicas.iter().filter(|replica| replica.is_voter).count();
     let spare = voters.saturating_sub(quorum.needed);
     let may = if spare == 1 { "1 may fail".to_owned() } else { format!("{spare} may fail") };
-    let told = headline(
+    let healthy_headline = headline(
         "QUORUM",
-        Mood::Good,
+        HeadlineLevel::Good,
         [
             vec![strong(format!("{leader} is the controller, epoch {epoch}, for {since}."))],
             vec![
@@ -265,5 +265,5 @@ pub(in crate::tui) fn calm(view: &ClusterView) -> Option<Headline> {
             ],
         ],
     );
-    Some(told.about(WhyAbout::Quorum))
+    Some(healthy_headline.about(ExplainSubject::Quorum))
 }

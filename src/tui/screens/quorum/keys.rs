@@ -2,35 +2,36 @@
 
 use super::update;
 use crate::tui::keymap::{
-    Binding, CONSUME, CUT, KILL, NEW_TOPIC, Need, POWER_LOSS, PRODUCE, RESTART, SUSPEND, hinted, key, told,
+    CONSUME, CUT, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND, help_only,
+    hint_only, key,
 };
 use crate::tui::model::Model;
-use crate::tui::update::help;
-use crate::tui::widgets::hints::space;
+use crate::tui::update::open_help;
+use crate::tui::widgets::hints::space_hint;
 
-/// The table.
-pub(super) const KEYS: &[Binding] = &[
-    told("h l ← →", "voter").hint(1, "h l", |_| "voter"),
+/// The key bindings of this screen.
+pub(super) const KEYS: &[KeyBinding] = &[
+    help_only("h l ← →", "voter").hint(1, "h l", |_| "voter"),
     key("↵ x", "all actions", update::open_actions)
-        .needs(Need::Cluster)
-        .in_present()
+        .needs(Requirement::Cluster)
+        .present_only()
         .hint(6, "↵", |model| if model.view.host.can.faults { "actions" } else { "" }),
-    key("v", "votes, newest records", update::other_list).hint(3, "v", other_list),
+    key("v", "votes, newest records", update::toggle_votes).hint(3, "v", toggle_votes_hint),
     KILL.hint(4, "K", |_| "kill −9"),
     CUT.hint(5, "X", |_| "cut link"),
     RESTART,
     SUSPEND,
     POWER_LOSS,
-    told(".", "next step").needs(Need::Step).hint(2, ".", |_| "next step"),
+    help_only(".", "next step").needs(Requirement::Step).hint(2, ".", |_| "next step"),
     PRODUCE,
     CONSUME,
     NEW_TOPIC,
-    key("/", "search the help", help).instead(),
-    hinted("Space", 7, |model| space(&model.view)).needs(Need::Pause),
-    hinted("[ ]", 8, |_| "±1 s").needs(Need::Rewind),
-    key("Esc", "", update::back).hint(9, "Esc", |_| "cluster"),
+    key("/", "search the help", open_help).overriding(),
+    hint_only("Space", 7, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    hint_only("[ ]", 8, |_| "±1 s").needs(Requirement::Rewind),
+    key("Esc", "", update::go_back).hint(9, "Esc", |_| "cluster"),
 ];
 
-fn other_list(model: &Model) -> &'static str {
+fn toggle_votes_hint(model: &Model) -> &'static str {
     if model.quorum.shows_votes { "records" } else { "votes" }
 }

@@ -3,13 +3,13 @@
 //! Invariants: a column is the same offset in every row. The white line is the highest known high watermark. A log has
 //! no colour where it has no records.
 
-use super::view::mark;
-use crate::common::picture::view::{QuorumReplica, QuorumStanding, QuorumView, Reach};
+use super::view::replica_mark;
+use crate::common::picture::view::{QuorumReach, QuorumReplica, QuorumState, QuorumView};
 use crate::tui::glyphs;
-use crate::tui::layout::{Frame, Height, Width};
-use crate::tui::numbers::{offset, plural};
-use crate::tui::pen::{Pen, piece, width};
-use crate::tui::theme::{Role, Theme};
+use crate::tui::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::tui::numbers::{format_offset, plural};
+use crate::tui::pen::{Pen, styled, width};
+use crate::tui::theme::{ColorRole, Theme};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
@@ -22,7 +22,7 @@ const NAME_CELLS: u16 = 12;
 
 /// The height and number of the lanes.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Shape {
+pub(super) struct LaneShape {
     /// Rows of a voter's lane; an observer's has one.
     pub(super) rows: u16,
     /// Empty rows below each voter's lane.
@@ -32,7 +32,7 @@ pub(super) struct Shape {
 
 /// The visible offsets, and their position.
 #[derive(Debug, Clone, Copy)]
-struct Axis {
+struct LogAxis {
     x: u16,
     /// Columns for records; one more is for the high watermark.
     cells: u16,
@@ -41,11 +41,11 @@ struct Axis {
     committed: i64,
 }
 
-impl Axis {
-    fn of(quorum: &QuorumView, x: u16, cells: u16) -> Axis {
-        let known = || quorum.replicas.iter().filter(|replica| replica.standing != QuorumStanding::Unknown);
+impl LogAxis {
+    fn new(quorum: &QuorumView, x: u16, cells: u16) -> LogAxis {
+        let known = || quorum.replicas.iter().filter(|replica| replica.state != QuorumState::Unknown);
         let end = known().map(|replica| replica.log_end).max().unwrap_or(0);
-        let alive = known().filter(|replica| matches!(replica.reach, Reach::Majority | Reach::Few));
+        let alive = known().filter(|replica| matches!(replica.reach, QuorumReach::Majority | QuorumReach::Minority));
         let shared = |replica: &QuorumReplica| replica.cut_at.unwrap_or(replica.log_end).min(replica.log_end);
         let worst = alive.map(|replica| end - shared(replica)).max().unwrap_or(0);
         let span = SPANS.into_iter().find(|span| worst * 4 <= span * 3).unwrap_or(SPANS[SPANS.len() - 1]);
@@ -57,130 +57,130 @@ impl Axis {
         } else {
             cells.max(1)
         };
-        Axis { x, cells, first: end - count, count, committed: quorum.committed }
+        LogAxis { x, cells, first: end - count, count, committed: quorum.committed }
     }
 
     /// The offset in a column.
-    fn at(&self, place: u16) -> i64 {
-        self.first + i64::from(place) * self.count / i64::from(self.cells)
+    fn offset_at(&self, index: u16) -> i64 {
+        self.first + i64::from(index) * self.count / i64::from(self.cells)
     }
 
     /// The first column of a record.
     fn column(&self, offset: i64) -> u16 {
-        let place = (offset - self.first).clamp(0, self.count) * i64::from(self.cells) / self.count;
-        self.x + u16::try_from(place).unwrap_or(self.cells) + u16::from(offset >= self.committed)
+        let index = (offset - self.first).clamp(0, self.count) * i64::from(self.cells) / self.count;
+        self.x + u16::try_from(index).unwrap_or(self.cells) + u16::from(offset >= self.committed)
     }
 
     /// The column of the high watermark.
-    fn watermark(&self) -> u16 {
-        let place = (self.committed - self.first).clamp(0, self.count) * i64::from(self.cells) / self.count;
-        self.x + u16::try_from(place).unwrap_or(self.cells)
+    fn watermark_column(&self) -> u16 {
+        let index = (self.committed - self.first).clamp(0, self.count) * i64::from(self.cells) / self.count;
+        self.x + u16::try_from(index).unwrap_or(self.cells)
     }
 
-    fn cells_a_record(&self) -> u16 {
+    fn cells_per_record(&self) -> u16 {
         self.cells / u16::try_from(self.count).unwrap_or(u16::MAX)
     }
 }
 
 /// The content of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Cell {
+enum LogCell {
     /// A record that a majority has.
     Committed(i32),
     /// A record that is not committed.
-    Open(i32),
+    Uncommitted(i32),
     /// A record that the leader does not have.
-    Cut,
+    Divergent,
     /// No record yet.
     Missing,
     /// No record any more: it is in a snapshot.
-    Before,
+    InSnapshot,
     /// A record of an unknown epoch.
-    Old,
+    UnknownEpoch,
 }
 
-fn cell(replica: &QuorumReplica, offset: i64, committed: i64) -> Cell {
+fn classify_offset(replica: &QuorumReplica, offset: i64, committed: i64) -> LogCell {
     if offset < replica.log_start {
-        Cell::Before
+        LogCell::InSnapshot
     } else if offset >= replica.log_end {
-        Cell::Missing
+        LogCell::Missing
     } else if replica.cut_at.is_some_and(|at| offset >= at) {
-        Cell::Cut
+        LogCell::Divergent
     } else {
         match replica.epoch_at(offset) {
-            None => Cell::Old,
-            Some(epoch) if offset < committed => Cell::Committed(epoch),
-            Some(epoch) => Cell::Open(epoch),
+            None => LogCell::UnknownEpoch,
+            Some(epoch) if offset < committed => LogCell::Committed(epoch),
+            Some(epoch) => LogCell::Uncommitted(epoch),
         }
     }
 }
 
 /// Draws the logs below a rule.
-pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: Shape, frame: Frame) {
+pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: LaneShape, frame: FrameLayout) {
     let theme = pen.theme;
     let note_cells = match frame.width {
-        Width::Narrow => 15,
-        Width::Medium => 18,
-        Width::Full | Width::Wide => 22,
+        WidthClass::Narrow => 15,
+        WidthClass::Medium => 18,
+        WidthClass::Full | WidthClass::Wide => 22,
     };
-    let bordered = frame.height > Height::Short;
+    let bordered = frame.height > HeightClass::Short;
     let x = area.x + NAME_CELLS;
     let cells = area.width.saturating_sub(NAME_CELLS + note_cells + 2).max(8);
-    let axis = Axis::of(quorum, x, cells);
+    let axis = LogAxis::new(quorum, x, cells);
     let newest = format!("newest {}, coloured by epoch", plural(axis.count.unsigned_abs(), "record"));
     let rule = "a vote goes only to a log at least as complete";
     let long = format!("{newest}   {rule}");
     let facts = if width(&long) + 20 <= area.width { long } else { newest };
-    let facts = [piece(facts, theme.fg(Role::Dim))];
-    pen.rule(area.x, area.right(), area.y, &[piece("Metadata log", theme.bold(Role::Text))], &facts);
+    let facts = [styled(facts, theme.fg(ColorRole::Dim))];
+    pen.draw_rule(area.x, area.right(), area.y, &[styled("Metadata log", theme.bold(ColorRole::Text))], &facts);
     let mut y = area.y + 1;
     if bordered || area.height as usize > shape.lanes + 1 {
-        ruler(pen, axis, y);
+        draw_ruler(pen, axis, y);
         y += 1;
     }
     let top = y;
     for replica in quorum.replicas.iter().take(shape.lanes) {
         let (rows, gap) = if replica.is_voter { (shape.rows, shape.gap) } else { (1, 0) };
-        lane_of(pen, quorum, replica, axis, Rect { y, height: rows, ..area }, note_cells);
+        draw_lane(pen, quorum, replica, axis, Rect { y, height: rows, ..area }, note_cells);
         y += rows + gap;
     }
     for row in top..y {
-        pen.text(axis.watermark(), row, 1, glyphs::BAR, theme.bold(Role::Text));
+        pen.text(axis.watermark_column(), row, 1, glyphs::BAR, theme.bold(ColorRole::Text));
     }
     if bordered {
-        committed(pen, quorum, axis, Rect { y, height: 1, ..area }, shape);
+        draw_committed_label(pen, quorum, axis, Rect { y, height: 1, ..area }, shape);
     }
 }
 
 /// `committed up to 4,415`, and the observers without a lane.
-fn committed(pen: &mut Pen<'_>, quorum: &QuorumView, axis: Axis, area: Rect, shape: Shape) {
+fn draw_committed_label(pen: &mut Pen<'_>, quorum: &QuorumView, axis: LogAxis, area: Rect, shape: LaneShape) {
     let theme = pen.theme;
-    let text = format!("committed up to {}", offset(quorum.committed));
-    let x = (axis.watermark() + 2).min(area.right().saturating_sub(width(&text)));
-    pen.text(axis.watermark(), area.y, 1, glyphs::BAR, theme.bold(Role::Text));
+    let text = format!("committed up to {}", format_offset(quorum.committed));
+    let x = (axis.watermark_column() + 2).min(area.right().saturating_sub(width(&text)));
+    pen.text(axis.watermark_column(), area.y, 1, glyphs::BAR, theme.bold(ColorRole::Text));
     // At the end of the axis there is more room at the left of the line.
-    let x = if x <= axis.watermark() { axis.watermark().saturating_sub(width(&text) + 1) } else { x };
-    pen.text(x, area.y, area.right().saturating_sub(x), &text, theme.bold(Role::Text));
+    let x = if x <= axis.watermark_column() { axis.watermark_column().saturating_sub(width(&text) + 1) } else { x };
+    pen.text(x, area.y, area.right().saturating_sub(x), &text, theme.bold(ColorRole::Text));
     let hidden: Vec<&QuorumReplica> = quorum.replicas.iter().skip(shape.lanes).collect();
     if !hidden.is_empty() {
         let behind = hidden.iter().filter_map(|replica| replica.behind).max().unwrap_or(0);
-        let who = plural(hidden.len() as u64, "observer");
-        let text = format!("and {who}, with a lag of at most {}", plural(behind, "record"));
-        pen.text(area.x, area.y, x.saturating_sub(area.x + 2), &text, theme.fg(Role::Dim));
+        let observers = plural(hidden.len() as u64, "observer");
+        let text = format!("and {observers}, with a lag of at most {}", plural(behind, "record"));
+        pen.text(area.x, area.y, x.saturating_sub(area.x + 2), &text, theme.fg(ColorRole::Dim));
     }
 }
 
 /// Offsets at round distances.
-fn ruler(pen: &mut Pen<'_>, axis: Axis, y: u16) {
+fn draw_ruler(pen: &mut Pen<'_>, axis: LogAxis, y: u16) {
     const STEPS: [i64; 12] = [1, 2, 4, 5, 10, 20, 25, 50, 100, 250, 1_000, 5_000];
-    let room = |step: &i64| step * i64::from(axis.cells) / axis.count >= 10;
-    let step = STEPS.into_iter().find(room).unwrap_or(5_000);
-    let style = pen.theme.fg(Role::Dim);
+    let fits = |step: &i64| step * i64::from(axis.cells) / axis.count >= 10;
+    let step = STEPS.into_iter().find(fits).unwrap_or(5_000);
+    let style = pen.theme.fg(ColorRole::Dim);
     let mut at = (axis.first + step - 1) / step * step;
     while at < axis.first + axis.count {
         let x = axis.column(at);
         let cells = (axis.x + axis.cells + 1).saturating_sub(x);
-        let text = offset(at);
+        let text = format_offset(at);
         if width(&text) <= cells {
             pen.text(x, y, cells, &text, style);
         }
@@ -189,23 +189,30 @@ fn ruler(pen: &mut Pen<'_>, axis: Axis, y: u16) {
 }
 
 /// The colour of an epoch for a symbol.
-fn tint(theme: &Theme, epoch: i32) -> Style {
+fn epoch_tint(theme: &Theme, epoch: i32) -> Style {
     match theme.epoch(epoch).bg {
         Some(colour) => Style::new().fg(colour),
-        None => theme.fg(Role::Text),
+        None => theme.fg(ColorRole::Text),
     }
 }
 
-fn lane_of(pen: &mut Pen<'_>, quorum: &QuorumView, replica: &QuorumReplica, axis: Axis, lane: Rect, note_cells: u16) {
+fn draw_lane(
+    pen: &mut Pen<'_>,
+    quorum: &QuorumView,
+    replica: &QuorumReplica,
+    axis: LogAxis,
+    lane: Rect,
+    note_cells: u16,
+) {
     let theme = pen.theme;
-    let (glyph, role, _) = mark(replica);
-    let name_role = if replica.is_voter { role } else { Role::Dim };
+    let (glyph, role, _) = replica_mark(replica);
+    let name_role = if replica.is_voter { role } else { ColorRole::Dim };
     let name = format!("{glyph} broker {}", replica.broker);
     pen.text(lane.x, lane.y, NAME_CELLS - 1, &name, theme.bold(name_role));
-    if replica.standing != QuorumStanding::Unknown {
-        records(pen, replica, axis, lane);
+    if replica.state != QuorumState::Unknown {
+        draw_records(pen, replica, axis, lane);
     }
-    let notes = notes(replica, quorum, role);
+    let notes = replica_notes(replica, quorum, role);
     let x = lane.right().saturating_sub(note_cells);
     let rows = usize::from(lane.height);
     for (y, (text, role)) in (lane.y..).zip(notes.into_iter().take(rows)) {
@@ -213,115 +220,115 @@ fn lane_of(pen: &mut Pen<'_>, quorum: &QuorumView, replica: &QuorumReplica, axis
     }
 }
 
-fn records(pen: &mut Pen<'_>, replica: &QuorumReplica, axis: Axis, lane: Rect) {
+fn draw_records(pen: &mut Pen<'_>, replica: &QuorumReplica, axis: LogAxis, lane: Rect) {
     let theme = pen.theme;
-    let separates = axis.cells_a_record() >= SEPARATED_CELLS;
-    let mut before: Option<(i64, Cell)> = None;
-    for place in 0..axis.cells {
-        let at = axis.at(place);
-        let seen = cell(replica, at, axis.committed);
-        let x = axis.x + place + u16::from(at >= axis.committed);
+    let separates = axis.cells_per_record() >= SEPARATED_CELLS;
+    let mut before: Option<(i64, LogCell)> = None;
+    for index in 0..axis.cells {
+        let at = axis.offset_at(index);
+        let cell = classify_offset(replica, at, axis.committed);
+        let x = axis.x + index + u16::from(at >= axis.committed);
         let begins = before.is_some_and(|(other, _)| other != at);
-        let (symbol, style) = match seen {
-            Cell::Committed(epoch) => match theme.epoch(epoch).bg {
+        let (symbol, style) = match cell {
+            LogCell::Committed(epoch) => match theme.epoch(epoch).bg {
                 Some(_) if begins && separates => ("▏", theme.epoch(epoch)),
                 Some(_) => (" ", theme.epoch(epoch)),
-                None if begins && separates => ("▏", theme.fg(Role::Text)),
-                None if epoch % 2 == 0 => (glyphs::COMMITTED, theme.fg(Role::Faint)),
-                None => (glyphs::COMMITTED, theme.fg(Role::Text)),
+                None if begins && separates => ("▏", theme.fg(ColorRole::Text)),
+                None if epoch % 2 == 0 => (glyphs::COMMITTED, theme.fg(ColorRole::Faint)),
+                None => (glyphs::COMMITTED, theme.fg(ColorRole::Text)),
             },
-            Cell::Open(epoch) => (glyphs::ABOVE_HW, tint(theme, epoch)),
-            Cell::Cut => (glyphs::CUT, theme.fg(Role::Dead)),
-            Cell::Missing => (glyphs::MISSING, theme.fg(Role::Faint)),
-            Cell::Before => (" ", theme.fg(Role::Faint)),
-            Cell::Old => (glyphs::COMMITTED, theme.fg(Role::Faint)),
+            LogCell::Uncommitted(epoch) => (glyphs::ABOVE_HW, epoch_tint(theme, epoch)),
+            LogCell::Divergent => (glyphs::CUT, theme.fg(ColorRole::Dead)),
+            LogCell::Missing => (glyphs::MISSING, theme.fg(ColorRole::Faint)),
+            LogCell::InSnapshot => (" ", theme.fg(ColorRole::Faint)),
+            LogCell::UnknownEpoch => (glyphs::COMMITTED, theme.fg(ColorRole::Faint)),
         };
         // Uncommitted and missing records are at the bottom of a tall lane.
-        let is_low = matches!(seen, Cell::Open(_) | Cell::Missing);
+        let is_low = matches!(cell, LogCell::Uncommitted(_) | LogCell::Missing);
         for row in lane.rows().skip(if is_low { usize::from(lane.height) - 1 } else { 0 }) {
             pen.text(x, row.y, 1, symbol, style);
         }
-        before = Some((at, seen));
+        before = Some((at, cell));
     }
-    labels(pen, replica, axis, lane);
+    draw_labels(pen, replica, axis, lane);
 }
 
 /// The epoch at its first records, and the part that is only in a snapshot.
-fn labels(pen: &mut Pen<'_>, replica: &QuorumReplica, axis: Axis, lane: Rect) {
+fn draw_labels(pen: &mut Pen<'_>, replica: &QuorumReplica, axis: LogAxis, lane: Rect) {
     let theme = pen.theme;
     let end = axis.first + axis.count;
-    for (place, (epoch, first)) in replica.epochs.iter().enumerate() {
+    for (index, (epoch, first)) in replica.epochs.iter().enumerate() {
         let from = (*first).max(axis.first).max(replica.log_start);
-        let next = replica.epochs.get(place + 1).map_or(replica.log_end, |(_, next)| *next);
+        let next = replica.epochs.get(index + 1).map_or(replica.log_end, |(_, next)| *next);
         let until = next.min(end).min(axis.committed).min(replica.cut_at.unwrap_or(i64::MAX));
         if from >= until {
             continue;
         }
-        let cells = (axis.column(until - 1) + axis.cells_a_record().max(1)).saturating_sub(axis.column(from) + 1);
+        let cells = (axis.column(until - 1) + axis.cells_per_record().max(1)).saturating_sub(axis.column(from) + 1);
         let long = format!("epoch {epoch}");
         let short = format!("e{epoch}");
         let text = if width(&long) < cells { long } else { short };
         if width(&text) < cells {
             let style = match theme.epoch(*epoch).bg {
                 Some(_) => theme.epoch(*epoch),
-                None => theme.bold(Role::Text),
+                None => theme.bold(ColorRole::Text),
             };
             pen.text(axis.column(from) + 1, lane.y, cells, &text, style);
         }
     }
     if replica.log_end <= axis.first {
-        let text = format!(" its log ends at {} ", offset(replica.log_end));
-        pen.text(axis.x, lane.y, axis.cells, &text, theme.fg(Role::Dim));
+        let text = format!(" its log ends at {} ", format_offset(replica.log_end));
+        pen.text(axis.x, lane.y, axis.cells, &text, theme.fg(ColorRole::Dim));
     } else if replica.log_start > axis.first {
         let cells = axis.column(replica.log_start.min(end)).saturating_sub(axis.x);
         let text = "in a snapshot";
         if width(text) < cells {
-            pen.text(axis.x, lane.y, cells, text, theme.fg(Role::Dim));
+            pen.text(axis.x, lane.y, cells, text, theme.fg(ColorRole::Dim));
         }
     }
 }
 
 /// Whether it can win an election: a voter votes only for a log that is at least as complete as its own (Raft §5.4.1).
-fn chances(replica: &QuorumReplica, quorum: &QuorumView) -> (String, Role) {
+fn electability(replica: &QuorumReplica, quorum: &QuorumView) -> (String, ColorRole) {
     let length = |replica: &QuorumReplica| (replica.epochs.last().map_or(0, |(epoch, _)| *epoch), replica.log_end);
     let voters = quorum.replicas.iter().filter(|other| other.is_voter);
     let may_vote = voters.filter(|other| length(other) <= length(replica)).count();
     if may_vote >= quorum.needed {
-        (format!("{} may win", glyphs::DONE), Role::Sync)
+        (format!("{} may win", glyphs::DONE), ColorRole::Sync)
     } else {
-        ("too short to win".to_owned(), Role::Lag)
+        ("too short to win".to_owned(), ColorRole::Lag)
     }
 }
 
 /// The notes on a log, the most important first.
-fn notes(replica: &QuorumReplica, quorum: &QuorumView, role: Role) -> Vec<(String, Role)> {
+fn replica_notes(replica: &QuorumReplica, quorum: &QuorumView, role: ColorRole) -> Vec<(String, ColorRole)> {
     let mut notes = Vec::new();
     match replica.reach {
-        Reach::Down => notes.push(("down".to_owned(), Role::Dead)),
-        Reach::Frozen => notes.push(("suspended".to_owned(), Role::Lag)),
-        Reach::Majority | Reach::Few => {}
+        QuorumReach::Down => notes.push(("down".to_owned(), ColorRole::Dead)),
+        QuorumReach::Suspended => notes.push(("suspended".to_owned(), ColorRole::Lag)),
+        QuorumReach::Majority | QuorumReach::Minority => {}
     }
     if let Some(at) = replica.cut_at.filter(|at| *at < replica.log_end) {
         let records = u64::try_from(replica.log_end - at).unwrap_or(0);
-        notes.push((format!("{records} to cut"), Role::Dead));
+        notes.push((format!("{records} to cut"), ColorRole::Dead));
     }
     let open = replica.uncommitted(quorum.committed);
     if open > 0 && replica.cut_at.is_none() {
-        notes.push((format!("{open} not committed"), if role == Role::Sync { Role::Dim } else { role }));
+        notes.push((format!("{open} not committed"), if role == ColorRole::Sync { ColorRole::Dim } else { role }));
     }
-    if replica.reach == Reach::Few {
+    if replica.reach == QuorumReach::Minority {
         let text = if replica.cut_from.is_empty() { "too few run" } else { "reaches too few" };
-        notes.push((text.to_owned(), Role::Dead));
+        notes.push((text.to_owned(), ColorRole::Dead));
     }
     match replica.behind {
-        Some(0) if replica.standing == QuorumStanding::Leader => notes.push(("leads".to_owned(), Role::Dim)),
-        Some(0) => notes.push(("lag 0".to_owned(), Role::Dim)),
-        Some(behind) => notes.push((format!("lag {behind}"), Role::Lag)),
-        None if replica.is_voter && replica.reach != Reach::Down => notes.push(chances(replica, quorum)),
+        Some(0) if replica.state == QuorumState::Leader => notes.push(("leads".to_owned(), ColorRole::Dim)),
+        Some(0) => notes.push(("lag 0".to_owned(), ColorRole::Dim)),
+        Some(behind) => notes.push((format!("lag {behind}"), ColorRole::Lag)),
+        None if replica.is_voter && replica.reach != QuorumReach::Down => notes.push(electability(replica, quorum)),
         None => {}
     }
     if let Some(end) = replica.snapshot_end {
-        notes.push((format!("snapshot {}", offset(end)), Role::Dim));
+        notes.push((format!("snapshot {}", format_offset(end)), ColorRole::Dim));
     }
     notes
 }

@@ -11,28 +11,28 @@ mod view;
 
 pub use state::QuorumScreen;
 
-use super::{Parts, none};
-use crate::tui::keymap::{Keys, key};
-use crate::tui::layout::Share;
+use super::{ScreenSpec, defaults};
+use crate::tui::keymap::{KeyTable, key};
+use crate::tui::layout::TimelineShare;
 
 /// What the screen brings.
-pub const PARTS: Parts = Parts {
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Quorum",
     tab: key("6", "the metadata quorum", update::open),
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Usual,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Usual,
     request: |_, want| want.quorum = true,
-    on_view: none::on_view,
+    on_view: defaults::on_view,
     // Every cluster has votes and records.
-    on_other_cluster: none::on_other_cluster,
-    typed: none::typed,
-    pasted: none::pasted,
-    filtering: none::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: none::wheeled,
-    headline: headline::calm,
+    on_cluster_change: defaults::on_cluster_change,
+    on_key: defaults::on_key,
+    on_paste: defaults::on_paste,
+    filter_prompt: defaults::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: defaults::on_wheel,
+    headline: headline::healthy,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };

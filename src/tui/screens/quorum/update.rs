@@ -4,8 +4,8 @@
 
 use super::view;
 use crate::common::picture::view::{BrokerId, BrokerState, QuorumRole};
-use crate::tui::layout::Frame;
-use crate::tui::list::Move;
+use crate::tui::layout::FrameLayout;
+use crate::tui::list::ListMove;
 use crate::tui::model::Model;
 use crate::tui::msg::Cmd;
 use crate::tui::screens::{Click, Screen};
@@ -19,20 +19,20 @@ pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
     match voters.first() {
         Some(first) if !model.cluster.broker.is_some_and(|id| voters.contains(&id)) => {
             model.cluster.broker = Some(*first);
-            changes::select_consequence(model)
+            changes::preview_selected(model)
         }
         _ => Vec::new(),
     }
 }
 
 /// Between the newest records and the votes.
-pub(super) fn other_list(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_votes(model: &mut Model) -> Vec<Cmd> {
     model.quorum.shows_votes = !model.quorum.shows_votes;
     Vec::new()
 }
 
 /// Opens the Cluster screen.
-pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if !dismiss(model) {
         model.screen = Screen::Cluster;
     }
@@ -40,9 +40,9 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A click on a voter's card selects it; a double click opens its actions.
-pub(super) fn clicked(model: &mut Model, frame: Frame, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
     model.cluster.broker = Some(view::card_at(&model.view, frame, click.at)?);
-    Some(if click.is_double { open_actions(model) } else { changes::select_consequence(model) })
+    Some(if click.is_double { open_actions(model) } else { changes::preview_selected(model) })
 }
 
 fn voters(model: &Model) -> Vec<BrokerId> {
@@ -51,18 +51,18 @@ fn voters(model: &Model) -> Vec<BrokerId> {
 }
 
 /// A key of movement: to another voter.
-pub(super) fn moved(model: &mut Model, to: Move) -> Vec<Cmd> {
+pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
     let voters = voters(model);
-    if voters.is_empty() || matches!(to, Move::PageUp | Move::PageDown) {
+    if voters.is_empty() || matches!(to, ListMove::PageUp | ListMove::PageDown) {
         return Vec::new();
     }
     let now = model.cluster.broker.and_then(|id| voters.iter().position(|voter| *voter == id));
     let next = match now {
-        None if to != Move::Last => 0,
-        now => to.lead(now.unwrap_or(0), voters.len(), 1),
+        None if to != ListMove::Last => 0,
+        now => to.apply(now.unwrap_or(0), voters.len(), 1),
     };
     model.cluster.broker = Some(voters[next]);
-    changes::select_consequence(model)
+    changes::preview_selected(model)
 }
 
 /// Opens the actions on the selected voter.
@@ -72,29 +72,29 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = card.filter(|_| can.faults) else { return vec![Cmd::Submit("quorum describe".to_owned())] };
     let id = card.id;
     let mut items = match card.state.is_dead() {
-        true => vec![changes::item('R', "start", "same id, port and log", format!("start {id}"))],
+        true => vec![changes::menu_item('R', "start", "same id, port and log", format!("start {id}"))],
         false => vec![
-            changes::item('K', "kill −9", "process ends, the cache stays", format!("kill {id}")),
-            changes::item('O', "power loss", "unsynced records go too", format!("powerloss {id}")),
-            changes::item('R', "restart", "clean stop: it hands over first", format!("restart {id}")),
+            changes::menu_item('K', "kill −9", "process ends, the cache stays", format!("kill {id}")),
+            changes::menu_item('O', "power loss", "unsynced records go too", format!("powerloss {id}")),
+            changes::menu_item('R', "restart", "clean stop: it hands over first", format!("restart {id}")),
         ],
     };
     if card.state == BrokerState::Suspended {
-        items.push(changes::item('S', "resume", "continues where it stopped", format!("resume {id}")));
+        items.push(changes::menu_item('S', "resume", "continues where it stopped", format!("resume {id}")));
     } else if !card.state.is_dead() {
-        items.push(changes::item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
+        items.push(changes::menu_item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
     }
     let others: Vec<String> =
         voters(model).into_iter().filter(|other| *other != id).map(|other| other.to_string()).collect();
     if !others.is_empty() {
         let line = format!("link cut {id} {}", others.join(","));
-        items.push(changes::item('i', "cut off", "from all other voters, both ways", line));
+        items.push(changes::menu_item('i', "cut off", "from all other voters, both ways", line));
     }
     if model.view.host.world.is_some() {
         let line = "elect align".to_owned();
-        items.push(changes::item('v', "split the vote", "all election timers end at once", line));
+        items.push(changes::menu_item('v', "split the vote", "all election timers end at once", line));
     }
-    items.push(changes::item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
-    items.push(changes::item('d', "describe", "the quorum as a client sees it", "quorum describe".to_owned()));
+    items.push(changes::menu_item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
+    items.push(changes::menu_item('d', "describe", "the quorum as a client sees it", "quorum describe".to_owned()));
     changes::open_menu(model, format!("Voter {id}"), items)
 }

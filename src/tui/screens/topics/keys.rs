@@ -1,45 +1,50 @@
 //! The keys of the Topics screen.
 
 use super::update;
-use crate::tui::keymap::{Binding, NEW_TOPIC, Need, PRODUCE, hinted, key, told};
+use crate::tui::keymap::{KeyBinding, NEW_TOPIC, PRODUCE, Requirement, help_only, hint_only, key};
 use crate::tui::model::Model;
-use crate::tui::widgets::hints::space;
+use crate::tui::widgets::hints::space_hint;
 
-/// The table.
-pub(super) const KEYS: &[Binding] = &[
-    told("j k ↓ ↑", "topic, setting").hint(1, "j k", |model| of(model, "topic", "setting")),
-    key("Tab", "topics, settings", update::other_pane).hint(8, "Tab", |model| of(model, "settings", "topics")),
-    key("↵", "open its partitions", update::open).hint(6, "↵", |model| of(model, "partitions", "")),
-    key("b", "browse its records", update::browse)
-        .needs(Need::Cluster)
-        .in_present()
-        .hint(3, "b", |model| of(model, "browse", "")),
-    key("S", "query it with SQL", update::ask_sql)
-        .needs(Need::Sql)
-        .in_present()
-        .hint(4, "S", |model| of(model, "SQL", "")),
-    key("c", "", update::browse).needs(Need::Cluster).in_present(),
-    key("e", "edit the topic or setting", update::edit).needs(Need::Change).runs(&["topic alter"]).in_present().hint(
-        2,
-        "e",
-        |model| of(model, "edit", "edit it"),
+/// The key bindings of this screen.
+pub(super) const KEYS: &[KeyBinding] = &[
+    help_only("j k ↓ ↑", "topic, setting").hint(1, "j k", |model| by_pane(model, "topic", "setting")),
+    key("Tab", "topics, settings", update::toggle_pane).hint(8, "Tab", |model| by_pane(model, "settings", "topics")),
+    key("↵", "open its partitions", update::open_selected).hint(6, "↵", |model| by_pane(model, "partitions", "")),
+    key("b", "browse its records", update::browse_records).needs(Requirement::Cluster).present_only().hint(
+        3,
+        "b",
+        |model| by_pane(model, "browse", ""),
     ),
-    NEW_TOPIC.hint(4, "n", |model| of(model, "new", "")),
-    PRODUCE.hint(5, "p", |model| of(model, "produce", "")),
-    key("D", "delete it", update::delete)
-        .needs(Need::Change)
-        .in_present()
-        .hint(10, "D", |model| of(model, "delete", "")),
-    key("s", "sort: worst, size, name", update::sort).hint(9, "s", |model| of(model, "sort", "")),
-    key("i", "show internal topics", update::show_internal),
-    key("/", "filter", update::filter).hint(9, "/", |model| of(model, "filter", "")),
-    key("x", "", update::open_actions).needs(Need::Cluster).in_present().hint(7, "x", |model| of(model, "", "actions")),
-    key("⇧Tab", "", update::other_pane),
-    hinted("Space", 11, |model| space(&model.view)).needs(Need::Pause),
-    key("Esc", "", update::back).hint(12, "Esc", |model| of(model, "", "topics")),
+    key("S", "query it with SQL", update::open_sql_editor).needs(Requirement::Sql).present_only().hint(
+        4,
+        "S",
+        |model| by_pane(model, "SQL", ""),
+    ),
+    key("c", "", update::browse_records).needs(Requirement::Cluster).present_only(),
+    key("e", "edit the topic or setting", update::edit_topic)
+        .needs(Requirement::Change)
+        .runs(&["topic alter"])
+        .present_only()
+        .hint(2, "e", |model| by_pane(model, "edit", "edit it")),
+    NEW_TOPIC.hint(4, "n", |model| by_pane(model, "new", "")),
+    PRODUCE.hint(5, "p", |model| by_pane(model, "produce", "")),
+    key("D", "delete it", update::delete_topic)
+        .needs(Requirement::Change)
+        .present_only()
+        .hint(10, "D", |model| by_pane(model, "delete", "")),
+    key("s", "sort: worst, size, name", update::cycle_sort).hint(9, "s", |model| by_pane(model, "sort", "")),
+    key("i", "show internal topics", update::toggle_internal),
+    key("/", "filter", update::open_filter).hint(9, "/", |model| by_pane(model, "filter", "")),
+    key("x", "", update::open_actions)
+        .needs(Requirement::Cluster)
+        .present_only()
+        .hint(7, "x", |model| by_pane(model, "", "actions")),
+    key("⇧Tab", "", update::toggle_pane),
+    hint_only("Space", 11, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    key("Esc", "", update::go_back).hint(12, "Esc", |model| by_pane(model, "", "topics")),
 ];
 
 /// The word of a key in the list, and in the settings.
-fn of(model: &Model, topics: &'static str, settings: &'static str) -> &'static str {
-    if model.topics.on_settings { settings } else { topics }
+fn by_pane(model: &Model, topics: &'static str, settings: &'static str) -> &'static str {
+    if model.topics.is_settings_focused { settings } else { topics }
 }

@@ -8,21 +8,21 @@ mod view;
 
 pub use state::TopicsScreen;
 
-use super::{Parts, Screen, none};
+use super::{Screen, ScreenSpec, defaults};
 use crate::common::picture::view::TopicsRequest;
-use crate::tui::keymap::{Keys, key};
-use crate::tui::layout::Share;
+use crate::tui::keymap::{KeyTable, key};
+use crate::tui::layout::TimelineShare;
 
 /// What the screen brings.
-pub const PARTS: Parts = Parts {
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Topics",
     tab: key("5", "topics and their settings", |model| {
         model.screen = Screen::Topics;
         Vec::new()
     }),
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Usual,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Usual,
     request: |model, want| {
         let TopicsScreen { list, internal, sort, .. } = &model.topics;
         want.topics = Some(TopicsRequest {
@@ -30,20 +30,20 @@ pub const PARTS: Parts = Parts {
             row_count: want.row_count,
             selected: list.selected.clone(),
             internal: *internal,
-            filter: list.wanted().to_owned(),
+            filter: list.active_filter().to_owned(),
             sort: *sort,
             spark_samples: 16,
         });
     },
     on_view: update::on_view,
-    on_other_cluster: |model| (model.topics, model.messages, model.query) = (TopicsScreen::default(), None, None),
-    typed: |model, key| model.topics.list.on_key(key).then(Vec::new),
-    pasted: |model, text| model.topics.list.on_paste(text),
-    filtering: view::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: none::wheeled,
-    headline: none::headline,
+    on_cluster_change: |model| (model.topics, model.messages, model.query) = (TopicsScreen::default(), None, None),
+    on_key: |model, key| model.topics.list.on_key(key).then(Vec::new),
+    on_paste: |model, text| model.topics.list.on_paste(text),
+    filter_prompt: view::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: defaults::on_wheel,
+    headline: defaults::headline,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };

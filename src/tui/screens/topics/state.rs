@@ -4,7 +4,7 @@ use crate::common::picture::view::{TopicDetail, TopicSort};
 use crate::tui::list::ListState;
 use std::sync::Arc;
 
-/// See the module.
+/// The state of the Topics screen: the selected topic and setting, the order, and the focused pane.
 #[derive(Debug, Clone, Default)]
 pub struct TopicsScreen {
     /// The topics.
@@ -13,9 +13,9 @@ pub struct TopicsScreen {
     pub internal: bool,
     pub sort: TopicSort,
     /// The settings get the keys, not the list.
-    pub on_settings: bool,
+    pub is_settings_focused: bool,
     /// The form for the selected topic opens when the view has its settings.
-    pub edit_waits: bool,
+    pub is_edit_pending: bool,
     /// The settings of the topic.
     pub settings: ListState<&'static str>,
 }
@@ -23,6 +23,6 @@ pub struct TopicsScreen {
 impl TopicsScreen {
     /// The place of the selected setting.
     pub fn setting_index(&self, detail: &TopicDetail) -> usize {
-        self.settings.place_among(detail.settings.iter().map(|setting| &setting.name))
+        self.settings.index_among(detail.settings.iter().map(|setting| &setting.name))
     }
 }

@@ -14,25 +14,25 @@
 
 use super::keys;
 use crate::common::picture::view::{
-    ClusterView, PartitionSeverity, SetBy, TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView,
+    ClusterView, PartitionSeverity, SettingSource, TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView,
 };
 use crate::tui::glyphs;
-use crate::tui::keymap::Keys;
-use crate::tui::layout::Frame;
-use crate::tui::list::{Window, place_under, window};
+use crate::tui::keymap::KeyTable;
+use crate::tui::layout::FrameLayout;
+use crate::tui::list::{VisibleRange, index_at_row, visible_range};
 use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, bytes, count, lag, long_span, offset, plural};
-use crate::tui::pen::{Pen, Piece, beginning, cut_middle, piece, wrap};
-use crate::tui::screens::Filtering;
-use crate::tui::theme::{Ground, Role};
+use crate::tui::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_long_span, format_offset, plural};
+use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, wrap};
+use crate::tui::screens::FilterPrompt;
+use crate::tui::theme::{Background, ColorRole};
 use crate::tui::widgets::hints::HintRow;
-use crate::tui::widgets::panel::{has_borders, panel};
-use crate::tui::widgets::spark;
+use crate::tui::widgets::panel::{draw_panel, has_borders};
+use crate::tui::widgets::sparkline;
 use ratatui::layout::Rect;
 
 /// The content of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Content {
+enum TopicColumn {
     Partitions,
     Replicas,
     MinIsr,
@@ -45,16 +45,16 @@ enum Content {
 }
 
 /// All columns but the first and the last: content, heading, cells, and a rank. The highest rank is left out first if there is no room.
-const COLUMNS: [(Content, &str, u16, u8); 9] = [
-    (Content::Partitions, "PART", 6, 0),
-    (Content::Replicas, "REPLICAS", 9, 0),
-    (Content::MinIsr, "MIN ISR", 9, 2),
-    (Content::UnderReplicated, "URP", 6, 1),
-    (Content::Rate, "IN/S", 8, 0),
-    (Content::Spark, "", 16, 5),
-    (Content::Size, "SIZE", 10, 0),
-    (Content::Cleanup, "CLEANUP", 16, 3),
-    (Content::Changed, "SET", 5, 4),
+const COLUMNS: [(TopicColumn, &str, u16, u8); 9] = [
+    (TopicColumn::Partitions, "PART", 6, 0),
+    (TopicColumn::Replicas, "REPLICAS", 9, 0),
+    (TopicColumn::MinIsr, "MIN ISR", 9, 2),
+    (TopicColumn::UnderReplicated, "URP", 6, 1),
+    (TopicColumn::Rate, "IN/S", 8, 0),
+    (TopicColumn::Spark, "", 16, 5),
+    (TopicColumn::Size, "SIZE", 10, 0),
+    (TopicColumn::Cleanup, "CLEANUP", 16, 3),
+    (TopicColumn::Changed, "SET", 5, 4),
 ];
 /// The least cells of a name, with the symbol before it.
 const NAME_CELLS: u16 = 20;
@@ -62,9 +62,9 @@ const NAME_CELLS: u16 = 20;
 const HEALTH_CELLS: u16 = 18;
 
 /// The columns that fit, and the cells of the name.
-fn columns(cells: u16) -> (Vec<(Content, &'static str, u16)>, u16) {
+fn fitting_columns(cells: u16) -> (Vec<(TopicColumn, &'static str, u16)>, u16) {
     let mut kept: Vec<_> = COLUMNS.to_vec();
-    let sum = |kept: &[(Content, &str, u16, u8)]| kept.iter().map(|column| column.2).sum::<u16>();
+    let sum = |kept: &[(TopicColumn, &str, u16, u8)]| kept.iter().map(|column| column.2).sum::<u16>();
     while sum(&kept) + NAME_CELLS + HEALTH_CELLS + 2 > cells {
         let Some(worst) = kept.iter().map(|column| column.3).max().filter(|rank| *rank > 0) else { break };
         kept.retain(|column| column.3 != worst);
@@ -74,7 +74,7 @@ fn columns(cells: u16) -> (Vec<(Content, &'static str, u16)>, u16) {
 }
 
 /// The area of the list with its border (none on a narrow terminal), and that of the settings.
-fn areas(topics: &TopicsView, frame: Frame) -> (Rect, Rect) {
+fn areas(topics: &TopicsView, frame: FrameLayout) -> (Rect, Rect) {
     let edge = if has_borders(frame) { 3 } else { 2 };
     let wanted = u16::try_from(topics.total.max(1)).unwrap_or(u16::MAX).saturating_add(edge);
     let most = if has_borders(frame) { frame.body.height / 2 } else { frame.body.height * 3 / 5 };
@@ -84,49 +84,49 @@ fn areas(topics: &TopicsView, frame: Frame) -> (Rect, Rect) {
 }
 
 /// The number of topics in the list.
-pub(super) fn rows_in_view(topics: &TopicsView, frame: Frame) -> usize {
+pub(super) fn rows_in_view(topics: &TopicsView, frame: FrameLayout) -> usize {
     usize::from(areas(topics, frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
 }
 
 /// The index of the topic in a row of the terminal.
-pub(super) fn row_at(model: &Model, topics: &TopicsView, frame: Frame, y: u16) -> Option<usize> {
+pub(super) fn row_at(model: &Model, topics: &TopicsView, frame: FrameLayout, y: u16) -> Option<usize> {
     let list = areas(topics, frame).0;
-    let room = rows_in_view(topics, frame);
-    let shown = in_view(model, topics, room);
-    place_under(usize::from(y.checked_sub(list.y + 2)?), shown.first, shown.count, topics.total)
+    let capacity = rows_in_view(topics, frame);
+    let shown = visible_topics(model, topics, capacity);
+    index_at_row(usize::from(y.checked_sub(list.y + 2)?), shown.first, shown.count, topics.total)
 }
 
 /// The visible topics, with the selected one among them.
-fn in_view(model: &Model, topics: &TopicsView, room: usize) -> Window {
-    window(model.topics.list.first.max(topics.first_row), topics.selected_index, room, topics.total)
+fn visible_topics(model: &Model, topics: &TopicsView, capacity: usize) -> VisibleRange {
+    visible_range(model.topics.list.first.max(topics.first_row), topics.selected_index, capacity, topics.total)
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
     let Some(topics) = &view.topics else { return };
     let (list, below) = areas(topics, frame);
-    let on_settings = model.topics.on_settings;
-    let facts = sums(pen, model, topics, list.width >= 100);
-    let inside = panel(pen, list, "Topics", &facts, !on_settings, frame);
+    let on_settings = model.topics.is_settings_focused;
+    let facts = summary_pieces(pen, model, topics, list.width >= 100);
+    let inside = draw_panel(pen, list, "Topics", &facts, !on_settings, frame);
     if topics.total == 0 {
-        nothing(pen, model, topics, inside);
+        draw_empty_state(pen, model, topics, inside);
         return;
     }
-    list_of(pen, model, topics, inside);
+    draw_list(pen, model, topics, inside);
     let Some(detail) = &topics.detail else { return };
     let title = format!("{}, settings", detail.row.name);
     let facts = [
-        piece("changed first   ", pen.theme.fg(Role::Dim)),
-        piece("e", pen.theme.bold(Role::Focus)),
-        piece(" edit", pen.theme.fg(Role::Dim)),
+        styled("changed first   ", pen.theme.fg(ColorRole::Dim)),
+        styled("e", pen.theme.bold(ColorRole::Focus)),
+        styled(" edit", pen.theme.fg(ColorRole::Dim)),
     ];
     let facts = if view.host.may_change() { &facts[..] } else { &facts[..1] };
-    let inside = panel(pen, below, &title, facts, on_settings, frame);
-    settings(pen, model, detail, inside);
+    let inside = draw_panel(pen, below, &title, facts, on_settings, frame);
+    draw_settings(pen, model, detail, inside);
 }
 
 /// `7 topics, 24 partitions, 10.5 GB   i shows 2 internal`
-fn sums(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bool) -> Vec<Piece<'static>> {
+fn summary_pieces(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bool) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let (own, internal) = (topics.own, topics.internal);
     let is_shown = model.topics.internal;
@@ -137,27 +137,27 @@ fn sums(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bool) -> Vec
     if is_long {
         text.push_str(&format!(", {}", plural(of(|sums| u64::from(sums.partitions)), "partition")));
         if own.bytes.is_some() {
-            text.push_str(&format!(", {}", bytes(of(|sums| sums.bytes.unwrap_or(0)))));
+            text.push_str(&format!(", {}", format_bytes(of(|sums| sums.bytes.unwrap_or(0)))));
         }
     }
-    let mut pieces = vec![piece(text, theme.fg(Role::Dim))];
+    let mut pieces = vec![styled(text, theme.fg(ColorRole::Dim))];
     if !model.topics.list.filter.is_empty() {
-        pieces.push(piece(
-            format!("   /{} {}", model.topics.list.filter, count(topics.total as u64)),
-            theme.fg(Role::Focus),
+        pieces.push(styled(
+            format!("   /{} {}", model.topics.list.filter, format_count(topics.total as u64)),
+            theme.fg(ColorRole::Focus),
         ));
     }
     if internal.topics > 0 {
         let verb = if is_shown { "hides" } else { "shows" };
-        pieces.push(piece("   i", theme.bold(Role::Focus)));
-        pieces.push(piece(format!(" {verb} {} internal", internal.topics), theme.fg(Role::Dim)));
+        pieces.push(styled("   i", theme.bold(ColorRole::Focus)));
+        pieces.push(styled(format!(" {verb} {} internal", internal.topics), theme.fg(ColorRole::Dim)));
     }
     pieces
 }
 
-fn nothing(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) {
+fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) {
     let theme = pen.theme;
-    let text = if model.topics.list.wanted().is_empty() {
+    let text = if model.topics.list.active_filter().is_empty() {
         if topics.internal.topics > 0 {
             "Only Kafka's own topics so far: i shows them, n creates one."
         } else {
@@ -166,136 +166,143 @@ fn nothing(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) {
     } else {
         "No topic matches: Esc shows all."
     };
-    pen.text(area.x, area.y, area.width, text, theme.fg(Role::Dim));
+    pen.text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
 }
 
 /// The symbol, role and text of a topic's state.
-fn health(row: &TopicRow) -> (&'static str, Role, String) {
+fn topic_health(row: &TopicRow) -> (&'static str, ColorRole, String) {
     match row.severity {
-        PartitionSeverity::NoLeader => (glyphs::DEAD, Role::Dead, format!("{} without leader", row.no_leader)),
-        PartitionSeverity::Stalled => (glyphs::ATTENTION, Role::Lag, format!("HW stalled on {}", row.stalled)),
+        PartitionSeverity::NoLeader => (glyphs::DEAD, ColorRole::Dead, format!("{} without leader", row.no_leader)),
+        PartitionSeverity::Stalled => (glyphs::ATTENTION, ColorRole::Lag, format!("HW stalled on {}", row.stalled)),
         PartitionSeverity::MissingCopy => {
-            (glyphs::OUT_OF_SYNC, Role::Lag, format!("{} under-replicated", row.under_replicated))
+            (glyphs::OUT_OF_SYNC, ColorRole::Lag, format!("{} under-replicated", row.under_replicated))
         }
         PartitionSeverity::Healthy if row.moving > 0 => {
-            (glyphs::STARTING, Role::Sync, format!("{} reassigning", row.moving))
+            (glyphs::STARTING, ColorRole::Sync, format!("{} reassigning", row.moving))
         }
-        PartitionSeverity::Healthy => (glyphs::ALIVE, Role::Sync, "all in sync".to_owned()),
+        PartitionSeverity::Healthy => (glyphs::ALIVE, ColorRole::Sync, "all in sync".to_owned()),
     }
 }
 
-fn list_of(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) {
+fn draw_list(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) {
     let theme = pen.theme;
-    let (columns, name_cells) = columns(area.width);
+    let (columns, name_cells) = fitting_columns(area.width);
     let mut at = area.x + name_cells;
     let (by_name, by_size) = (model.topics.sort == TopicSort::Name, model.topics.sort == TopicSort::Size);
-    pen.text(area.x + 2, area.y, name_cells, if by_name { "TOPIC ↓" } else { "TOPIC" }, theme.fg(Role::Faint));
+    pen.text(area.x + 2, area.y, name_cells, if by_name { "TOPIC ↓" } else { "TOPIC" }, theme.fg(ColorRole::Faint));
     for (content, head, cells) in &columns {
         match content {
-            Content::Cleanup => {
-                pen.text(at + 2, area.y, cells - 2, head, theme.fg(Role::Faint));
+            TopicColumn::Cleanup => {
+                pen.text(at + 2, area.y, cells - 2, head, theme.fg(ColorRole::Faint));
             }
-            Content::Size if by_size => {
-                pen.right(at, at + cells, area.y, "SIZE ↓", theme.fg(Role::Faint));
+            TopicColumn::Size if by_size => {
+                pen.text_right(at, at + cells, area.y, "SIZE ↓", theme.fg(ColorRole::Faint));
             }
             _ => {
-                pen.right(at, at + cells, area.y, head, theme.fg(Role::Faint));
+                pen.text_right(at, at + cells, area.y, head, theme.fg(ColorRole::Faint));
             }
         }
         at += cells;
     }
-    pen.text(at + 2, area.y, HEALTH_CELLS, "HEALTH", theme.fg(Role::Faint));
-    let shown = in_view(model, topics, usize::from(area.height.saturating_sub(1)));
+    pen.text(at + 2, area.y, HEALTH_CELLS, "HEALTH", theme.fg(ColorRole::Faint));
+    let shown = visible_topics(model, topics, usize::from(area.height.saturating_sub(1)));
     let rows = topics.rows.iter().zip(topics.first_row..);
     let rows = rows.skip_while(|(_, index)| *index < shown.first).take(shown.count);
-    pen.more(area.x + 2, area.bottom().saturating_sub(1), area.width, shown.below);
+    pen.more_line(area.x + 2, area.bottom().saturating_sub(1), area.width, shown.below);
     for (y, (row, index)) in (area.y + 1..).zip(rows) {
         let line = Rect { y, height: 1, ..area };
-        topic_row(pen, row, index == topics.selected_index, &columns, name_cells, line);
+        draw_topic_row(pen, row, index == topics.selected_index, &columns, name_cells, line);
     }
 }
 
-fn topic_row(
+fn draw_topic_row(
     pen: &mut Pen<'_>,
     row: &TopicRow,
     is_selected: bool,
-    columns: &[(Content, &'static str, u16)],
+    columns: &[(TopicColumn, &'static str, u16)],
     name_cells: u16,
     area: Rect,
 ) {
     let theme = pen.theme;
     let y = area.y;
     if is_selected {
-        pen.ground(area, Ground::Sel);
-        pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+        pen.set_background(area, Background::Selection);
+        pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
     }
-    let (glyph, role, words) = health(row);
+    let (glyph, role, health_text) = topic_health(row);
     pen.text(area.x, y, 1, glyph, theme.bold(role));
     let style = match (is_selected, row.internal) {
-        (true, _) => theme.bold(Role::Text),
-        (false, true) => theme.fg(Role::Dim),
-        (false, false) => theme.fg(Role::Text),
+        (true, _) => theme.bold(ColorRole::Text),
+        (false, true) => theme.fg(ColorRole::Dim),
+        (false, false) => theme.fg(ColorRole::Text),
     };
     let cells = name_cells.saturating_sub(3);
-    pen.text(area.x + 2, y, cells, &cut_middle(&row.name, cells), style);
+    pen.text(area.x + 2, y, cells, &truncate_middle(&row.name, cells), style);
     let mut at = area.x + name_cells;
     for (content, _, cells) in columns {
         let (text, style) = match content {
-            Content::Partitions => (row.partitions.to_string(), theme.fg(Role::Text)),
-            Content::Replicas => (row.replicas.to_string(), theme.fg(Role::Text)),
-            Content::MinIsr | Content::Changed if !row.tells_settings => (UNKNOWN.to_owned(), theme.fg(Role::Dim)),
-            Content::MinIsr => (row.min_isr.to_string(), theme.fg(Role::Text)),
-            Content::UnderReplicated if row.under_replicated > 0 => {
-                (row.under_replicated.to_string(), theme.bold(Role::Lag))
+            TopicColumn::Partitions => (row.partitions.to_string(), theme.fg(ColorRole::Text)),
+            TopicColumn::Replicas => (row.replicas.to_string(), theme.fg(ColorRole::Text)),
+            TopicColumn::MinIsr | TopicColumn::Changed if !row.has_settings => {
+                (UNKNOWN.to_owned(), theme.fg(ColorRole::Dim))
             }
-            Content::UnderReplicated => ("0".to_owned(), theme.fg(Role::Dim)),
-            Content::Rate => (lag(row.records_per_s), theme.fg(Role::Text)),
-            Content::Size => (row.bytes.map_or_else(|| UNKNOWN.to_owned(), bytes), theme.fg(Role::Text)),
-            Content::Changed => (row.changed.to_string(), theme.fg(Role::Dim)),
-            Content::Spark => {
-                let style =
-                    theme.fg(if row.severity == PartitionSeverity::Healthy { Role::SyncLow } else { role.low() });
-                spark::spark(pen, at + 2, y, cells - 2, &row.rate_history, style);
+            TopicColumn::MinIsr => (row.min_isr.to_string(), theme.fg(ColorRole::Text)),
+            TopicColumn::UnderReplicated if row.under_replicated > 0 => {
+                (row.under_replicated.to_string(), theme.bold(ColorRole::Lag))
+            }
+            TopicColumn::UnderReplicated => ("0".to_owned(), theme.fg(ColorRole::Dim)),
+            TopicColumn::Rate => (format_lag(row.records_per_s), theme.fg(ColorRole::Text)),
+            TopicColumn::Size => {
+                (row.bytes.map_or_else(|| UNKNOWN.to_owned(), format_bytes), theme.fg(ColorRole::Text))
+            }
+            TopicColumn::Changed => (row.changed.to_string(), theme.fg(ColorRole::Dim)),
+            TopicColumn::Spark => {
+                let style = theme.fg(if row.severity == PartitionSeverity::Healthy {
+                    ColorRole::SyncLow
+                } else {
+                    role.dimmed()
+                });
+                sparkline::draw(pen, at + 2, y, cells - 2, &row.rate_history, style);
                 at += cells;
                 continue;
             }
-            Content::Cleanup => {
-                let cleanup = if row.tells_settings { &row.cleanup } else { UNKNOWN };
-                pen.text(at + 2, y, cells - 2, cleanup, theme.fg(Role::Text));
+            TopicColumn::Cleanup => {
+                let cleanup = if row.has_settings { &row.cleanup } else { UNKNOWN };
+                pen.text(at + 2, y, cells - 2, cleanup, theme.fg(ColorRole::Text));
                 at += cells;
                 continue;
             }
         };
-        pen.right(at, at + cells, y, &text, style);
+        pen.text_right(at, at + cells, y, &text, style);
         at += cells;
     }
-    pen.text(at + 2, y, area.right().saturating_sub(at + 2), &words, theme.fg(role));
+    pen.text(at + 2, y, area.right().saturating_sub(at + 2), &health_text, theme.fg(role));
 }
 
 /// The origin of a value, in a word.
-fn set_by(setting: &TopicSetting) -> &'static str {
+fn source_label(setting: &TopicSetting) -> &'static str {
     match setting.set_by {
-        SetBy::Topic => "topic",
-        SetBy::Brokers => "brokers",
-        SetBy::Start => "start",
-        SetBy::Default => "default",
+        SettingSource::Topic => "topic",
+        SettingSource::Brokers => "brokers",
+        SettingSource::Start => "start",
+        SettingSource::Default => "default",
     }
 }
 
 /// A value with units for times and sizes.
-fn shown(name: &str, value: Option<&str>) -> String {
+fn format_setting(name: &str, value: Option<&str>) -> String {
     let Some(value) = value else { return UNKNOWN.to_owned() };
     match value.parse::<i64>() {
         Ok(-1) if name.ends_with(".ms") || name.ends_with(".bytes") => "no limit".to_owned(),
         Ok(i64::MAX) => "no limit".to_owned(),
-        Ok(ms) if name.ends_with(".ms") => u64::try_from(ms).map_or_else(|_| offset(ms), long_span),
-        Ok(number) => offset(number),
+        Ok(ms) if name.ends_with(".ms") => u64::try_from(ms).map_or_else(|_| format_offset(ms), format_long_span),
+        Ok(number) => format_offset(number),
         Err(_) if value.is_empty() => "none".to_owned(),
         Err(_) => value.to_owned(),
     }
 }
 
-fn settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: Rect) {
+fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: Rect) {
     let theme = pen.theme;
     if area.height < 2 {
         return;
@@ -308,60 +315,66 @@ fn settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: Rect) 
         [area.x, area.x + name_cells, area.x + name_cells + value_cells, area.x + name_cells + value_cells + by_cells];
     let meaning_at = starts[3] + if has_meaning { default_cells } else { 0 };
     for (x, word) in starts.into_iter().zip(["SETTING", "VALUE", "SET BY", "DEFAULT"]) {
-        pen.text(x, area.y, area.right().saturating_sub(x), word, theme.fg(Role::Faint));
+        pen.text(x, area.y, area.right().saturating_sub(x), word, theme.fg(ColorRole::Faint));
     }
     if has_meaning {
-        pen.text(meaning_at, area.y, 12, "MEANING", theme.fg(Role::Faint));
+        pen.text(meaning_at, area.y, 12, "MEANING", theme.fg(ColorRole::Faint));
     }
     let chosen = model.topics.setting_index(detail);
     let meant = |setting: &TopicSetting| wrap(setting.doc, area.width).len();
     let longest = detail.settings.iter().map(meant).max().unwrap_or(0);
     // The same number of rows for every selection, so that the list does not move.
     let below = if area.height < 6 { 0 } else { longest.min(usize::from(area.height / 3)) as u16 + 1 };
-    let room = usize::from(area.height.saturating_sub(1 + below));
-    let in_sight = window(0, chosen, room, detail.settings.len());
-    pen.more(area.x, area.y + u16::try_from(room).unwrap_or(0), area.width, in_sight.below);
+    let capacity = usize::from(area.height.saturating_sub(1 + below));
+    let in_sight = visible_range(0, chosen, capacity, detail.settings.len());
+    pen.more_line(area.x, area.y + u16::try_from(capacity).unwrap_or(0), area.width, in_sight.below);
     let listed = detail.settings.iter().enumerate().skip(in_sight.first).take(in_sight.count);
     for (y, (index, setting)) in (area.y + 1..).zip(listed) {
-        let is_changed = setting.set_by != SetBy::Default;
-        if model.topics.on_settings && index == chosen {
-            pen.ground(Rect { y, height: 1, ..area }, Ground::Sel);
-            pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(Role::Focus));
+        let is_changed = setting.set_by != SettingSource::Default;
+        if model.topics.is_settings_focused && index == chosen {
+            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
+            pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
         let (name_style, value_style) = match setting.set_by {
-            SetBy::Topic => (theme.bold(Role::Text), theme.bold(Role::Focus)),
-            SetBy::Brokers | SetBy::Start => (theme.fg(Role::Text), theme.fg(Role::Text)),
-            SetBy::Default => (theme.fg(Role::Dim), theme.fg(Role::Dim)),
+            SettingSource::Topic => (theme.bold(ColorRole::Text), theme.bold(ColorRole::Focus)),
+            SettingSource::Brokers | SettingSource::Start => (theme.fg(ColorRole::Text), theme.fg(ColorRole::Text)),
+            SettingSource::Default => (theme.fg(ColorRole::Dim), theme.fg(ColorRole::Dim)),
         };
-        pen.text(starts[0], y, name_cells - 1, &cut_middle(setting.name, name_cells - 1), name_style);
-        let value = shown(setting.name, setting.value.as_deref());
-        pen.text(starts[1], y, value_cells - 1, &cut_middle(&value, value_cells - 1), value_style);
-        pen.text(starts[2], y, by_cells - 1, set_by(setting), theme.fg(Role::Dim));
-        let default = if is_changed { shown(setting.name, setting.default) } else { String::new() };
-        pen.text(starts[3], y, default_cells - 1, &cut_middle(&default, default_cells - 1), theme.fg(Role::Dim));
+        pen.text(starts[0], y, name_cells - 1, &truncate_middle(setting.name, name_cells - 1), name_style);
+        let value = format_setting(setting.name, setting.value.as_deref());
+        pen.text(starts[1], y, value_cells - 1, &truncate_middle(&value, value_cells - 1), value_style);
+        pen.text(starts[2], y, by_cells - 1, source_label(setting), theme.fg(ColorRole::Dim));
+        let default = if is_changed { format_setting(setting.name, setting.default) } else { String::new() };
+        pen.text(
+            starts[3],
+            y,
+            default_cells - 1,
+            &truncate_middle(&default, default_cells - 1),
+            theme.fg(ColorRole::Dim),
+        );
         if has_meaning {
             let cells = area.right().saturating_sub(meaning_at);
-            pen.text(meaning_at, y, cells, &beginning(setting.doc, cells), theme.fg(Role::Dim));
+            pen.text(meaning_at, y, cells, &truncate_words(setting.doc, cells), theme.fg(ColorRole::Dim));
         }
     }
     if below > 0
         && let Some(setting) = detail.settings.get(chosen)
     {
         let y = area.bottom() - below;
-        pen.rule(area.x, area.right(), y, &[piece(setting.name, theme.bold(Role::Text))], &[]);
+        pen.draw_rule(area.x, area.right(), y, &[styled(setting.name, theme.bold(ColorRole::Text))], &[]);
         for (line, y) in wrap(setting.doc, area.width).iter().zip(y + 1..area.bottom()) {
-            pen.text(area.x, y, area.width, line, theme.fg(Role::Text));
+            pen.text(area.x, y, area.width, line, theme.fg(ColorRole::Text));
         }
     }
 }
 
 /// The filter while it is typed.
-pub(super) fn filtering(model: &Model) -> Option<Filtering<'_>> {
-    let found = model.view.topics.as_ref().map_or(0, |topics| topics.total);
-    Some(Filtering { input: model.topics.list.typed.as_ref()?, found, escape: " show all" })
+pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
+    let match_count = model.view.topics.as_ref().map_or(0, |topics| topics.total);
+    Some(FilterPrompt { input: model.topics.list.filter_input.as_ref()?, match_count, escape_hint: " show all" })
 }
 
 /// The hint row of this screen.
-pub(super) fn hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Frame) {
-    HintRow::begin(pen, frame).keys(pen, &Keys(keys::KEYS).hints(model));
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
+    HintRow::begin(pen, frame).draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
 }

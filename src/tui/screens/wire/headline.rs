@@ -4,11 +4,11 @@
 
 use super::view::in_flight;
 use crate::common::picture::view::{ClockMode, ClusterView, WireState, WireView};
-use crate::tui::headline::{Headline, Mood, headline, keys, plain, strong};
-use crate::tui::numbers::{plural, span_ms};
+use crate::tui::headline::{Headline, HeadlineLevel, headline, keys, plain, strong};
+use crate::tui::numbers::{format_span, plural};
 
 /// Time is paused, and the user steps through messages.
-pub(in crate::tui) fn stopped(view: &ClusterView) -> Option<Headline> {
+pub(in crate::tui) fn paused(view: &ClusterView) -> Option<Headline> {
     let wire = view.wire.as_ref().filter(|_| view.host.can.step)?;
     if matches!(view.clock, ClockMode::Live { .. }) {
         return None;
@@ -19,7 +19,7 @@ pub(in crate::tui) fn stopped(view: &ClusterView) -> Option<Headline> {
         let long = "Time is paused, and no message shown is in flight. ";
         return Some(headline(
             "STEP",
-            Mood::Notice,
+            HeadlineLevel::Notice,
             [
                 vec![strong("Paused, nothing in flight. "), keys(". steps.")],
                 vec![strong("Time is paused, nothing is in flight. "), keys(". steps to the next message.")],
@@ -31,7 +31,7 @@ pub(in crate::tui) fn stopped(view: &ClusterView) -> Option<Headline> {
     if next.state == WireState::Held {
         return Some(headline(
             "STEP",
-            Mood::Notice,
+            HeadlineLevel::Notice,
             [
                 vec![strong(format!("Links hold {many}. ")), keys("x releases.")],
                 vec![strong(format!("Time is paused, and links hold {many}. ")), keys("x releases them.")],
@@ -45,7 +45,7 @@ pub(in crate::tui) fn stopped(view: &ClusterView) -> Option<Headline> {
     }
     Some(headline(
         "STEP",
-        Mood::Notice,
+        HeadlineLevel::Notice,
         [
             vec![strong(format!("{many} in flight. ")), keys(format!(". delivers {what}."))],
             vec![
@@ -63,16 +63,16 @@ pub(in crate::tui) fn stopped(view: &ClusterView) -> Option<Headline> {
 }
 
 /// Time runs, and nothing is wrong.
-pub(in crate::tui) fn calm(view: &ClusterView) -> Option<Headline> {
+pub(in crate::tui) fn healthy(view: &ClusterView) -> Option<Headline> {
     let wire = view.wire.as_ref().filter(|_| view.faults.is_empty())?;
     let (first, last) = (wire.messages.first()?, wire.messages.last()?);
     let many = plural(wire.messages.len() as u64, "message");
-    let span = span_ms(last.sent_us.saturating_sub(first.sent_us) / 1_000);
-    let losses = losses(wire);
+    let span = format_span(last.sent_us.saturating_sub(first.sent_us) / 1_000);
+    let losses = format_losses(wire);
     let stops = if view.host.can.step { "b stops it at the next such message, " } else { "" };
     Some(headline(
         "MESSAGES",
-        Mood::Good,
+        HeadlineLevel::Good,
         [
             vec![strong(format!("{many} in {span}, {losses}."))],
             vec![strong(format!("{many} in the last {span}, {losses}. ")), keys("Space stops them.")],
@@ -84,7 +84,7 @@ pub(in crate::tui) fn calm(view: &ClusterView) -> Option<Headline> {
     ))
 }
 
-fn losses(wire: &WireView) -> String {
+fn format_losses(wire: &WireView) -> String {
     let lost = wire.messages.iter().filter(|message| matches!(message.state, WireState::Dropped(..))).count();
     let failed = wire.messages.iter().filter(|message| message.error.is_some()).count();
     match (lost, failed) {

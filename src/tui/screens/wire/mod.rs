@@ -1,44 +1,48 @@
 //! The Wire screen: a sequence diagram of the messages between clients, brokers and controllers, and the content of the selected one.
 
-mod decode;
+mod detail;
 pub(in crate::tui) mod headline;
 mod help;
 mod keys;
-mod ladder;
+mod sequence_diagram;
 mod state;
 mod update;
 mod view;
 
 pub use state::WireScreen;
 
-use super::{Parts, Screen, none};
+use super::{Screen, ScreenSpec, defaults};
 use crate::common::picture::view::WireRequest;
-use crate::tui::keymap::{Keys, key};
-use crate::tui::layout::Share;
+use crate::tui::keymap::{KeyTable, key};
+use crate::tui::layout::TimelineShare;
 
 /// What the screen brings.
-pub const PARTS: Parts = Parts {
+pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Wire",
     tab: key("3", "messages between brokers", |model| {
         model.screen = Screen::Wire;
         Vec::new()
     }),
-    keys: Keys(keys::KEYS),
-    reading: help::READING,
-    share: Share::Usual,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Usual,
     request: |model, want| {
-        let WireScreen { list, routine, .. } = &model.wire;
-        want.wire = Some(WireRequest { selected: list.selected, routine: *routine, filter: list.wanted().to_owned() });
+        let WireScreen { list, shows_routine, .. } = &model.wire;
+        want.wire = Some(WireRequest {
+            selected: list.selected,
+            routine: *shows_routine,
+            filter: list.active_filter().to_owned(),
+        });
     },
-    on_view: none::on_view,
-    on_other_cluster: |model| model.wire = WireScreen::default(),
-    typed: |model, key| model.wire.list.on_key(key).then(Vec::new),
-    pasted: |model, text| model.wire.list.on_paste(text),
-    filtering: view::filtering,
-    moved: update::moved,
-    clicked: update::clicked,
-    wheeled: none::wheeled,
-    headline: headline::calm,
+    on_view: defaults::on_view,
+    on_cluster_change: |model| model.wire = WireScreen::default(),
+    on_key: |model, key| model.wire.list.on_key(key).then(Vec::new),
+    on_paste: |model, text| model.wire.list.on_paste(text),
+    filter_prompt: view::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: defaults::on_wheel,
+    headline: headline::healthy,
     draw: view::draw,
-    hints: view::hints,
+    draw_hints: view::draw_hints,
 };

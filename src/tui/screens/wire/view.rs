@@ -11,50 +11,50 @@
 //!
 //! Not here: the ladder (`ladder`), the details (`decode`), and the list of messages (the host).
 
-use super::{decode, keys, ladder};
+use super::{detail, keys, sequence_diagram};
 use crate::common::picture::view::{ClockMode, ClusterView, WireMessage, WireState, WireView};
 use crate::sorted::Sorting;
-use crate::tui::keymap::Keys;
-use crate::tui::layout::{Frame, Height, Width};
+use crate::tui::keymap::KeyTable;
+use crate::tui::layout::{FrameLayout, HeightClass, WidthClass};
 use crate::tui::model::Model;
-use crate::tui::numbers::{count, span_ms};
-use crate::tui::pen::{Pen, cut_middle, piece};
-use crate::tui::screens::Filtering;
-use crate::tui::theme::Role;
+use crate::tui::numbers::{format_count, format_span};
+use crate::tui::pen::{Pen, styled, truncate_middle};
+use crate::tui::screens::FilterPrompt;
+use crate::tui::theme::ColorRole;
 use crate::tui::widgets::hints::HintRow;
 use ratatui::layout::{Margin, Rect};
 
 /// The rows of the panel for messages in flight, with its border.
-const FLIGHT_ROWS: u16 = 4;
+const IN_FLIGHT_ROWS: u16 = 4;
 
 /// The panes: insides of panels, one cell from their borders.
-struct Panes {
+struct WireLayout {
     /// The ladder's panel and its inside, unless only the fields are shown.
-    ladder: Option<(Rect, Rect)>,
-    flight: Option<(Rect, Rect)>,
+    diagram: Option<(Rect, Rect)>,
+    in_flight: Option<(Rect, Rect)>,
     /// The fields, unless only the ladder is shown.
     detail: Option<(Rect, Rect)>,
 }
 
-impl Panes {
-    fn of(model: &Model, view: &ClusterView, wire: &WireView, frame: Frame) -> Panes {
+impl WireLayout {
+    fn new(model: &Model, view: &ClusterView, wire: &WireView, frame: FrameLayout) -> WireLayout {
         let body = frame.body;
         let narrow = |area: Rect| (area, Rect { x: area.x + 1, width: area.width.saturating_sub(2), ..area });
         let framed = |area: Rect| (area, area.inner(Margin::new(2, 1)));
         let has_flight = !matches!(view.clock, ClockMode::Live { .. }) || !wire.breaks.is_empty();
-        if frame.width < Width::Medium || frame.height < Height::Middle {
-            let rows = u16::from(has_flight && !model.wire.on_detail);
+        if frame.width < WidthClass::Medium || frame.height < HeightClass::Middle {
+            let rows = u16::from(has_flight && !model.wire.is_detail_focused);
             let (list, flight) = split_below(body, rows);
-            return match model.wire.on_detail {
-                true => Panes { ladder: None, flight: None, detail: Some(narrow(body)) },
-                false => Panes { ladder: Some(narrow(list)), flight: flight.map(narrow), detail: None },
+            return match model.wire.is_detail_focused {
+                true => WireLayout { diagram: None, in_flight: None, detail: Some(narrow(body)) },
+                false => WireLayout { diagram: Some(narrow(list)), in_flight: flight.map(narrow), detail: None },
             };
         }
         let right = (body.width / 3).clamp(36, 56);
         let left = Rect { width: body.width - right - 1, ..body };
         let side = Rect { x: left.right() + 1, width: right, ..body };
-        let (list, flight) = split_below(left, if has_flight { FLIGHT_ROWS } else { 0 });
-        Panes { ladder: Some(framed(list)), flight: flight.map(framed), detail: Some(framed(side)) }
+        let (list, flight) = split_below(left, if has_flight { IN_FLIGHT_ROWS } else { 0 });
+        WireLayout { diagram: Some(framed(list)), in_flight: flight.map(framed), detail: Some(framed(side)) }
     }
 }
 
@@ -66,8 +66,8 @@ fn split_below(area: Rect, rows: u16) -> (Rect, Option<Rect>) {
 }
 
 /// The number of rows for messages.
-pub(super) fn rows_in_view(frame: Frame) -> usize {
-    usize::from(frame.body.height.saturating_sub(if frame.height > Height::Short { 4 } else { 2 }))
+pub(super) fn rows_in_view(frame: FrameLayout) -> usize {
+    usize::from(frame.body.height.saturating_sub(if frame.height > HeightClass::Short { 4 } else { 2 }))
 }
 
 /// The target of a click.
@@ -84,64 +84,65 @@ pub(super) enum Hit {
 }
 
 /// The target at a cell.
-pub(super) fn hit(model: &Model, view: &ClusterView, frame: Frame, (x, y): (u16, u16)) -> Hit {
+pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: FrameLayout, (x, y): (u16, u16)) -> Hit {
     let Some(wire) = &view.wire else { return Hit::Nothing };
-    let panes = Panes::of(model, view, wire, frame);
+    let panes = WireLayout::new(model, view, wire, frame);
     let is_in = |pane: Option<(Rect, Rect)>| pane.filter(|(outside, _)| outside.contains((x, y).into()));
-    if let Some((_, inside)) = is_in(panes.ladder) {
-        return ladder::message_at(model, view, wire, inside, y).map_or(Hit::Nothing, Hit::Message);
+    if let Some((_, inside)) = is_in(panes.diagram) {
+        return sequence_diagram::message_at(model, view, wire, inside, y).map_or(Hit::Nothing, Hit::Message);
     }
-    if let Some((_, inside)) = is_in(panes.flight) {
+    if let Some((_, inside)) = is_in(panes.in_flight) {
         let first = inside.y;
-        let place = y.checked_sub(first).map(usize::from);
-        let message = place.and_then(|place| in_flight(wire).into_iter().nth(place));
+        let index = y.checked_sub(first).map(usize::from);
+        let message = index.and_then(|index| in_flight(wire).into_iter().nth(index));
         return message.map_or(Hit::Nothing, |message| Hit::Message(message.id));
     }
     match is_in(panes.detail) {
-        Some((_, inside)) => decode::field_at(model, wire, inside, x, y).map_or(Hit::Detail, Hit::Field),
+        Some((_, inside)) => detail::field_at(model, wire, inside, x, y).map_or(Hit::Detail, Hit::Field),
         None => Hit::Nothing,
     }
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
     let body = frame.body;
     let Some(wire) = &view.wire else {
         let text = "Recording begins with the next picture.";
-        pen.text(body.x + 2, body.y + body.height / 2, body.width, text, pen.theme.fg(Role::Dim));
+        pen.text(body.x + 2, body.y + body.height / 2, body.width, text, pen.theme.fg(ColorRole::Dim));
         return;
     };
-    let panes = Panes::of(model, view, wire, frame);
+    let panes = WireLayout::new(model, view, wire, frame);
     let theme = pen.theme;
-    let border = |has_keys| theme.fg(if has_keys { Role::Focus } else { Role::Line });
-    let named = |name: String, has_keys| [piece(name, theme.bold(if has_keys { Role::Focus } else { Role::Text }))];
-    let (on_detail, dim) = (model.wire.on_detail, theme.fg(Role::Dim));
-    if let Some((outside, inside)) = panes.ladder {
+    let border = |has_keys| theme.fg(if has_keys { ColorRole::Focus } else { ColorRole::Line });
+    let named =
+        |name: String, has_keys| [styled(name, theme.bold(if has_keys { ColorRole::Focus } else { ColorRole::Text }))];
+    let (on_detail, dim) = (model.wire.is_detail_focused, theme.fg(ColorRole::Dim));
+    if let Some((outside, inside)) = panes.diagram {
         if outside != inside && outside.height > inside.height {
-            let facts = [piece(filter_text(model, wire), dim)];
-            pen.frame(outside, border(!on_detail), false, &named("Messages".to_owned(), !on_detail), &facts);
+            let facts = [styled(filter_text(model, wire), dim)];
+            pen.draw_border(outside, border(!on_detail), false, &named("Messages".to_owned(), !on_detail), &facts);
         }
-        ladder::draw(pen, model, view, wire, inside);
+        sequence_diagram::draw(pen, model, view, wire, inside);
     }
-    if let Some((outside, inside)) = panes.flight {
+    if let Some((outside, inside)) = panes.in_flight {
         if outside.height > inside.height {
-            let facts = [piece("in the order of arrival", dim)];
-            pen.frame(outside, border(false), false, &named("In flight".to_owned(), false), &facts);
+            let facts = [styled("in the order of arrival", dim)];
+            pen.draw_border(outside, border(false), false, &named("In flight".to_owned(), false), &facts);
         }
-        flight(pen, view, wire, inside);
+        draw_in_flight(pen, view, wire, inside);
     }
     if let Some((outside, inside)) = panes.detail {
         if outside.height > inside.height {
-            let (title, facts) = decode::titles(wire);
-            pen.frame(outside, border(on_detail), false, &named(title, on_detail), &[piece(facts, dim)]);
+            let (title, facts) = detail::titles(wire);
+            pen.draw_border(outside, border(on_detail), false, &named(title, on_detail), &[styled(facts, dim)]);
         }
-        decode::draw(pen, model, wire, inside);
+        detail::draw(pen, model, wire, inside);
     }
 }
 
 /// The messages in flight, in the order of arrival; those that a link holds come last.
 pub(super) fn in_flight(wire: &WireView) -> Vec<&WireMessage> {
-    let mut messages: Vec<&WireMessage> = wire.messages.iter().filter(|message| message.state.is_under_way()).collect();
+    let mut messages: Vec<&WireMessage> = wire.messages.iter().filter(|message| message.state.is_in_flight()).collect();
     let arrives = |message: &WireMessage| match message.state {
         WireState::InFlight(Some(at_us)) => at_us,
         _ => u64::MAX,
@@ -151,62 +152,69 @@ pub(super) fn in_flight(wire: &WireView) -> Vec<&WireMessage> {
 }
 
 /// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the right the keys, and the APIs that pause time.
-fn flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &WireView, area: Rect) {
+fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &WireView, area: Rect) {
     let theme = pen.theme;
     let messages = in_flight(wire);
     let keys = [(".", " next  "), (">", " deliver  "), ("d", " drop  "), ("t", " delay")];
     for y in area.y..area.bottom() {
-        let place = usize::from(y - area.y);
+        let index = usize::from(y - area.y);
         let mut end = area.right();
-        if place + 1 == usize::from(area.height) && !wire.breaks.is_empty() {
+        if index + 1 == usize::from(area.height) && !wire.breaks.is_empty() {
             let stops = [
-                piece("stops at ", theme.fg(Role::Dim)),
-                piece(cut_middle(&wire.breaks.join(", "), area.width / 3).into_owned(), theme.bold(Role::Text)),
+                styled("stops at ", theme.fg(ColorRole::Dim)),
+                styled(
+                    truncate_middle(&wire.breaks.join(", "), area.width / 3).into_owned(),
+                    theme.bold(ColorRole::Text),
+                ),
             ];
-            end = pen.pieces_right(area.x, end, y, &stops);
+            end = pen.styled_text_right(area.x, end, y, &stops);
         }
-        let Some(message) = messages.get(place) else {
-            if place == 0 {
+        let Some(message) = messages.get(index) else {
+            if index == 0 {
                 let text = "No message shown is in flight.";
-                pen.text(area.x, y, end.saturating_sub(area.x), text, theme.fg(Role::Faint));
+                pen.text(area.x, y, end.saturating_sub(area.x), text, theme.fg(ColorRole::Faint));
             }
             continue;
         };
-        let (chip, style) = match place {
-            0 => (" next ".to_owned(), theme.chip(Role::Focus)),
-            _ => (format!("{:>4}  ", place + 1), theme.fg(Role::Dim)),
+        let (chip, style) = match index {
+            0 => (" next ".to_owned(), theme.chip(ColorRole::Focus)),
+            _ => (format!("{:>4}  ", index + 1), theme.fg(ColorRole::Dim)),
         };
         let more = messages.len().saturating_sub(usize::from(area.height));
         let is_last = y + 1 == area.bottom() && more > 0;
         let pieces = [
-            piece(chip, style),
-            piece(format!(" {}", message.summary), theme.bold(ladder::role_of(message))),
-            piece(format!("  {} → {}", message.from, message.to), theme.fg(Role::Text)),
-            piece(format!("   {}", progress(wire, message)), theme.fg(Role::Dim)),
-            piece(if is_last { format!("   and {more} more") } else { String::new() }, theme.fg(Role::Faint)),
+            styled(chip, style),
+            styled(format!(" {}", message.summary), theme.bold(sequence_diagram::message_role(message))),
+            styled(format!("  {} → {}", message.from, message.to), theme.fg(ColorRole::Text)),
+            styled(format!("   {}", format_progress(wire, message)), theme.fg(ColorRole::Dim)),
+            styled(if is_last { format!("   and {more} more") } else { String::new() }, theme.fg(ColorRole::Faint)),
         ];
-        let at = pen.pieces(area.x, y, end.saturating_sub(area.x + 1), &pieces);
-        if place == 0 && view.host.can.step && area.height > 1 {
-            let of = |(key, word)| [piece(key, theme.bold(Role::Focus)), piece(word, theme.fg(Role::Dim))];
+        let at = pen.styled_text(area.x, y, end.saturating_sub(area.x + 1), &pieces);
+        if index == 0 && view.host.can.step && area.height > 1 {
+            let of = |(key, word)| [styled(key, theme.bold(ColorRole::Focus)), styled(word, theme.fg(ColorRole::Dim))];
             let pieces: Vec<_> = keys.into_iter().flat_map(of).collect();
-            pen.pieces_right(at + 2, end, y, &pieces);
+            pen.styled_text_right(at + 2, end, y, &pieces);
         }
     }
 }
 
 /// `62 % of 5 ms`.
-fn progress(wire: &WireView, message: &WireMessage) -> String {
+fn format_progress(wire: &WireView, message: &WireMessage) -> String {
     let WireState::InFlight(Some(at_us)) = message.state else { return "held by its link".to_owned() };
-    let way = at_us.saturating_sub(message.sent_us).max(1);
-    let gone = wire.at_us.saturating_sub(message.sent_us).min(way);
-    let long = if way < 10_000 { format!("{}.{} ms", way / 1_000, way / 100 % 10) } else { span_ms(way / 1_000) };
-    format!("{} % of {long}", gone * 100 / way)
+    let transit_us = at_us.saturating_sub(message.sent_us).max(1);
+    let elapsed_us = wire.at_us.saturating_sub(message.sent_us).min(transit_us);
+    let long = if transit_us < 10_000 {
+        format!("{}.{} ms", transit_us / 1_000, transit_us / 100 % 10)
+    } else {
+        format_span(transit_us / 1_000)
+    };
+    format!("{} % of {long}", elapsed_us * 100 / transit_us)
 }
 
 fn filter_text(model: &Model, wire: &WireView) -> String {
     let shown = wire.messages.len();
-    let lost = if wire.lost > 0 { format!("   {} not recorded", count(wire.lost)) } else { String::new() };
-    let routine = if model.wire.routine { "" } else { "   heartbeats and empty fetches hidden" };
+    let lost = if wire.lost > 0 { format!("   {} not recorded", format_count(wire.lost)) } else { String::new() };
+    let routine = if model.wire.shows_routine { "" } else { "   heartbeats and empty fetches hidden" };
     match &model.wire.list.filter[..] {
         "" => format!("{shown} of {}{lost}{routine}", wire.recorded),
         filter => format!("/{filter}   {shown} of {}{lost}", wire.recorded),
@@ -214,20 +222,20 @@ fn filter_text(model: &Model, wire: &WireView) -> String {
 }
 
 /// The shown message: the selected one, else the host's choice, else the newest.
-pub(super) fn chosen<'a>(model: &Model, wire: &'a WireView) -> Option<&'a WireMessage> {
+pub(super) fn selected_message<'a>(model: &Model, wire: &'a WireView) -> Option<&'a WireMessage> {
     let find = |id: u64| wire.messages.iter().find(|message| message.id == id);
     let detailed = || wire.detail.as_ref().and_then(|detail| find(detail.id));
     model.wire.list.selected.and_then(find).or_else(detailed).or(wire.messages.last())
 }
 
 /// The filter while it is typed.
-pub(super) fn filtering(model: &Model) -> Option<Filtering<'_>> {
-    let found = model.view.wire.as_ref().map_or(0, |wire| wire.messages.len());
-    let escape = " show all   API, broker, client, error; ! inverts";
-    Some(Filtering { input: model.wire.list.typed.as_ref()?, found, escape })
+pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
+    let match_count = model.view.wire.as_ref().map_or(0, |wire| wire.messages.len());
+    let escape_hint = " show all   API, broker, client, error; ! inverts";
+    Some(FilterPrompt { input: model.wire.list.filter_input.as_ref()?, match_count, escape_hint })
 }
 
 /// The row of keys.
-pub(super) fn hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Frame) {
-    HintRow::begin(pen, frame).keys(pen, &Keys(keys::KEYS).hints(model));
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
+    HintRow::begin(pen, frame).draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
 }

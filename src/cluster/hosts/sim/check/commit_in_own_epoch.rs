@@ -7,7 +7,7 @@ use crate::cluster::hosts::sim::world::{StepOutcome, World};
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::LogId;
 
-pub(super) fn look(world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+pub(super) fn check(world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         let EventKind::MetadataCommitted { offset } = event.kind else { continue };

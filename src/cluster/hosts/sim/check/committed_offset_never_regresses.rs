@@ -4,13 +4,13 @@
 //! was acknowledged to the previous owners.
 
 use crate::client::metadata::TopicPartition;
-use crate::cluster::hosts::sim::check::history::News;
-use crate::cluster::hosts::sim::check::{History, Violation};
-use crate::cluster::hosts::sim::clients::{Client, ClientId, KnownOffset, READERS_GROUP};
+use crate::cluster::hosts::sim::check::history::NewCommits;
+use crate::cluster::hosts::sim::check::{CommitHistory, Violation};
+use crate::cluster::hosts::sim::clients::{KnownOffset, READERS_GROUP, SimClient, SimClientId};
 use crate::cluster::hosts::sim::world::World;
 use crate::engine::group::OFFSETS_TOPIC;
 use crate::engine::group::record::GroupRecord;
-use crate::engine::log::end_of_transaction;
+use crate::engine::log::is_commit_marker;
 use crate::protocol::batch::Batch;
 use crate::protocol::records;
 use crate::sorted::LargeMap;
@@ -18,46 +18,51 @@ use crate::sorted::LargeMap;
 const RULE: &str = "CommittedOffsetNeverRegresses";
 
 /// Group and partition.
-type Key = (String, TopicPartition);
+type GroupPartition = (String, TopicPartition);
 
 /// An offset, and the place of its record in the log.
-type Placed = (i64, i64);
+type LoggedOffset = (i64, i64);
 
-/// See the module.
+/// Checks that the committed offsets of a group never decrease.
 #[derive(Debug, Clone, Default)]
 pub struct CommittedOffsetNeverRegresses {
     /// The log's state.
-    committed: LargeMap<Key, Placed>,
+    committed: LargeMap<GroupPartition, LoggedOffset>,
     /// By producer id: what counts once its transaction commits.
-    pending: LargeMap<i64, LargeMap<Key, Placed>>,
+    pending: LargeMap<i64, LargeMap<GroupPartition, LoggedOffset>>,
     /// How many of each member's offsets were checked.
-    seen: LargeMap<ClientId, usize>,
+    checked: LargeMap<SimClientId, usize>,
     /// The largest offset that was acknowledged, and the generation in which it was.
-    acknowledged: LargeMap<Key, (i32, i64)>,
+    acknowledged: LargeMap<GroupPartition, (i32, i64)>,
 }
 
 impl CommittedOffsetNeverRegresses {
-    pub(super) fn look(&mut self, history: &History, world: &World, news: &[News]) -> Result<(), Violation> {
-        for News { partition, leader, from } in news {
+    pub(super) fn check(
+        &mut self,
+        history: &CommitHistory,
+        world: &World,
+        new_commits: &[NewCommits],
+    ) -> Result<(), Violation> {
+        for NewCommits { partition, leader, from } in new_commits {
             let Some(log) = world.nodes[leader].disk.log_of(*partition).filter(|log| log.topic == OFFSETS_TOPIC) else {
                 continue;
             };
-            for committed in history.of(*partition).from(*from) {
+            for committed in history.batches(*partition).iter_from(*from) {
                 let batch = &log.batches[log.position(committed.header.base_offset)];
-                self.take_in(batch)?;
+                self.apply_batch(batch)?;
             }
         }
         Ok(())
     }
 
-    fn take_in(&mut self, batch: &Batch) -> Result<(), Violation> {
+    fn apply_batch(&mut self, batch: &Batch) -> Result<(), Violation> {
         let producer = batch.header.producer_id;
         if batch.header.is_control() {
             let ended = self.pending.remove(&producer).unwrap_or_default();
-            for (key, (offset, at)) in ended.into_iter().filter(|_| end_of_transaction(batch) == Some(true)) {
+            for (key, (offset, at)) in ended.into_iter().filter(|_| is_commit_marker(batch) == Some(true)) {
                 // A later commit outside the transaction stays.
                 if self.committed.get(&key).is_none_or(|(_, before)| *before < at) {
-                    self.put(key, (offset, at))?;
+                    self.record_commit(key, (offset, at))?;
                 }
             }
             return Ok(());
@@ -74,7 +79,7 @@ impl CommittedOffsetNeverRegresses {
                 Some(value) if batch.header.is_transactional() => {
                     self.pending.entry(producer).or_default().insert(key, (value.offset, at));
                 }
-                Some(value) => self.put(key, (value.offset, at))?,
+                Some(value) => self.record_commit(key, (value.offset, at))?,
                 None if key.0 != READERS_GROUP => _ = self.committed.remove(&key),
                 None => {
                     let what = format!("{} is forgotten for {} at {at}, and no client asked for it", key.1, key.0);
@@ -85,10 +90,10 @@ impl CommittedOffsetNeverRegresses {
         Ok(())
     }
 
-    fn put(&mut self, key: Key, placed: Placed) -> Result<(), Violation> {
-        match self.committed.insert(key.clone(), placed) {
-            Some((before, _)) if before > placed.0 && key.0 == READERS_GROUP => {
-                let what = format!("{} of {} goes from {before} back to {} at {}", key.1, key.0, placed.0, placed.1);
+    fn record_commit(&mut self, key: GroupPartition, logged: LoggedOffset) -> Result<(), Violation> {
+        match self.committed.insert(key.clone(), logged) {
+            Some((before, _)) if before > logged.0 && key.0 == READERS_GROUP => {
+                let what = format!("{} of {} goes from {before} back to {} at {}", key.1, key.0, logged.0, logged.1);
                 Err(Violation { rule: RULE, what })
             }
             _ => Ok(()),
@@ -96,14 +101,15 @@ impl CommittedOffsetNeverRegresses {
     }
 
     /// Checks the offsets that a member got since then.
-    pub(super) fn look_at_member(&mut self, client: &Client) -> Result<(), Violation> {
-        let Some(membership) = client.membership() else { return Ok(()) };
-        let seen = self.seen.entry(client.id()).or_default();
-        for KnownOffset { partition, generation, offset, is_answer } in &membership.told[*seen..] {
-            let key = (membership.life.group.clone(), partition.clone());
+    pub(super) fn check_member(&mut self, client: &SimClient) -> Result<(), Violation> {
+        let Some(membership) = client.as_group_member() else { return Ok(()) };
+        let checked = self.checked.entry(client.id()).or_default();
+        for KnownOffset { partition, generation, offset, is_fetched } in &membership.known_offsets[*checked..] {
+            let key = (membership.config.group.clone(), partition.clone());
             let acknowledged = self.acknowledged.entry(key).or_insert((-1, -1));
-            let told = offset.unwrap_or(-1);
-            if *is_answer && !membership.life.is_mixed && *generation >= acknowledged.0 && told < acknowledged.1 {
+            let received = offset.unwrap_or(-1);
+            if *is_fetched && !membership.config.is_mixed && *generation >= acknowledged.0 && received < acknowledged.1
+            {
                 let what = format!(
                     "client {} has to continue in {partition} at {offset:?} in generation {generation}: {} was acknowledged in {}",
                     client.id().0,
@@ -112,16 +118,16 @@ impl CommittedOffsetNeverRegresses {
                 );
                 return Err(Violation { rule: RULE, what });
             }
-            if told > acknowledged.1 {
-                *acknowledged = (*generation, told);
+            if received > acknowledged.1 {
+                *acknowledged = (*generation, received);
             }
         }
-        *seen = membership.told.len();
+        *checked = membership.known_offsets.len();
         Ok(())
     }
 
     /// After healing: the log has at least the acknowledged offsets.
-    pub(super) fn at_end(&self) -> Result<(), Violation> {
+    pub(super) fn check_final(&self) -> Result<(), Violation> {
         for (key, (_, acknowledged)) in &self.acknowledged {
             let committed = self.committed.get(key).map_or(-1, |(offset, _)| *offset);
             if committed < *acknowledged {

@@ -19,30 +19,32 @@ use bytes::Bytes;
 const RULE: &str = "CompactionKeepsLast";
 
 /// A key and a value.
-type Pair = (Option<Bytes>, Option<Bytes>);
+type KeyValue = (Option<Bytes>, Option<Bytes>);
 
 /// The committed records of a partition.
 #[derive(Debug, Clone, Default)]
-struct Contents {
+struct CommittedRecords {
     end: i64,
-    records: LargeMap<i64, Pair>,
+    records: LargeMap<i64, KeyValue>,
     /// Those of transactions.
     transactional: LargeSet<i64>,
 }
 
-/// See the module.
+/// Checks that compaction keeps the last committed record of every key.
 #[derive(Debug, Clone, Default)]
 pub struct CompactionKeepsLast {
-    partitions: LargeMap<PartitionId, Contents>,
+    partitions: LargeMap<PartitionId, CommittedRecords>,
 }
 
 impl CompactionKeepsLast {
-    pub(super) fn look(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         for event in &outcome.events {
             match event.kind {
-                EventKind::HighWatermark { partition, offset, .. } => self.note(world, partition, id, offset),
-                EventKind::LogCleaned { partition, end, .. } => self.compare(world, id, partition, end)?,
+                EventKind::HighWatermark { partition, offset, .. } => {
+                    self.record_committed(world, partition, id, offset)
+                }
+                EventKind::LogCleaned { partition, end, .. } => self.check_replica(world, id, partition, end)?,
                 _ => {}
             }
         }
@@ -50,21 +52,21 @@ impl CompactionKeepsLast {
     }
 
     /// All replicas of all compacted partitions.
-    pub(super) fn at_end(&self, world: &World) -> Result<(), Violation> {
+    pub(super) fn check_final(&self, world: &World) -> Result<(), Violation> {
         for partition in self.partitions.keys() {
-            world.nodes.keys().try_for_each(|id| self.compare(world, *id, *partition, i64::MAX))?;
+            world.nodes.keys().try_for_each(|id| self.check_replica(world, *id, *partition, i64::MAX))?;
         }
         Ok(())
     }
 
     /// Adds what a leader's high watermark has just passed.
-    fn note(&mut self, world: &World, partition: PartitionId, leader: BrokerId, high_watermark: i64) {
+    fn record_committed(&mut self, world: &World, partition: PartitionId, leader: BrokerId, high_watermark: i64) {
         // The leader can have failed in this step: any broker's metadata will do, and its disk is still there.
         let mut brokers = world.nodes.values().filter_map(|node| node.broker.as_ref());
         let is_compacted = brokers.any(|broker| is_compacted(broker.image(), partition));
         let (Some(log), true) = (world.nodes[&leader].disk.log_of(partition), is_compacted) else { return };
         let contents = self.partitions.entry(partition).or_default();
-        for batch in log.from(contents.end) {
+        for batch in log.batches_from(contents.end) {
             if batch.header.next_offset() > high_watermark {
                 return;
             }
@@ -82,13 +84,19 @@ impl CompactionKeepsLast {
     }
 
     /// Checks a replica that is compacted up to `clean_end`.
-    fn compare(&self, world: &World, id: BrokerId, partition: PartitionId, clean_end: i64) -> Result<(), Violation> {
+    fn check_replica(
+        &self,
+        world: &World,
+        id: BrokerId,
+        partition: PartitionId,
+        clean_end: i64,
+    ) -> Result<(), Violation> {
         let Some(contents) = self.partitions.get(&partition) else { return Ok(()) };
         let Some(log) = world.nodes[&id].disk.log_of(partition) else { return Ok(()) };
-        let mut found: LargeMap<i64, Pair> = LargeMap::new();
+        let mut found: LargeMap<i64, KeyValue> = LargeMap::new();
         for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
             let decoded = records::decode(batch)
-                .map_err(|error| broken(partition, id, &format!("offset {}: {error}", batch.header.base_offset)))?;
+                .map_err(|error| violation(partition, id, &format!("offset {}: {error}", batch.header.base_offset)))?;
             found.extend(decoded.into_iter().map(|record| (record.offset, (record.key, record.value))));
         }
         let mut committed = found.range(..contents.end);
@@ -98,25 +106,25 @@ impl CompactionKeepsLast {
             log.batches.iter().filter(|batch| batch.header.is_control()).map(|batch| batch.header.base_offset);
         let other = markers.filter(|offset| contents.records.contains_key(offset)).chain(other).min();
         if let Some(offset) = other.filter(|offset| *offset < clean_end) {
-            return Err(broken(partition, id, &format!("what is at {offset} was not committed there")));
+            return Err(violation(partition, id, &format!("what is at {offset} was not committed there")));
         }
         if other.is_none() && log.end_offset < contents.end {
             return Ok(());
         }
-        let owed = contents.owed(log.start_offset, other.unwrap_or(contents.end));
-        match owed.into_iter().find(|(_, offset)| !found.contains_key(offset)) {
+        let required = contents.last_offsets_by_key(log.start_offset, other.unwrap_or(contents.end));
+        match required.into_iter().find(|(_, offset)| !found.contains_key(offset)) {
             Some((key, offset)) => {
                 let key = String::from_utf8_lossy(key);
-                Err(broken(partition, id, &format!("the last record of {key}, committed at {offset}, is gone")))
+                Err(violation(partition, id, &format!("the last record of {key}, committed at {offset}, is gone")))
             }
             None => Ok(()),
         }
     }
 }
 
-impl Contents {
+impl CommittedRecords {
     /// The offset of each key's last record within a range, if it has to remain.
-    fn owed(&self, from: i64, to: i64) -> LargeMap<&Bytes, i64> {
+    fn last_offsets_by_key(&self, from: i64, to: i64) -> LargeMap<&Bytes, i64> {
         let mut last = LargeMap::new();
         for (offset, (key, value)) in self.records.range(from..to.max(from)) {
             let Some(key) = key else { continue };
@@ -135,6 +143,6 @@ fn is_compacted(image: &MetadataImage, partition: PartitionId) -> bool {
     configs.and_then(|configs| configs.get("cleanup.policy")).is_some_and(|policy| policy.contains("compact"))
 }
 
-fn broken(partition: PartitionId, id: BrokerId, what: &str) -> Violation {
+fn violation(partition: PartitionId, id: BrokerId, what: &str) -> Violation {
     Violation { rule: RULE, what: format!("{partition} on broker {id}: {what}") }
 }

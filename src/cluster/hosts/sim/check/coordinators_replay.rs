@@ -4,10 +4,10 @@
 
 use crate::cluster::hosts::sim::check::Violation;
 use crate::cluster::hosts::sim::world::disk::DiskLog;
-use crate::cluster::hosts::sim::world::{Node, StepOutcome, World};
-use crate::engine::group::image::{Change, Image};
+use crate::cluster::hosts::sim::world::{SimNode, StepOutcome, World};
+use crate::engine::group::image::{GroupShardImage, ImageChange};
 use crate::engine::group::record::GroupRecord;
-use crate::engine::log::end_of_transaction;
+use crate::engine::log::is_commit_marker;
 use crate::engine::observe::{EventKind, GroupEvent, TransactionEvent};
 use crate::engine::time::Instant;
 use crate::engine::txn::record::TransactionRecord;
@@ -18,20 +18,20 @@ use bytes::Bytes;
 
 const RULE: &str = "ReplayEqualsLive";
 /// Milliseconds between two checks of running coordinators, and what each batch of the longest log adds to them.
-const LOOK_EVERY_MS: u64 = 4_000;
-const LOOK_LATER_MS: u64 = 4;
+const CHECK_INTERVAL_MS: u64 = 4_000;
+const DELAY_PER_BATCH_MS: u64 = 4;
 
-/// See the module.
+/// Checks that the in-memory state of group and transaction coordinators equals a replay of their logs.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct CoordinatorsReplay {
-    next_look: Option<Instant>,
+    next_check: Option<Instant>,
 }
 
 impl CoordinatorsReplay {
-    pub(super) fn look(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
-        if self.next_look.is_none_or(|at| at <= world.now) {
-            let looked_at = everywhere(world)?;
-            self.next_look = Some(world.now.plus_millis(LOOK_EVERY_MS + LOOK_LATER_MS * looked_at));
+    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+        if self.next_check.is_none_or(|at| at <= world.now) {
+            let batches = check_all(world)?;
+            self.next_check = Some(world.now.plus_millis(CHECK_INTERVAL_MS + DELAY_PER_BATCH_MS * batches));
             return Ok(());
         }
         let has_loaded = |kind: &EventKind| {
@@ -43,7 +43,7 @@ impl CoordinatorsReplay {
         };
         match outcome.stepped {
             Some(id) if outcome.events.iter().any(|event| has_loaded(&event.kind)) => {
-                of_broker(id, &world.nodes[&id]).map(|_| ())
+                check_broker(id, &world.nodes[&id]).map(|_| ())
             }
             _ => Ok(()),
         }
@@ -51,20 +51,20 @@ impl CoordinatorsReplay {
 }
 
 /// Checks all coordinators on all brokers. Returns the length of their longest log in batches.
-pub(super) fn everywhere(world: &World) -> Result<u64, Violation> {
-    world.nodes.iter().try_fold(0, |longest, (id, node)| Ok(longest.max(of_broker(*id, node)?)))
+pub(super) fn check_all(world: &World) -> Result<u64, Violation> {
+    world.nodes.iter().try_fold(0, |longest, (id, node)| Ok(longest.max(check_broker(*id, node)?)))
 }
 
-fn of_broker(id: BrokerId, node: &Node) -> Result<u64, Violation> {
+fn check_broker(id: BrokerId, node: &SimNode) -> Result<u64, Violation> {
     let Some(broker) = &node.broker else { return Ok(0) };
     let mut longest = 0;
     for shard in broker.groups().shards().filter(|shard| shard.is_active()) {
         let Some(log) = node.disk.log_of(shard.id()) else { continue };
         longest = longest.max(log.batches.len());
-        let replayed = groups(log);
+        let replayed = replay_groups(log);
         if *shard.appended() != replayed {
-            let what = difference(shard.appended(), &replayed);
-            return Err(broken(id, log, shard.id().partition, &what));
+            let what = describe_difference(shard.appended(), &replayed);
+            return Err(violation(id, log, shard.id().partition, &what));
         }
     }
     for shard in broker.transactions().shards().filter(|shard| shard.is_active()) {
@@ -77,28 +77,28 @@ fn of_broker(id: BrokerId, node: &Node) -> Result<u64, Violation> {
             })
             .collect();
         longest = longest.max(log.batches.len());
-        let replayed = transactions(log);
+        let replayed = replay_transactions(log);
         let differs = |id: &&String| live.get(*id) != replayed.get(*id);
         if let Some(name) = live.keys().chain(replayed.keys()).find(differs) {
-            return Err(broken(id, log, shard.id().partition, &format!("the state of {name}")));
+            return Err(violation(id, log, shard.id().partition, &format!("the state of {name}")));
         }
     }
     Ok(u64::try_from(longest).unwrap_or(u64::MAX))
 }
 
-fn broken(id: BrokerId, log: &DiskLog, partition: i32, what: &str) -> Violation {
+fn violation(id: BrokerId, log: &DiskLog, partition: i32, what: &str) -> Violation {
     let what = format!("{}-{partition} on broker {id}: its coordinator differs from the log in {what}", log.topic);
     Violation { rule: RULE, what }
 }
 
 /// The state that a log of `__consumer_offsets` produces.
-fn groups(log: &DiskLog) -> Image {
-    let mut image = Image::default();
+fn replay_groups(log: &DiskLog) -> GroupShardImage {
+    let mut image = GroupShardImage::default();
     for batch in log.batches.iter() {
         let producer_id = batch.header.producer_id;
         if batch.header.is_control() {
-            if let Some(commits) = end_of_transaction(batch) {
-                image.apply_change(&Change::Ended { producer_id, commits });
+            if let Some(commits) = is_commit_marker(batch) {
+                image.apply_change(&ImageChange::TransactionEnded { producer_id, commits });
             }
             continue;
         }
@@ -106,16 +106,16 @@ fn groups(log: &DiskLog) -> Image {
         let read = decoded.filter_map(|record| GroupRecord::read(&record.key?, record.value.as_deref()).ok()?);
         let read: Vec<GroupRecord> = read.collect();
         image.apply_change(&if batch.header.is_transactional() {
-            Change::InTransaction { producer_id, end: batch.header.next_offset(), records: read }
+            ImageChange::InTransaction { producer_id, end: batch.header.next_offset(), records: read }
         } else {
-            Change::Plain(read)
+            ImageChange::Plain(read)
         });
     }
     image
 }
 
 /// The last state of each transactional id in a log of `__transaction_state`.
-fn transactions(log: &DiskLog) -> SortedMap<String, Bytes> {
+fn replay_transactions(log: &DiskLog) -> SortedMap<String, Bytes> {
     let mut states = SortedMap::new();
     for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
         for record in records::decode(batch).unwrap_or_default() {
@@ -130,7 +130,7 @@ fn transactions(log: &DiskLog) -> SortedMap<String, Bytes> {
     states
 }
 
-fn difference(live: &Image, replayed: &Image) -> String {
+fn describe_difference(live: &GroupShardImage, replayed: &GroupShardImage) -> String {
     let names = live.groups().chain(replayed.groups()).map(|(name, _)| name);
     match names.into_iter().find(|name| live.group(name) != replayed.group(name)) {
         Some(name) => format!("group {name}: {:?} and {:?}", live.group(name), replayed.group(name)),

@@ -5,7 +5,7 @@
 
 use crate::cluster::hosts::sim::check::Violation;
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
-use crate::common::picture::rules::election_safety::{Leaders, RULE};
+use crate::common::picture::rules::election_safety::{EpochLeaders, RULE};
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::{BrokerId, DirectoryId};
 use crate::sorted::{LargeMap, SortedMap};
@@ -13,15 +13,15 @@ use crate::sorted::{LargeMap, SortedMap};
 /// Leaders and votes.
 #[derive(Debug, Clone, Default)]
 pub struct ElectionSafety {
-    leaders: Leaders,
+    leaders: EpochLeaders,
     /// The candidate of each directory in each epoch.
     votes: LargeMap<(DirectoryId, i32), BrokerId>,
     /// Unsynced votes, by voter.
-    unsafe_votes: SortedMap<BrokerId, Vec<Vote>>,
+    unsynced_votes: SortedMap<BrokerId, Vec<UnsyncedVote>>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Vote {
+struct UnsyncedVote {
     epoch: i32,
     candidate: BrokerId,
     /// The number of its write.
@@ -29,27 +29,27 @@ struct Vote {
 }
 
 impl ElectionSafety {
-    pub(super) fn look(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
         let Some(broker) = outcome.stepped else { return Ok(()) };
         for event in &outcome.events {
             match event.kind {
-                EventKind::Started { .. } => _ = self.unsafe_votes.remove(&broker),
+                EventKind::Started { .. } => _ = self.unsynced_votes.remove(&broker),
                 EventKind::Voted { epoch, candidate } => {
-                    let vote = Vote { epoch, candidate, step: world.nodes[&broker].disk.last_step() };
-                    self.unsafe_votes.entry(broker).or_default().push(vote);
+                    let vote = UnsyncedVote { epoch, candidate, step: world.nodes[&broker].disk.last_step() };
+                    self.unsynced_votes.entry(broker).or_default().push(vote);
                 }
-                _ => self.leaders.hear(broker, &event.kind)?,
+                _ => self.leaders.check_event(broker, &event.kind)?,
             }
         }
         self.count_votes(world, broker)
     }
 
     fn count_votes(&mut self, world: &World, broker: BrokerId) -> Result<(), Violation> {
-        let Some(waiting) = self.unsafe_votes.get_mut(&broker) else { return Ok(()) };
+        let Some(waiting) = self.unsynced_votes.get_mut(&broker) else { return Ok(()) };
         let node = &world.nodes[&broker];
         let persisted = node.disk.persisted();
-        let safe: Vec<Vote> = waiting.extract_if(.., |vote| vote.step <= persisted).collect();
-        for Vote { epoch, candidate, .. } in safe {
+        let safe: Vec<UnsyncedVote> = waiting.extract_if(.., |vote| vote.step <= persisted).collect();
+        for UnsyncedVote { epoch, candidate, .. } in safe {
             let first = *self.votes.entry((node.config.directory, epoch)).or_insert(candidate);
             if first != candidate {
                 let what = format!("broker {broker} votes for {first} and for {candidate} in epoch {epoch}");

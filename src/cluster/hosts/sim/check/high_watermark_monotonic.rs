@@ -3,31 +3,33 @@
 
 use crate::cluster::hosts::sim::check::Violation;
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
-use crate::common::picture::rules::high_watermark_monotonic::{HighWatermarks, RULE, begins, within_log};
-use crate::engine::observe::{EventKind, Scope};
+use crate::common::picture::rules::high_watermark_monotonic::{
+    HighWatermarks, RULE, check_epoch_start, check_within_log,
+};
+use crate::engine::observe::{EventKind, SnapshotScope};
 use crate::protocol::ids::BrokerId;
 
 /// One step in so many checks all replicas of its broker.
-const LOOK_ONE_IN: u64 = 16;
+const FULL_CHECK_ONE_IN: u64 = 16;
 
-/// See the module.
+/// Checks that a leader's high watermark never falls and stays within its log.
 #[derive(Debug, Clone, Default)]
 pub struct HighWatermarkMonotonic {
     known: HighWatermarks,
-    looks: u64,
+    steps: u64,
 }
 
 impl HighWatermarkMonotonic {
-    pub(super) fn look(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
-        self.looks += 1;
-        if self.looks.is_multiple_of(LOOK_ONE_IN) {
-            within_logs(world, id)?;
+        self.steps += 1;
+        if self.steps.is_multiple_of(FULL_CHECK_ONE_IN) {
+            check_within_logs(world, id)?;
         }
         for event in &outcome.events {
-            begins(id, &event.kind)?;
+            check_epoch_start(id, &event.kind)?;
             let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else { continue };
-            self.known.is_at(id, partition, leader_epoch, offset)?;
+            self.known.check_leader(id, partition, leader_epoch, offset)?;
             let end = world.nodes[&id].disk.log_of(partition).map_or(i64::MAX, |log| log.end_offset);
             if offset > end {
                 let what =
@@ -39,8 +41,8 @@ impl HighWatermarkMonotonic {
     }
 }
 
-fn within_logs(world: &World, id: BrokerId) -> Result<(), Violation> {
+fn check_within_logs(world: &World, id: BrokerId) -> Result<(), Violation> {
     let Some(broker) = &world.nodes[&id].broker else { return Ok(()) };
-    let replicas = broker.replicas().snapshot(&Scope::default());
-    replicas.iter().try_for_each(|replica| within_log(id, replica))
+    let replicas = broker.replicas().snapshot(&SnapshotScope::default());
+    replicas.iter().try_for_each(|replica| check_within_log(id, replica))
 }

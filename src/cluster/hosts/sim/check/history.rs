@@ -7,9 +7,9 @@
 //! can empty ISR and ELR (KIP-966), and Kafka then elects the last known leader (`PartitionChangeBuilder`).
 
 use crate::cluster::hosts::sim::check::Violation;
-use crate::cluster::hosts::sim::world::chunks::Chunks;
+use crate::cluster::hosts::sim::world::chunked_list::ChunkedList;
 use crate::cluster::hosts::sim::world::disk::DiskLog;
-use crate::cluster::hosts::sim::world::{Node, StepOutcome, World};
+use crate::cluster::hosts::sim::world::{SimNode, StepOutcome, World};
 use crate::engine::controller::configs::min_insync_replicas;
 use crate::engine::observe::{ElectionReason, EventKind};
 use crate::protocol::batch::BatchHeader;
@@ -19,16 +19,16 @@ use std::ops::Range;
 
 /// A committed batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Committed {
+pub struct CommittedBatch {
     /// Its header: the checksum covers the records.
     pub header: BatchHeader,
     /// The epoch of the leader whose high watermark passed it first.
     pub committed_in: i32,
 }
 
-impl Committed {
+impl CommittedBatch {
     /// Whether a batch on a disk is this one.
-    pub fn is(&self, header: &BatchHeader) -> bool {
+    pub fn matches(&self, header: &BatchHeader) -> bool {
         self.header.crc == header.crc
             && self.header.base_offset == header.base_offset
             && self.header.leader_epoch == header.leader_epoch
@@ -37,45 +37,45 @@ impl Committed {
 
 /// Batches that have just been committed.
 #[derive(Debug, Clone)]
-pub struct News {
+pub struct NewCommits {
     pub partition: PartitionId,
     pub leader: BrokerId,
     /// Index of the first in the partition's history.
     pub from: usize,
 }
 
-/// See the module.
+/// Every batch that was ever committed, by partition: the reference for all rules about records.
 #[derive(Debug, Clone, Default)]
-pub struct History {
-    partitions: LargeMap<PartitionId, Chunks<Committed>>,
+pub struct CommitHistory {
+    partitions: LargeMap<PartitionId, ChunkedList<CommittedBatch>>,
     /// The highest high watermark of each partition.
     ends: LargeMap<PartitionId, i64>,
     /// Offsets that retention or a topic's deletion removed in the step that committed them: their batches are unknown.
-    unseen: Vec<(PartitionId, Range<i64>)>,
-    nothing: Chunks<Committed>,
+    skipped: Vec<(PartitionId, Range<i64>)>,
+    empty: ChunkedList<CommittedBatch>,
     /// All topics that ever had a name and committed records.
     topics: SortedMap<String, LargeSet<TopicId>>,
     /// The leader epoch in which a partition's history restarted.
-    begun_anew: LargeMap<PartitionId, i32>,
+    reset_epochs: LargeMap<PartitionId, i32>,
     /// Partitions that some replica has compacted.
     compacted: LargeSet<PartitionId>,
     /// The replicas that have started after an unclean stop since their partition's last commit.
     unclean: LargeMap<PartitionId, LargeSet<BrokerId>>,
 }
 
-impl History {
+impl CommitHistory {
     /// A partition's committed batches, in order.
-    pub fn of(&self, partition: PartitionId) -> &Chunks<Committed> {
-        self.partitions.get(&partition).unwrap_or(&self.nothing)
+    pub fn batches(&self, partition: PartitionId) -> &ChunkedList<CommittedBatch> {
+        self.partitions.get(&partition).unwrap_or(&self.empty)
     }
 
     /// The offset after a partition's last committed record.
-    pub fn end_of(&self, partition: PartitionId) -> i64 {
+    pub fn end_offset(&self, partition: PartitionId) -> i64 {
         self.ends.get(&partition).copied().unwrap_or(0)
     }
 
     /// All partitions with committed records.
-    pub fn partitions(&self) -> impl Iterator<Item = (&PartitionId, &Chunks<Committed>)> {
+    pub fn partitions(&self) -> impl Iterator<Item = (&PartitionId, &ChunkedList<CommittedBatch>)> {
         self.partitions.iter()
     }
 
@@ -90,17 +90,17 @@ impl History {
     }
 
     /// The batch at an offset.
-    pub fn at(&self, partition: PartitionId, base_offset: i64) -> Option<&Committed> {
-        let batches = self.of(partition);
-        let place = batches.partition_point(|batch| batch.header.base_offset < base_offset);
-        batches.get(place).filter(|batch| batch.header.base_offset == base_offset)
+    pub fn batch_at(&self, partition: PartitionId, base_offset: i64) -> Option<&CommittedBatch> {
+        let batches = self.batches(partition);
+        let index = batches.partition_point(|batch| batch.header.base_offset < base_offset);
+        batches.get(index).filter(|batch| batch.header.base_offset == base_offset)
     }
 
     /// Whether an offset of a topic with this name was committed and removed in one step.
-    pub fn is_unseen(&self, name: &str, partition: i32, offset: i64) -> bool {
+    pub fn is_skipped(&self, name: &str, partition: i32, offset: i64) -> bool {
         // A topic without other committed batches has no known name.
         let is_named = |topic| self.names_of(topic).next().is_none_or(|known| known == name);
-        self.unseen
+        self.skipped
             .iter()
             .any(|(id, offsets)| id.partition == partition && offsets.contains(&offset) && is_named(id.topic))
     }
@@ -112,19 +112,19 @@ impl History {
     }
 
     /// Whether a log has a committed batch, or had it before compaction.
-    pub fn is_in(&self, partition: PartitionId, log: Option<&DiskLog>, batch: &Committed) -> bool {
+    pub fn is_in_log(&self, partition: PartitionId, log: Option<&DiskLog>, batch: &CommittedBatch) -> bool {
         let Some(log) = log else { return false };
         let found = log.batches.get(log.position(batch.header.base_offset));
         let is_past = || self.is_compacted(partition) && log.end_offset >= batch.header.next_offset();
-        found.is_some_and(|found| batch.is(&found.header)) || is_past()
+        found.is_some_and(|found| batch.matches(&found.header)) || is_past()
     }
 
     /// Whether any partition's history restarted: records acknowledged before can be missing.
-    pub fn has_begun_anew(&self) -> bool {
-        !self.begun_anew.is_empty()
+    pub fn was_reset(&self) -> bool {
+        !self.reset_epochs.is_empty()
     }
 
-    fn begin_anew(&mut self, world: &World, outcome: &StepOutcome, stepped: BrokerId) {
+    fn reset_after_data_loss(&mut self, world: &World, outcome: &StepOutcome, stepped: BrokerId) {
         for event in &outcome.events {
             if matches!(event.kind, EventKind::Started { was_clean: false }) {
                 let disk = &world.nodes[&stepped].disk;
@@ -144,7 +144,7 @@ impl History {
             if is_beyond_contract {
                 self.partitions.remove(&partition);
                 self.ends.remove(&partition);
-                self.begun_anew.insert(partition, leader_epoch);
+                self.reset_epochs.insert(partition, leader_epoch);
             }
         }
     }
@@ -155,12 +155,13 @@ impl History {
     fn has_too_many_unclean(&self, world: &World, controller: BrokerId, id: PartitionId, leader: BrokerId) -> bool {
         let (node, controller) = (&world.nodes[&leader], &world.nodes[&controller]);
         let has_lost =
-            node.power_losses > 0 && node.disk.log_of(id).is_some_and(|log| log.end_offset < self.end_of(id));
+            node.power_losses > 0 && node.disk.log_of(id).is_some_and(|log| log.end_offset < self.end_offset(id));
         let Some(image) = controller.broker.as_ref().map(|broker| broker.image()) else { return false };
         let (Some(topic), Some(state)) = (image.topics.get(&id.topic), image.partition(id)) else { return false };
         let needed = state.effective_min_isr(min_insync_replicas(image, &controller.config.cluster, &topic.name));
         let Some(unclean) = self.unclean.get(&id) else { return false };
-        let is_complete = |node: &Node| node.disk.log_of(id).is_some_and(|log| log.end_offset >= self.end_of(id));
+        let is_complete =
+            |node: &SimNode| node.disk.log_of(id).is_some_and(|log| log.end_offset >= self.end_offset(id));
         let mut others = state.replicas.iter().filter(|replica| !unclean.contains(replica));
         has_lost
             && unclean.contains(&leader)
@@ -169,24 +170,24 @@ impl History {
     }
 
     /// Adds the batches that leaders' high watermarks passed.
-    pub(super) fn look(&mut self, world: &World, outcome: &StepOutcome) -> Result<Vec<News>, Violation> {
-        let mut news = Vec::new();
-        let Some(leader) = outcome.stepped else { return Ok(news) };
-        self.begin_anew(world, outcome, leader);
+    pub(super) fn update(&mut self, world: &World, outcome: &StepOutcome) -> Result<Vec<NewCommits>, Violation> {
+        let mut new_commits = Vec::new();
+        let Some(leader) = outcome.stepped else { return Ok(new_commits) };
+        self.reset_after_data_loss(world, outcome, leader);
         if let Some(node) = world.nodes.get(&leader) {
             self.compacted.extend(node.disk.rewritten());
         }
         for event in &outcome.events {
             let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else { continue };
             // A former leader may not know yet that it was replaced.
-            if self.begun_anew.get(&partition).is_some_and(|epoch| leader_epoch < *epoch) {
+            if self.reset_epochs.get(&partition).is_some_and(|epoch| leader_epoch < *epoch) {
                 continue;
             }
             let log = world.nodes[&leader].disk.log_of(partition);
             let end = self.ends.entry(partition).or_default();
             if offset > *end {
                 let removed = *end..log.map_or(offset, |log| log.start_offset.min(offset));
-                self.unseen.extend((!removed.is_empty()).then_some((partition, removed)));
+                self.skipped.extend((!removed.is_empty()).then_some((partition, removed)));
                 *end = offset;
                 self.unclean.remove(&partition);
             }
@@ -194,19 +195,19 @@ impl History {
             let known = self.partitions.entry(partition).or_default();
             let from = known.len();
             let end = known.last().map_or(log.start_offset, |batch| batch.header.next_offset());
-            for batch in log.from(end) {
+            for batch in log.batches_from(end) {
                 if batch.header.next_offset() > offset {
                     break;
                 }
-                known.push(Committed { header: batch.header, committed_in: leader_epoch });
+                known.push(CommittedBatch { header: batch.header, committed_in: leader_epoch });
             }
             if known.len() > from {
                 if from == 0 {
                     self.topics.entry(log.topic.clone()).or_default().insert(partition.topic);
                 }
-                news.push(News { partition, leader, from });
+                new_commits.push(NewCommits { partition, leader, from });
             }
         }
-        Ok(news)
+        Ok(new_commits)
     }
 }

@@ -4,14 +4,14 @@
 //! Deleted records are an exception: a new replica that starts at the leader's log start offset does not know earlier
 //! producers, as in Kafka.
 
-use crate::cluster::hosts::sim::check::history::News;
-use crate::cluster::hosts::sim::check::{History, Violation};
+use crate::cluster::hosts::sim::check::history::NewCommits;
+use crate::cluster::hosts::sim::check::{CommitHistory, Violation};
 use crate::cluster::hosts::sim::world::World;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::PartitionId;
 use crate::sorted::LargeMap;
 
-/// See the module.
+/// Checks that each sequence number of an idempotent producer is committed once and in order.
 #[derive(Debug, Clone, Default)]
 pub struct IdempotentAppend {
     /// The last batch of each producer and epoch in each partition.
@@ -19,12 +19,17 @@ pub struct IdempotentAppend {
 }
 
 impl IdempotentAppend {
-    pub(super) fn look(&mut self, history: &History, world: &World, news: &[News]) -> Result<(), Violation> {
+    pub(super) fn check(
+        &mut self,
+        history: &CommitHistory,
+        world: &World,
+        new_commits: &[NewCommits],
+    ) -> Result<(), Violation> {
         // A coordinator that lost records can assign a producer epoch again.
-        let news = if history.has_begun_anew() { &[] } else { news };
-        for News { partition, leader, from } in news {
+        let new_commits = if history.was_reset() { &[] } else { new_commits };
+        for NewCommits { partition, leader, from } in new_commits {
             let start = world.nodes[leader].disk.log_of(*partition).map_or(0, |log| log.start_offset);
-            for batch in history.of(*partition).from(*from) {
+            for batch in history.batches(*partition).iter_from(*from) {
                 let header = &batch.header;
                 // A coordinator writes a transaction's offsets without sequence numbers.
                 if !header.has_producer() || header.is_control() || header.base_sequence < 0 {

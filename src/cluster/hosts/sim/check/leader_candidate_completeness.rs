@@ -4,8 +4,8 @@
 //! unsynced data is exempt until it is back, because it then registers as unclean.
 
 use crate::cluster::hosts::sim::check::Violation;
-use crate::cluster::hosts::sim::check::decisions::Decisions;
-use crate::cluster::hosts::sim::check::history::{History, News};
+use crate::cluster::hosts::sim::check::committed_metadata::CommittedMetadata;
+use crate::cluster::hosts::sim::check::history::{CommitHistory, NewCommits};
 use crate::cluster::hosts::sim::check::strong_isr::StrongIsr;
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
 use crate::engine::controller::image::MetadataImage;
@@ -13,19 +13,19 @@ use crate::engine::observe::EventKind;
 
 const RULE: &str = "LeaderCandidateCompleteness";
 
-pub(super) fn look(
-    decisions: &Decisions,
-    history: &History,
+pub(super) fn check(
+    metadata: &CommittedMetadata,
+    history: &CommitHistory,
     strong_isr: &StrongIsr,
     world: &World,
     outcome: &StepOutcome,
-    news: &[News],
+    new_commits: &[NewCommits],
     before: Option<&MetadataImage>,
 ) -> Result<(), Violation> {
-    for News { partition, leader, .. } in news {
-        let Some(state) = decisions.partition(*partition) else { continue };
-        let end = history.end_of(*partition);
-        for member in state.elr.iter().filter(|member| !strong_isr.is_excused(world, *partition, **member)) {
+    for NewCommits { partition, leader, .. } in new_commits {
+        let Some(state) = metadata.partition(*partition) else { continue };
+        let end = history.end_offset(*partition);
+        for member in state.elr.iter().filter(|member| !strong_isr.is_exempt(world, *partition, **member)) {
             let own_end = world.nodes[member].disk.log_of(*partition).map_or(0, |log| log.end_offset);
             if own_end < end {
                 let what = format!(
@@ -36,13 +36,13 @@ pub(super) fn look(
         }
     }
     if let Some(before) = before {
-        joiners(decisions, before, history, strong_isr, world)?;
+        check_new_isr_members(metadata, before, history, strong_isr, world)?;
     }
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         let EventKind::Truncated { partition, from, to, reason } = event.kind else { continue };
-        let end = history.end_of(partition);
-        if to < end.min(from) && decisions.may_lead(partition, id) {
+        let end = history.end_offset(partition);
+        if to < end.min(from) && metadata.may_lead(partition, id) {
             let what = format!(
                 "{partition}: broker {id} may be made the leader and cut its log from {from} to {to} ({reason:?}), {end} is committed"
             );
@@ -53,18 +53,18 @@ pub(super) fn look(
 }
 
 /// Replicas that just joined an ISR.
-fn joiners(
-    decisions: &Decisions,
+fn check_new_isr_members(
+    metadata: &CommittedMetadata,
     before: &MetadataImage,
-    history: &History,
+    history: &CommitHistory,
     strong_isr: &StrongIsr,
     world: &World,
 ) -> Result<(), Violation> {
-    for (id, _, state) in decisions.image().partitions() {
+    for (id, _, state) in metadata.image().partitions() {
         let old = before.partition(id).map_or(&[][..], |old| &old.isr);
-        let end = history.end_of(id);
+        let end = history.end_offset(id);
         let joined =
-            state.isr.iter().filter(|member| !old.contains(member) && !strong_isr.is_excused(world, id, **member));
+            state.isr.iter().filter(|member| !old.contains(member) && !strong_isr.is_exempt(world, id, **member));
         for member in joined {
             let own_end = world.nodes[member].disk.log_of(id).map_or(0, |log| log.end_offset);
             if own_end < end {

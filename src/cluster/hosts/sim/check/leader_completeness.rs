@@ -2,16 +2,16 @@
 //! KIP-966 model). A broker that learns late about an epoch that has ended need not have later records. Unclean
 //! elections break the rule by design, so runs that allow them do not check it.
 
-use crate::cluster::hosts::sim::check::history::Committed;
-use crate::cluster::hosts::sim::check::{History, Violation};
+use crate::cluster::hosts::sim::check::history::CommittedBatch;
+use crate::cluster::hosts::sim::check::{CommitHistory, Violation};
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
 use crate::engine::observe::EventKind;
 
-pub(super) fn look(history: &History, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+pub(super) fn check(history: &CommitHistory, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
     let Some(leader) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         let EventKind::BecameLeader { partition, leader_epoch, .. } = event.kind else { continue };
-        let committed = history.of(partition);
+        let committed = history.batches(partition);
         let Some(log) = world.nodes[&leader].disk.log_of(partition) else {
             if committed.is_empty() {
                 continue;
@@ -19,10 +19,10 @@ pub(super) fn look(history: &History, world: &World, outcome: &StepOutcome) -> R
             let what = format!("broker {leader} leads {partition} and has no log of it");
             return Err(Violation { rule: "LeaderCompleteness", what });
         };
-        let is_owed =
-            |batch: &&Committed| batch.committed_in < leader_epoch && batch.header.base_offset >= log.start_offset;
-        for batch in committed.iter().filter(is_owed) {
-            if !history.is_in(partition, Some(log), batch) {
+        let is_required =
+            |batch: &&CommittedBatch| batch.committed_in < leader_epoch && batch.header.base_offset >= log.start_offset;
+        for batch in committed.iter().filter(is_required) {
+            if !history.is_in_log(partition, Some(log), batch) {
                 let what = format!(
                     "broker {leader} leads {partition} in epoch {leader_epoch} without the committed record at {} of epoch {}",
                     batch.header.base_offset, batch.header.leader_epoch

@@ -6,7 +6,7 @@ use crate::cluster::hosts::sim::world::World;
 
 const RULE: &str = "LedgerBalances";
 
-pub(super) fn look(world: &World) -> Result<(), Violation> {
+pub(super) fn check(world: &World) -> Result<(), Violation> {
     let counts = world.ledger.counts();
     if counts.lost == 0 && counts.duplicated == 0 && counts.reordered == 0 {
         return Ok(());
@@ -21,7 +21,7 @@ pub(super) fn look(world: &World) -> Result<(), Violation> {
 }
 
 /// After healing, when every reader has read to the end.
-pub(super) fn at_end(world: &World) -> Result<(), Violation> {
+pub(super) fn check_final(world: &World) -> Result<(), Violation> {
     let counts = world.ledger.counts();
     if counts.acked == counts.readable {
         return Ok(());

@@ -8,14 +8,14 @@
 //! progress.
 
 use crate::client::metadata::TopicPartition;
-use crate::cluster::hosts::sim::clients::{Belief, Client, ClientId, Membership, Role};
-use crate::cluster::hosts::sim::world::{Node, Power, World};
+use crate::cluster::hosts::sim::clients::{ClientRole, OwnedPartitions, SimClient, SimClientId, SimGroupMember};
+use crate::cluster::hosts::sim::world::{PowerState, SimNode, World};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::PartitionState;
 use crate::engine::group::OFFSETS_TOPIC;
 use crate::engine::io::LogRead;
-use crate::engine::observe::{ReplicaRole, Scope};
-use crate::engine::share::{ShareKey, ShareStates};
+use crate::engine::observe::{ReplicaRole, SnapshotScope};
+use crate::engine::share::{ShareCoordinators, SharePartitionKey};
 use crate::engine::txn::TRANSACTIONS_TOPIC;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
@@ -25,27 +25,27 @@ pub const RULE: &str = "Liveness";
 
 /// What the cluster lacks to make progress while a broker is down; `None` if nothing. Partitions that only this broker
 /// can lead wait for it, and so do their clients.
-pub fn what_a_core_misses(world: &World, down: BrokerId) -> Option<String> {
-    if let Some(missing) = unfinished_metadata(world, Some(down)) {
+pub fn pending_with_broker_down(world: &World, down: BrokerId) -> Option<String> {
+    if let Some(missing) = pending_metadata(world, Some(down)) {
         return Some(missing);
     }
     let image = Arc::clone(first_image(world)?);
     if !image.brokers.get(&down).is_none_or(|broker| broker.fenced) {
         return Some(format!("broker {down} is not fenced, although it is down"));
     }
-    if let Some(missing) = unfinished_partition(world, &image, Some(down)) {
+    if let Some(missing) = pending_partition(world, &image, Some(down)) {
         return Some(missing);
     }
-    if is_held_up(&image, Some(down)) || lacks_coordinators(world, &image, down) {
+    if is_blocked(&image, Some(down)) || lacks_coordinators(world, &image, down) {
         return None;
     }
     // An operator waits for a broker that is down, if it is a preferred leader.
-    let works = |role: &Role| !matches!(role, Role::Reading(_) | Role::Operating(_));
-    unfinished_client(world, works).or_else(|| unfinished_group(world))
+    let works = |role: &ClientRole| !matches!(role, ClientRole::Consumer(_) | ClientRole::Operator(_));
+    pending_client(world, works).or_else(|| pending_group(world))
 }
 
 /// Whether a partition waits for the broker that is down: its transactions, clients and groups can wait too.
-fn is_held_up(image: &MetadataImage, down: Option<BrokerId>) -> bool {
+fn is_blocked(image: &MetadataImage, down: Option<BrokerId>) -> bool {
     down.is_some_and(|down| image.partitions().any(|(_, _, state)| waits_for(state, down)))
 }
 
@@ -53,16 +53,16 @@ fn is_held_up(image: &MetadataImage, down: Option<BrokerId>) -> bool {
 /// controlled shutdown (`ClusterControlManager.UsableBrokerIterator`), and too few others are left.
 fn lacks_coordinators(world: &World, image: &MetadataImage, down: BrokerId) -> bool {
     let lacks = |name: &str| image.topic_by_name(name).is_none();
-    let waits = |client: &Client| match client.role {
-        Role::Transferring(_) => lacks(TRANSACTIONS_TOPIC) || lacks(OFFSETS_TOPIC),
-        Role::Membership(_) => lacks(OFFSETS_TOPIC) || (client.processes() && lacks(TRANSACTIONS_TOPIC)),
-        Role::Staging(_) => lacks(OFFSETS_TOPIC),
-        Role::Topics(_)
-        | Role::Producing(_)
-        | Role::Reading(_)
-        | Role::ShareReading(_)
-        | Role::Commanded(_)
-        | Role::Operating(_) => false,
+    let waits = |client: &SimClient| match client.role {
+        ClientRole::TransferProducer(_) => lacks(TRANSACTIONS_TOPIC) || lacks(OFFSETS_TOPIC),
+        ClientRole::GroupMember(_) => lacks(OFFSETS_TOPIC) || (client.is_processor() && lacks(TRANSACTIONS_TOPIC)),
+        ClientRole::OffsetCommitter(_) => lacks(OFFSETS_TOPIC),
+        ClientRole::TopicCreator(_)
+        | ClientRole::Producer(_)
+        | ClientRole::Consumer(_)
+        | ClientRole::ShareMember(_)
+        | ClientRole::Command(_)
+        | ClientRole::Operator(_) => false,
     };
     let was_stopped = image.brokers.get(&down).is_some_and(|broker| broker.in_controlled_shutdown);
     was_stopped && world.clients.values().any(waits)
@@ -79,32 +79,32 @@ fn first_image(world: &World) -> Option<&Arc<MetadataImage>> {
 
 /// What the cluster lacks until it has recovered; `None` if nothing. Members read as long as they stay: first their
 /// groups become stable, then they leave.
-pub fn what_is_missing(world: &mut World) -> Option<String> {
-    let reads = |role: &Role| matches!(role, Role::Reading(_));
-    let missing = unfinished_metadata(world, None).or_else(|| unfinished_client(world, |role| !reads(role)));
-    if let Some(missing) = missing.or_else(|| unfinished_group(world)) {
+pub fn pending_recovery(world: &mut World) -> Option<String> {
+    let reads = |role: &ClientRole| matches!(role, ClientRole::Consumer(_));
+    let missing = pending_metadata(world, None).or_else(|| pending_client(world, |role| !reads(role)));
+    if let Some(missing) = missing.or_else(|| pending_group(world)) {
         return Some(missing);
     }
-    if world.is_written_to() {
+    if world.has_recent_writes() {
         return Some("records are still arriving".to_owned());
     }
-    if let Some(missing) = unfinished_share_group(world) {
+    if let Some(missing) = pending_share_group(world) {
         return Some(missing);
     }
     if world.retire_members() {
         return Some("members are to leave".to_owned());
     }
     let image = Arc::clone(first_image(world)?);
-    unfinished_client(world, reads)
-        .or_else(|| unfinished_partition(world, &image, None))
-        .or_else(|| unfinished_broker(world, &image))
+    pending_client(world, reads)
+        .or_else(|| pending_partition(world, &image, None))
+        .or_else(|| pending_broker(world, &image))
 }
 
-fn unfinished_metadata(world: &World, down: Option<BrokerId>) -> Option<String> {
+fn pending_metadata(world: &World, down: Option<BrokerId>) -> Option<String> {
     let mut end = None;
     for (id, node) in world.nodes.iter().filter(|(id, _)| Some(**id) != down) {
         // A broker that was asked to stop may have stopped only now. It has to run again.
-        let Some(broker) = node.broker.as_ref().filter(|_| node.power == Power::On) else {
+        let Some(broker) = node.broker.as_ref().filter(|_| node.power == PowerState::On) else {
             return Some(format!("broker {id} does not run"));
         };
         if broker.is_fenced() {
@@ -119,29 +119,29 @@ fn unfinished_metadata(world: &World, down: Option<BrokerId>) -> Option<String> 
 }
 
 /// Readers continue as long as a client writes.
-fn unfinished_client(world: &World, is_wanted: impl Fn(&Role) -> bool) -> Option<String> {
-    let wanted = |(_, client): &(&ClientId, &Client)| is_wanted(&client.role);
-    world.clients.iter().filter(wanted).find_map(|(id, client)| {
-        let what = client.what_is_missing(world.now)?;
+fn pending_client(world: &World, is_selected: impl Fn(&ClientRole) -> bool) -> Option<String> {
+    let selected = |(_, client): &(&SimClientId, &SimClient)| is_selected(&client.role);
+    world.clients.iter().filter(selected).find_map(|(id, client)| {
+        let what = client.pending_work(world.now)?;
         Some(format!("client {} has {what}", id.0))
     })
 }
 
 /// Every partition that a group reads has an owner (`EventuallyConverges` of the KIP-848 model).
-fn unfinished_group(world: &World) -> Option<String> {
+fn pending_group(world: &World) -> Option<String> {
     let image = first_image(world)?;
-    let staying = |membership: &&Membership| !membership.is_retired();
-    for membership in world.clients.values().filter_map(Client::membership).filter(staying) {
-        let group = &membership.life.group;
-        let others = world.clients.values().filter_map(|client| client.membership()?.belief());
-        let of_group: Vec<Belief> = others.filter(|belief| belief.group == group).collect();
-        for name in &membership.life.topics {
+    let staying = |membership: &&SimGroupMember| !membership.is_retired();
+    for membership in world.clients.values().filter_map(SimClient::as_group_member).filter(staying) {
+        let group = &membership.config.group;
+        let others = world.clients.values().filter_map(|client| client.as_group_member()?.owned_partitions());
+        let of_group: Vec<OwnedPartitions> = others.filter(|ownership| ownership.group == group).collect();
+        for name in &membership.config.topics {
             let Some(topic) = image.topic_by_name(name) else { return Some(format!("there is no topic {name}")) };
             for partition in 0..topic.partitions.len() {
                 let number = i32::try_from(partition).expect("a few partitions");
-                let place = TopicPartition::new(name, number);
-                if !of_group.iter().any(|belief| belief.owned.contains(&place)) {
-                    return Some(format!("no member owns {place} in {group}"));
+                let topic_partition = TopicPartition::new(name, number);
+                if !of_group.iter().any(|ownership| ownership.owned.contains(&topic_partition)) {
+                    return Some(format!("no member owns {topic_partition} in {group}"));
                 }
             }
         }
@@ -150,30 +150,32 @@ fn unfinished_group(world: &World) -> Option<String> {
 }
 
 /// Every share group is done with all records: its stored start offset is the log end offset.
-fn unfinished_share_group(world: &World) -> Option<String> {
+fn pending_share_group(world: &World) -> Option<String> {
     let image = first_image(world)?;
     let staying = world.clients.values().filter(|client| client.stays_in_group());
-    for life in staying.filter_map(|client| Some(&client.share_reading()?.life)) {
-        let Some(topic) = image.topic_by_name(&life.topic) else { return Some(format!("there is no {}", life.topic)) };
+    for config in staying.filter_map(|client| Some(&client.as_share_member()?.config)) {
+        let Some(topic) = image.topic_by_name(&config.topic) else {
+            return Some(format!("there is no {}", config.topic));
+        };
         for (partition, _, _) in image.partitions().filter(|(_, of, _)| of.name == topic.name) {
-            let key = ShareKey::new(&Arc::from(life.group.as_str()), partition);
-            let coordinator = ShareStates::coordinator_of(image, &key.name());
+            let key = SharePartitionKey::new(&Arc::from(config.group.as_str()), partition);
+            let coordinator = ShareCoordinators::coordinator_of(image, &key.coordinator_key());
             let coordinator = coordinator.and_then(|id| world.nodes[&id].broker.as_ref());
             let mut shards = coordinator.into_iter().flat_map(|broker| broker.share_states().shards());
-            let kept = shards.find_map(|shard| Some(shard.states().get(&key)?.start_offset));
+            let stored = shards.find_map(|shard| Some(shard.states().get(&key)?.start_offset));
             let leader = image.partition(partition).and_then(|state| state.leader);
             let end = leader.and_then(|id| Some(world.nodes[&id].disk.log_of(partition)?.end_offset));
-            if kept.is_none() || kept != end {
-                let (group, name, partition) = (&life.group, &life.topic, partition.partition);
-                return Some(format!("{group} is done with {name}-{partition} up to {kept:?} of {end:?}"));
+            if stored.is_none() || stored != end {
+                let (group, name, partition) = (&config.group, &config.topic, partition.partition);
+                return Some(format!("{group} is done with {name}-{partition} up to {stored:?} of {end:?}"));
             }
         }
     }
     None
 }
 
-fn unfinished_partition(world: &World, image: &MetadataImage, down: Option<BrokerId>) -> Option<String> {
-    let may_be_open = is_held_up(image, down);
+fn pending_partition(world: &World, image: &MetadataImage, down: Option<BrokerId>) -> Option<String> {
+    let may_be_open = is_blocked(image, down);
     for (partition, topic, state) in image.partitions() {
         if down.is_some_and(|down| waits_for(state, down)) {
             continue;
@@ -193,15 +195,15 @@ fn unfinished_partition(world: &World, image: &MetadataImage, down: Option<Broke
         if ends.windows(2).any(|pair| pair[0] != pair[1]) {
             return Some(format!("{name} ends differently: {ends:?}"));
         }
-        if let Some(missing) = lag_of(&world.nodes[&leader], partition, &name, may_be_open) {
+        if let Some(missing) = leader_lag(&world.nodes[&leader], partition, &name, may_be_open) {
             return Some(missing);
         }
     }
     None
 }
 
-fn lag_of(leader: &Node, partition: PartitionId, name: &str, may_be_open: bool) -> Option<String> {
-    let scope = Scope { partitions: Some(vec![partition]), ..Scope::default() };
+fn leader_lag(leader: &SimNode, partition: PartitionId, name: &str, may_be_open: bool) -> Option<String> {
+    let scope = SnapshotScope { partitions: Some(vec![partition]), ..SnapshotScope::default() };
     let replica = leader.broker.as_ref()?.replicas().snapshot(&scope).pop()?;
     if replica.role != ReplicaRole::Leader {
         return Some(format!("the leader of {name} does not know yet that it is"));
@@ -216,14 +218,14 @@ fn lag_of(leader: &Node, partition: PartitionId, name: &str, may_be_open: bool) 
         .then(|| format!("{name} has an open transaction: what is stable ends at {stable} of {end}"))
 }
 
-fn unfinished_broker(world: &World, image: &MetadataImage) -> Option<String> {
+fn pending_broker(world: &World, image: &MetadataImage) -> Option<String> {
     for (id, node) in &world.nodes {
         let expected = image.partitions().filter(|(_, _, state)| state.replicas.contains(id)).count();
         if node.disk.logs().len() != 1 + expected {
             return Some(format!("broker {id} has logs it should not have"));
         }
         let broker = node.broker.as_ref()?;
-        let parked = broker.replicas().parked() + broker.shares().parked();
+        let parked = broker.replicas().parked_count() + broker.shares().parked_count();
         if parked > 0 {
             return Some(format!("{parked} requests wait on broker {id}"));
         }

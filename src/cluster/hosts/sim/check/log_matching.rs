@@ -2,11 +2,11 @@
 //! there (Raft, figure 3). Each replica compacts at its own time; CompactionKeepsLast checks the remaining records. A
 //! replica that fetches lost records again is not checked until it has them.
 
-use crate::cluster::hosts::sim::check::{History, Violation};
+use crate::cluster::hosts::sim::check::{CommitHistory, Violation};
 use crate::cluster::hosts::sim::world::disk::DiskLog;
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
+use crate::engine::data_loss;
 use crate::engine::io::LogRead;
-use crate::engine::lost;
 use crate::engine::observe::EventKind;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::{BrokerId, PartitionId};
@@ -18,21 +18,26 @@ const COMPARE_ONE_IN: u64 = 64;
 /// How many batches are compared at the logs' ends.
 const COMPARED_BATCHES: usize = 16;
 
-/// See the module.
+/// Checks that two replicas with the same batch at an offset have the same batches before it.
 #[derive(Debug, Clone, Default)]
 pub struct LogMatching {
-    seen: u64,
+    advances: u64,
 }
 
 impl LogMatching {
-    pub(super) fn look(&mut self, history: &History, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    pub(super) fn check(
+        &mut self,
+        history: &CommitHistory,
+        world: &World,
+        outcome: &StepOutcome,
+    ) -> Result<(), Violation> {
         for event in &outcome.events {
             match event.kind {
-                EventKind::BecameLeader { partition, .. } => compare(history, world, partition, usize::MAX)?,
+                EventKind::BecameLeader { partition, .. } => compare_replicas(history, world, partition, usize::MAX)?,
                 EventKind::HighWatermark { partition, .. } => {
-                    self.seen += 1;
-                    if self.seen.is_multiple_of(COMPARE_ONE_IN) {
-                        compare(history, world, partition, COMPARED_BATCHES)?;
+                    self.advances += 1;
+                    if self.advances.is_multiple_of(COMPARE_ONE_IN) {
+                        compare_replicas(history, world, partition, COMPARED_BATCHES)?;
                     }
                 }
                 _ => {}
@@ -43,23 +48,28 @@ impl LogMatching {
 }
 
 /// All logs of all replicas.
-pub(super) fn everywhere(history: &History, world: &World) -> Result<(), Violation> {
+pub(super) fn check_all(history: &CommitHistory, world: &World) -> Result<(), Violation> {
     let partitions: LargeSet<PartitionId> =
         world.nodes.values().flat_map(|node| node.disk.logs()).map(|log| log.partition).collect();
-    partitions.into_iter().try_for_each(|partition| compare(history, world, partition, usize::MAX))
+    partitions.into_iter().try_for_each(|partition| compare_replicas(history, world, partition, usize::MAX))
 }
 
-fn compare(history: &History, world: &World, partition: PartitionId, last: usize) -> Result<(), Violation> {
+fn compare_replicas(
+    history: &CommitHistory,
+    world: &World,
+    partition: PartitionId,
+    last: usize,
+) -> Result<(), Violation> {
     if history.is_compacted(partition) {
         return Ok(());
     }
-    let note = lost::key_of(partition);
-    let whole = world.nodes.iter().filter(|(_, node)| node.disk.meta(&note).is_none());
+    let note = data_loss::loss_key(partition);
+    let intact = world.nodes.iter().filter(|(_, node)| node.disk.meta(&note).is_none());
     let logs: Vec<(BrokerId, &DiskLog)> =
-        whole.filter_map(|(id, node)| Some((*id, node.disk.log_of(partition)?))).collect();
+        intact.filter_map(|(id, node)| Some((*id, node.disk.log_of(partition)?))).collect();
     for (index, (a, log_a)) in logs.iter().enumerate() {
         for (b, log_b) in &logs[index + 1..] {
-            let Some((at_a, at_b)) = last_common(log_a, log_b) else { continue };
+            let Some((at_a, at_b)) = last_common_batch(log_a, log_b) else { continue };
             // Before it both logs have to be equal, as far as both reach.
             let before = log_a.batches.range(0..at_a + 1).rev().zip(log_b.batches.range(0..at_b + 1).rev());
             for (ours, theirs) in before.take(last).map(|(ours, theirs)| (&ours.header, &theirs.header)) {
@@ -82,7 +92,7 @@ fn compare(history: &History, world: &World, partition: PartitionId, last: usize
 }
 
 /// The last place where both logs have a batch of the same epoch and offset.
-fn last_common(a: &DiskLog, b: &DiskLog) -> Option<(usize, usize)> {
+fn last_common_batch(a: &DiskLog, b: &DiskLog) -> Option<(usize, usize)> {
     let (mut at_a, mut at_b) = (a.batches.len().checked_sub(1)?, b.batches.len().checked_sub(1)?);
     loop {
         let (ours, theirs) = (&a.batches[at_a].header, &b.batches[at_b].header);

@@ -8,13 +8,13 @@ use crate::cluster::hosts::sim::world::{StepOutcome, World};
 use crate::engine::observe::{EventKind, QuorumRole};
 use crate::protocol::ids::LogId;
 
-pub(super) fn look(committed: &MetadataPrefix, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+pub(super) fn check(committed: &MetadataPrefix, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         let EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } = event.kind else { continue };
         let log = world.nodes[&id].disk.log(LogId::METADATA);
         let start = log.map_or(0, |log| log.start_offset);
-        for (offset, batch_epoch, crc) in committed.from(start, epoch) {
+        for (offset, batch_epoch, crc) in committed.committed_since(start, epoch) {
             let found = log.and_then(|log| log.batches.get(log.position(offset)));
             let is_there = found.is_some_and(|batch| {
                 (batch.header.base_offset, batch.header.leader_epoch, batch.header.crc) == (offset, batch_epoch, crc)

@@ -17,24 +17,24 @@ pub struct MetadataPrefix {
 
 impl MetadataPrefix {
     /// Batches committed from an offset on in earlier epochs: base offset, epoch and checksum of each.
-    pub(super) fn from(&self, offset: i64, before_epoch: i32) -> impl Iterator<Item = (i64, i32, u32)> + '_ {
-        let is_owed = move |offset: &i64| self.committed_in.get(offset).is_some_and(|epoch| *epoch < before_epoch);
-        let committed = self.committed.range(offset..).filter(move |(offset, _)| is_owed(offset));
+    pub(super) fn committed_since(&self, offset: i64, before_epoch: i32) -> impl Iterator<Item = (i64, i32, u32)> + '_ {
+        let is_required = move |offset: &i64| self.committed_in.get(offset).is_some_and(|epoch| *epoch < before_epoch);
+        let committed = self.committed.range(offset..).filter(move |(offset, _)| is_required(offset));
         committed.map(|(offset, (epoch, crc, _))| (*offset, *epoch, *crc))
     }
 
-    pub(super) fn look(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         let node = &world.nodes[&id];
         let Some(broker) = &node.broker else { return Ok(()) };
         let high_watermark = broker.quorum().high_watermark();
-        let (life, from) = self.compared.get(&id).copied().unwrap_or((0, 0));
-        let from = if life == node.life { from } else { 0 };
+        let (incarnation, from) = self.compared.get(&id).copied().unwrap_or((0, 0));
+        let from = if incarnation == node.incarnation { from } else { 0 };
         if high_watermark <= from {
             return Ok(());
         }
         let Some(log) = node.disk.log(LogId::METADATA) else { return Ok(()) };
-        for batch in log.from(from) {
+        for batch in log.batches_from(from) {
             let header = &batch.header;
             if header.next_offset() > high_watermark {
                 break;
@@ -50,7 +50,7 @@ impl MetadataPrefix {
                 return Err(Violation { rule: "MetadataPrefix", what });
             }
         }
-        self.compared.insert(id, (node.life, high_watermark));
+        self.compared.insert(id, (node.incarnation, high_watermark));
         Ok(())
     }
 }

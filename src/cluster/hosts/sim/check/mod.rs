@@ -2,12 +2,12 @@
 //! report are in `common/picture/rules`, and also apply to live clusters.
 
 mod commit_in_own_epoch;
+mod committed_metadata;
 mod committed_offset_never_regresses;
 mod compaction;
 pub mod consistent_read;
 mod coordinators_replay;
-mod decisions;
-mod deleted_as_asked;
+mod deleted_as_requested;
 mod election_safety;
 mod epoch_cache_matches_log;
 mod exactly_once;
@@ -34,21 +34,21 @@ pub mod share_groups;
 mod strong_isr;
 mod valid_isr_and_elr;
 
-use crate::cluster::hosts::sim::clients::Client;
+use crate::cluster::hosts::sim::clients::SimClient;
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
 use crate::engine::controller::image::MetadataImage;
-use history::News;
+use history::NewCommits;
 
 pub use crate::common::picture::rules::Violation;
-pub use history::{Committed, History};
+pub use history::{CommitHistory, CommittedBatch};
 
 /// All rules with their state.
 #[derive(Debug, Clone, Default)]
-pub struct Checkers {
+pub struct InvariantCheckers {
     /// A user gives commands, and may delete anything.
-    pub is_commanded: bool,
-    history: History,
-    decisions: decisions::Decisions,
+    pub is_interactive: bool,
+    history: CommitHistory,
+    metadata: committed_metadata::CommittedMetadata,
     election_safety: election_safety::ElectionSafety,
     metadata_prefix: metadata_prefix::MetadataPrefix,
     high_watermark: high_watermark_monotonic::HighWatermarkMonotonic,
@@ -61,106 +61,106 @@ pub struct Checkers {
     coordinators: coordinators_replay::CoordinatorsReplay,
     exactly_once: exactly_once::ExactlyOnce,
     committed_offset: committed_offset_never_regresses::CommittedOffsetNeverRegresses,
-    share_groups: share_groups::ShareGroups,
+    share_groups: share_groups::ShareGroupChecker,
     no_disruptive_candidate: no_disruptive_candidate::NoDisruptiveCandidate,
     valid_isr_and_elr: valid_isr_and_elr::ValidIsrAndElr,
 }
 
-impl Checkers {
+impl InvariantCheckers {
     /// After an event.
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub fn look(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
-        self.look_at_the_quorum(world, outcome)?;
-        let news = self.history.look(world, outcome)?;
-        let before = self.decisions.look(world, outcome);
-        self.valid_isr_and_elr.note_starts(world, outcome);
+    pub fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+        self.check_quorum(world, outcome)?;
+        let new_commits = self.history.update(world, outcome)?;
+        let before = self.metadata.update(world, outcome);
+        self.valid_isr_and_elr.record_starts(world, outcome);
         if let Some(before) = &before {
-            leader_in_isr::look(&self.decisions, before)?;
-            self.valid_isr_and_elr.look(world, &self.decisions, before, outcome.stepped)?;
+            leader_in_isr::check_partitions(&self.metadata, before)?;
+            self.valid_isr_and_elr.check(world, &self.metadata, before, outcome.stepped)?;
         }
-        replication_quorum_superset::look(&self.decisions, world, outcome, before.is_some())?;
-        self.look_at_records(world, outcome, &news, before.as_deref())?;
-        epoch_cache_matches_log::look(&self.history, world, outcome)?;
-        replay_equals_live::look(world, outcome)?;
-        self.log_matching.look(&self.history, world, outcome)?;
-        if self.history.has_begun_anew() {
+        replication_quorum_superset::check(&self.metadata, world, outcome, before.is_some())?;
+        self.check_records(world, outcome, &new_commits, before.as_deref())?;
+        epoch_cache_matches_log::check(&self.history, world, outcome)?;
+        replay_equals_live::check(world, outcome)?;
+        self.log_matching.check(&self.history, world, outcome)?;
+        if self.history.was_reset() {
             // Clients still know records that are lost now.
             return Ok(());
         }
-        if !self.is_commanded {
-            deleted_as_asked::look(&self.history, world, outcome)?;
+        if !self.is_interactive {
+            deleted_as_requested::check(&self.history, world, outcome)?;
         }
-        self.compaction.look(world, outcome)?;
-        self.coordinators.look(world, outcome)?;
-        self.committed_offset.look(&self.history, world, &news)?;
-        self.share_groups.look(world, outcome);
+        self.compaction.check(world, outcome)?;
+        self.coordinators.check(world, outcome)?;
+        self.committed_offset.check(&self.history, world, &new_commits)?;
+        self.share_groups.track_leaders(world, outcome);
         let client = outcome.client.and_then(|id| world.clients.get(&id));
-        client.map_or(Ok(()), |client| self.look_at_client(world, client))
+        client.map_or(Ok(()), |client| self.check_client(world, client))
     }
 
     /// What a client received and believes: only its own steps change it.
-    fn look_at_client(&mut self, world: &World, client: &Client) -> Result<(), Violation> {
-        self.no_committed_record_lost.look(&self.history, client)?;
-        one_owner_per_partition::look(world, client)?;
-        self.committed_offset.look_at_member(client)?;
-        self.exactly_once.look(client)?;
-        self.share_groups.look_at(world, client)?;
-        self.read_committed.look(&self.history, world, client)?;
-        ledger_balances::look(world)
+    fn check_client(&mut self, world: &World, client: &SimClient) -> Result<(), Violation> {
+        self.no_committed_record_lost.check(&self.history, client)?;
+        one_owner_per_partition::check(world, client)?;
+        self.committed_offset.check_member(client)?;
+        self.exactly_once.check(client)?;
+        self.share_groups.check_member(world, client)?;
+        self.read_committed.check(&self.history, world, client)?;
+        ledger_balances::check(world)
     }
 
-    fn look_at_the_quorum(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
-        self.election_safety.look(world, outcome)?;
-        self.no_disruptive_candidate.look(world, outcome)?;
-        commit_in_own_epoch::look(world, outcome)?;
-        metadata_leader_completeness::look(&self.metadata_prefix, world, outcome)?;
-        self.metadata_prefix.look(world, outcome)
+    fn check_quorum(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+        self.election_safety.check(world, outcome)?;
+        self.no_disruptive_candidate.check(world, outcome)?;
+        commit_in_own_epoch::check(world, outcome)?;
+        metadata_leader_completeness::check(&self.metadata_prefix, world, outcome)?;
+        self.metadata_prefix.check(world, outcome)
     }
 
-    fn look_at_records(
+    fn check_records(
         &mut self,
         world: &World,
         outcome: &StepOutcome,
-        news: &[News],
+        new_commits: &[NewCommits],
         before: Option<&MetadataImage>,
     ) -> Result<(), Violation> {
-        let (history, decisions) = (&self.history, &self.decisions);
-        self.high_watermark.look(world, outcome)?;
-        self.idempotent_append.look(history, world, news)?;
-        leader_completeness::look(history, world, outcome)?;
-        self.strong_isr.look(decisions, history, world, outcome, news)?;
-        leader_candidate_completeness::look(decisions, history, &self.strong_isr, world, outcome, news, before)
+        let (history, metadata) = (&self.history, &self.metadata);
+        self.high_watermark.check(world, outcome)?;
+        self.idempotent_append.check(history, world, new_commits)?;
+        leader_completeness::check(history, world, outcome)?;
+        self.strong_isr.check(metadata, history, world, outcome, new_commits)?;
+        leader_candidate_completeness::check(metadata, history, &self.strong_isr, world, outcome, new_commits, before)
     }
 
     /// After healing, when the cluster is idle.
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub fn at_end(&mut self, world: &World) -> Result<(), Violation> {
-        log_matching::everywhere(&self.history, world)?;
-        epoch_cache_matches_log::everywhere(&self.history, world)?;
-        nothing_without_acl::at_end(world)?;
-        replay_equals_live::everywhere(world)?;
-        coordinators_replay::everywhere(world)?;
-        if self.history.has_begun_anew() {
+    pub fn check_final(&mut self, world: &World) -> Result<(), Violation> {
+        log_matching::check_all(&self.history, world)?;
+        epoch_cache_matches_log::check_all(&self.history, world)?;
+        nothing_without_acl::check_final(world)?;
+        replay_equals_live::check_all(world)?;
+        coordinators_replay::check_all(world)?;
+        if self.history.was_reset() {
             return Ok(());
         }
-        if !self.is_commanded {
-            deleted_as_asked::at_end(&self.history, world)?;
+        if !self.is_interactive {
+            deleted_as_requested::check_final(&self.history, world)?;
         }
-        self.compaction.at_end(world)?;
-        no_committed_record_lost::at_end(&self.history, world)?;
-        self.committed_offset.at_end()?;
-        self.exactly_once.at_end(&self.history, world)?;
-        self.share_groups.at_end(&self.history)?;
-        read_committed::at_end(world)?;
-        ledger_balances::at_end(world)
+        self.compaction.check_final(world)?;
+        no_committed_record_lost::check_final(&self.history, world)?;
+        self.committed_offset.check_final()?;
+        self.exactly_once.check_final(&self.history, world)?;
+        self.share_groups.check_final(&self.history)?;
+        read_committed::check_final(world)?;
+        ledger_balances::check_final(world)
     }
 
     /// What was committed.
-    pub fn history(&self) -> &History {
+    pub fn history(&self) -> &CommitHistory {
         &self.history
     }
 }

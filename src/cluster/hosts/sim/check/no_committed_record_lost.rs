@@ -2,8 +2,8 @@
 //! leader still has all committed records (`NoCommittedRecordLostGlobally`). A response that no correct cluster returns
 //! is reported here too.
 
-use crate::cluster::hosts::sim::check::{Committed, History, Violation};
-use crate::cluster::hosts::sim::clients::{Client, ClientId};
+use crate::cluster::hosts::sim::check::{CommitHistory, CommittedBatch, Violation};
+use crate::cluster::hosts::sim::clients::{SimClient, SimClientId};
 use crate::cluster::hosts::sim::world::World;
 use crate::protocol::ids::PartitionId;
 use crate::sorted::LargeMap;
@@ -13,37 +13,37 @@ const RULE: &str = "NoCommittedRecordLost";
 /// How many acknowledgements of each client were checked.
 #[derive(Debug, Clone, Default)]
 pub struct NoCommittedRecordLost {
-    seen: LargeMap<ClientId, usize>,
+    checked: LargeMap<SimClientId, usize>,
 }
 
 impl NoCommittedRecordLost {
-    pub(super) fn look(&mut self, history: &History, client: &Client) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, history: &CommitHistory, client: &SimClient) -> Result<(), Violation> {
         let id = client.id();
         if let Some(what) = client.violation() {
             return Err(Violation { rule: "IdempotentAppend", what: format!("client {}: {what}", id.0) });
         }
-        let Some(producing) = client.producing() else { return Ok(()) };
-        let seen = self.seen.entry(id).or_default();
-        for acked in &producing.acked[*seen..] {
+        let Some(producing) = client.as_producer() else { return Ok(()) };
+        let checked = self.checked.entry(id).or_default();
+        for acked in &producing.acked[*checked..] {
             // The topic may have been deleted since, and another one may have its name.
             let mut topics =
                 history.topics_named(&producing.load().topic).map(|id| PartitionId::new(id, acked.partition));
-            let is_it = |batch: &Committed| batch.header.crc == acked.crc;
+            let is_it = |batch: &CommittedBatch| batch.header.crc == acked.crc;
             let (topic, partition, offset) = (&producing.load().topic, acked.partition, acked.base_offset);
-            let is_known = topics.any(|id| history.at(id, offset).is_some_and(is_it));
-            if !is_known && !history.is_unseen(topic, partition, offset) {
+            let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(is_it));
+            if !is_known && !history.is_skipped(topic, partition, offset) {
                 let what =
                     format!("client {}: acknowledged at {offset} of {topic}-{partition}, never committed there", id.0);
                 return Err(Violation { rule: RULE, what });
             }
         }
-        *seen = producing.acked.len();
+        *checked = producing.acked.len();
         Ok(())
     }
 }
 
 /// After healing: every leader has all records.
-pub(super) fn at_end(history: &History, world: &World) -> Result<(), Violation> {
+pub(super) fn check_final(history: &CommitHistory, world: &World) -> Result<(), Violation> {
     let Some(image) = world.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.image()).next()
     else {
         return Ok(());
@@ -53,8 +53,8 @@ pub(super) fn at_end(history: &History, world: &World) -> Result<(), Violation> 
         let log = world.nodes[&leader].disk.log_of(*partition);
         // Earlier records were deleted; DeletedAsAsked checks whether that was allowed.
         let start_offset = log.map_or(0, |log| log.start_offset);
-        let mut owed = committed.iter().filter(|batch| batch.header.next_offset() > start_offset);
-        let lost = owed.find(|batch| !history.is_in(*partition, log, batch));
+        let mut required = committed.iter().filter(|batch| batch.header.next_offset() > start_offset);
+        let lost = required.find(|batch| !history.is_in_log(*partition, log, batch));
         if let Some(batch) = lost {
             let what = format!("{partition}: committed at {}, gone from broker {leader}", batch.header.base_offset);
             return Err(Violation { rule: RULE, what });

@@ -2,7 +2,7 @@
 //! depose the leader (KIP-996: pre-votes).
 
 use crate::cluster::hosts::sim::check::Violation;
-use crate::cluster::hosts::sim::world::{Power, StepOutcome, World};
+use crate::cluster::hosts::sim::world::{PowerState, StepOutcome, World};
 use crate::engine::observe::{EventKind, QuorumRole};
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
@@ -15,38 +15,38 @@ const GRACE_MS: u64 = 1_500;
 /// Since when each voter reaches no majority.
 #[derive(Debug, Clone, Default)]
 pub struct NoDisruptiveCandidate {
-    lonely_since: SortedMap<BrokerId, Instant>,
+    isolated_since: SortedMap<BrokerId, Instant>,
     /// The directions that were cut at the last look.
     cuts: Vec<(BrokerId, BrokerId)>,
 }
 
 impl NoDisruptiveCandidate {
-    pub(super) fn look(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
-        let stands = outcome.events.iter().find_map(|event| match event.kind {
+    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+        let candidate_epoch = outcome.events.iter().find_map(|event| match event.kind {
             EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => Some(epoch),
             _ => None,
         });
         let has_started = outcome.events.iter().any(|event| matches!(event.kind, EventKind::Started { .. }));
         // Links, processes and disks change in events without a broker or client.
-        if (outcome.stepped.is_some() || outcome.client.is_some()) && stands.is_none() && !has_started {
+        if (outcome.stepped.is_some() || outcome.client.is_some()) && candidate_epoch.is_none() && !has_started {
             return Ok(());
         }
         // A request and its response pass their directions at different times, so those need never be open together.
         for (from, to) in self.cuts.drain(..).filter(|(from, to)| !world.network.is_cut(*from, *to)) {
-            self.lonely_since.remove(&from);
-            self.lonely_since.remove(&to);
+            self.isolated_since.remove(&from);
+            self.isolated_since.remove(&to);
         }
-        self.cuts.extend(world.network.faulty().filter(|(_, link)| link.is_cut).map(|(ends, _)| ends));
+        self.cuts.extend(world.network.faulty_links().filter(|(_, link)| link.is_cut).map(|(ends, _)| ends));
         for (id, node) in &world.nodes {
             // A suspended voter has not received earlier pre-votes yet: its time begins when it resumes.
-            if node.power != Power::Suspended && is_lonely(world, *id) {
-                self.lonely_since.entry(*id).or_insert(world.now);
+            if node.power != PowerState::Suspended && is_isolated(world, *id) {
+                self.isolated_since.entry(*id).or_insert(world.now);
             } else {
-                self.lonely_since.remove(id);
+                self.isolated_since.remove(id);
             }
         }
-        let (Some(id), Some(epoch)) = (outcome.stepped, stands) else { return Ok(()) };
-        let Some(since) = self.lonely_since.get(&id) else { return Ok(()) };
+        let (Some(id), Some(epoch)) = (outcome.stepped, candidate_epoch) else { return Ok(()) };
+        let Some(since) = self.isolated_since.get(&id) else { return Ok(()) };
         if since.plus_millis(GRACE_MS) > world.now {
             return Ok(());
         }
@@ -57,11 +57,11 @@ impl NoDisruptiveCandidate {
 
 /// Whether a broker reaches, in both directions, too few other voters for a majority. A suspended voter counts as
 /// reached: it responds when it resumes.
-fn is_lonely(world: &World, id: BrokerId) -> bool {
+fn is_isolated(world: &World, id: BrokerId) -> bool {
     let Some(broker) = world.nodes[&id].broker.as_ref() else { return true };
     let voters = broker.quorum().voters();
     let reaches = |voter: &&BrokerId| {
-        world.nodes.get(voter).is_some_and(|node| node.power != Power::Off)
+        world.nodes.get(voter).is_some_and(|node| node.power != PowerState::Off)
             && !world.network.is_cut(id, **voter)
             && !world.network.is_cut(**voter, id)
     };

@@ -4,9 +4,9 @@
 //! Checked on copies of the brokers when the cluster is idle, so that it does not affect the run.
 
 use crate::cluster::hosts::sim::check::Violation;
-use crate::cluster::hosts::sim::world::{Node, Power, World};
+use crate::cluster::hosts::sim::world::{PowerState, SimNode, World};
 use crate::engine::broker::Broker;
-use crate::engine::observe::Scope;
+use crate::engine::observe::SnapshotScope;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
@@ -22,14 +22,14 @@ const RULE: &str = "NothingWithoutAcl";
 const VERSION: i16 = 12;
 
 /// After healing: no partition is open to clients without ACLs.
-pub(super) fn at_end(world: &World) -> Result<(), Violation> {
-    for (id, node) in world.nodes.iter().filter(|(_, node)| node.power == Power::On) {
+pub(super) fn check_final(world: &World) -> Result<(), Violation> {
+    for (id, node) in world.nodes.iter().filter(|(_, node)| node.power == PowerState::On) {
         let Some(broker) = node.broker.as_ref().filter(|broker| broker.serves_clients()) else { continue };
-        let led = led(broker);
+        let led = led_partitions(broker);
         if led.is_empty() {
             continue;
         }
-        let refused = answers(world, node, &led);
+        let refused = count_denied(world, node, &led);
         if refused < 2 * led.len() {
             let what = format!(
                 "broker {id} refuses a stranger {refused} times that reads and writes {} partitions",
@@ -42,9 +42,9 @@ pub(super) fn at_end(world: &World) -> Result<(), Violation> {
 }
 
 /// The partitions that a broker leads, with their topics' names and the offsets at which they start.
-fn led(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
-    let replicas = broker.replicas().snapshot(&Scope::default());
-    let led = replicas.into_iter().filter(|replica| broker.led(replica.partition).is_some());
+fn led_partitions(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
+    let replicas = broker.replicas().snapshot(&SnapshotScope::default());
+    let led = replicas.into_iter().filter(|replica| broker.leader_log(replica.partition).is_some());
     let named = led.filter_map(|replica| {
         let topic = broker.image().topics.get(&replica.partition.topic)?;
         Some((replica.partition, topic.name.clone(), replica.log_start))
@@ -53,7 +53,7 @@ fn led(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
 }
 
 /// How many requests of a client without ACLs are refused: one read and one write per partition.
-fn answers(world: &World, node: &Node, led: &[(PartitionId, String, i64)]) -> usize {
+fn count_denied(world: &World, node: &SimNode, led: &[(PartitionId, String, i64)]) -> usize {
     let name = |name: &str| TopicName(StrBytes::from_string(name.to_owned()));
     let records = BatchBuilder::new().value(1, b"a stranger's").build().expect("a batch").to_bytes();
     let read = led.iter().map(|(id, topic, start)| {
@@ -68,17 +68,17 @@ fn answers(world: &World, node: &Node, led: &[(PartitionId, String, i64)]) -> us
     let fetch = FetchRequest::default().with_max_bytes(1 << 20).with_topics(read.collect());
     let produce = ProduceRequest::default().with_acks(1).with_timeout_ms(1_000).with_topic_data(written.collect());
     let requests = vec![(VERSION, Request::Fetch(fetch)), (VERSION, Request::Produce(produce))];
-    let is_refusal = |error: ErrorCode| error == ErrorCode::TopicAuthorizationFailed;
-    let count = |answer: Response| match answer {
+    let is_denied = |error: ErrorCode| error == ErrorCode::TopicAuthorizationFailed;
+    let count = |response: Response| match response {
         Response::Fetch(reply) => {
             let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
-            partitions.filter(|partition| is_refusal(partition.error) && partition.records.is_empty()).count()
+            partitions.filter(|partition| is_denied(partition.error) && partition.records.is_empty()).count()
         }
         Response::Produce(produced) => {
             let partitions = produced.responses.iter().flat_map(|topic| &topic.partition_responses);
-            partitions.filter(|partition| is_refusal(ErrorCode::from_code(partition.error_code))).count()
+            partitions.filter(|partition| is_denied(ErrorCode::from_code(partition.error_code))).count()
         }
         _ => 0,
     };
-    node.answers_to_a_stranger(world.now, requests).into_iter().map(count).sum()
+    node.responses_without_acls(world.now, requests).into_iter().map(count).sum()
 }

@@ -4,9 +4,9 @@
 //! TransfersBalance: of a committed transfer both sides are read, of an aborted one none, and of one with an unknown
 //! end both or none, so the sum of all accounts never changes.
 
-use crate::client::transaction::Outcome;
-use crate::cluster::hosts::sim::check::{History, Violation};
-use crate::cluster::hosts::sim::clients::{Client, ClientId, Piece, Reading, Role};
+use crate::client::transaction::TransactionOutcome;
+use crate::cluster::hosts::sim::check::{CommitHistory, Violation};
+use crate::cluster::hosts::sim::clients::{CheckedRecord, ClientRole, SimClient, SimClientId, SimConsumer};
 use crate::cluster::hosts::sim::world::World;
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::{PartitionId, TopicId};
@@ -18,9 +18,9 @@ const SUM_RULE: &str = "TransfersBalance";
 
 /// A partition's transactions.
 #[derive(Debug, Clone, Default)]
-struct Decided {
+struct PartitionTransactions {
     /// How many batches were checked.
-    seen: usize,
+    checked_batches: usize,
     /// The batches of each open transaction.
     open: LargeMap<i64, Vec<(i64, i64)>>,
     /// First and last offset of each visible batch.
@@ -29,53 +29,58 @@ struct Decided {
 
 /// How far a reader was checked.
 #[derive(Debug, Clone, Default)]
-struct Checked {
+struct ReaderProgress {
     records: usize,
     next: SortedMap<i32, i64>,
 }
 
-/// See the module.
+/// Checks that a `read_committed` consumer gets exactly the records of committed transactions.
 #[derive(Debug, Clone, Default)]
 pub struct ReadCommitted {
-    partitions: LargeMap<PartitionId, Decided>,
-    readers: LargeMap<ClientId, Checked>,
+    partitions: LargeMap<PartitionId, PartitionTransactions>,
+    readers: LargeMap<SimClientId, ReaderProgress>,
 }
 
 impl ReadCommitted {
-    pub(super) fn look(&mut self, history: &History, world: &World, client: &Client) -> Result<(), Violation> {
-        let Role::Reading(reading) = &client.role else { return Ok(()) };
+    pub(super) fn check(
+        &mut self,
+        history: &CommitHistory,
+        world: &World,
+        client: &SimClient,
+    ) -> Result<(), Violation> {
+        let ClientRole::Consumer(reading) = &client.role else { return Ok(()) };
         let Some(topic) = reading.committed_topic() else { return Ok(()) };
         let checked = self.readers.entry(client.id()).or_default();
         let is_same = |(partition, next): (i32, i64)| checked.next.get(&partition).copied().unwrap_or(0) == next;
-        if reading.pieces.len() == checked.records && reading.places().all(is_same) {
+        if reading.checked_records.len() == checked.records && reading.positions().all(is_same) {
             return Ok(());
         }
         let Some(topic) = topic_id(world, topic) else { return Ok(()) };
-        for (partition, next) in reading.places() {
+        for (partition, next) in reading.positions() {
             let id = PartitionId::new(topic, partition);
             let decided = self.partitions.entry(id).or_default();
-            decided.look(history, world, id);
+            decided.update(history, world, id);
             let from = checked.next.insert(partition, next).unwrap_or(0);
-            let read: Vec<i64> = reading.pieces[checked.records..]
+            let read: Vec<i64> = reading.checked_records[checked.records..]
                 .iter()
                 .filter(|(at, _, _)| *at == partition)
                 .map(|(_, offset, _)| *offset)
                 .collect();
-            let owed: Vec<i64> = decided.visible_between(from, next).collect();
-            if read != owed {
-                let what = format!("{id} from {from} to {next}: read {read:?}, committed is {owed:?}");
+            let expected: Vec<i64> = decided.visible_between(from, next).collect();
+            if read != expected {
+                let what = format!("{id} from {from} to {next}: read {read:?}, committed is {expected:?}");
                 return Err(Violation { rule: RULE, what });
             }
         }
-        checked.records = reading.pieces.len();
+        checked.records = reading.checked_records.len();
         Ok(())
     }
 }
 
-impl Decided {
-    fn look(&mut self, history: &History, world: &World, partition: PartitionId) {
-        let batches = history.of(partition);
-        for committed in batches.from(self.seen) {
+impl PartitionTransactions {
+    fn update(&mut self, history: &CommitHistory, world: &World, partition: PartitionId) {
+        let batches = history.batches(partition);
+        for committed in batches.iter_from(self.checked_batches) {
             let header = &committed.header;
             let range = (header.base_offset, header.last_offset());
             if !header.is_transactional() {
@@ -83,12 +88,12 @@ impl Decided {
             } else if !header.is_control() {
                 self.open.entry(header.producer_id).or_default().push(range);
             } else if let Some(ended) = self.open.remove(&header.producer_id)
-                && commits(world, partition, header)
+                && is_commit_marker(world, partition, header)
             {
                 self.visible.extend(ended);
             }
         }
-        self.seen = batches.len();
+        self.checked_batches = batches.len();
     }
 
     fn visible_between(&self, from: i64, to: i64) -> impl Iterator<Item = i64> {
@@ -97,7 +102,7 @@ impl Decided {
 }
 
 /// Whether a marker commits: the kind in its key (`ControlRecordType`).
-fn commits(world: &World, partition: PartitionId, marker: &BatchHeader) -> bool {
+fn is_commit_marker(world: &World, partition: PartitionId, marker: &BatchHeader) -> bool {
     let stored = world.nodes.values().find_map(|node| {
         let log = node.disk.log_of(partition)?;
         let batch: &Batch = log.batches.get(log.position(marker.base_offset))?;
@@ -108,35 +113,35 @@ fn commits(world: &World, partition: PartitionId, marker: &BatchHeader) -> bool 
 }
 
 /// After healing, when every reader has read to the end.
-pub(super) fn at_end(world: &World) -> Result<(), Violation> {
+pub(super) fn check_final(world: &World) -> Result<(), Violation> {
     let readers = world.clients.values().filter_map(|client| match &client.role {
-        Role::Reading(reading) if reading.committed_topic().is_some() => Some(reading),
+        ClientRole::Consumer(reading) if reading.committed_topic().is_some() => Some(reading),
         _ => None,
     });
     for reading in readers {
-        sums(world, reading)?;
+        check_transfers(world, reading)?;
     }
     Ok(())
 }
 
-fn sums(world: &World, reading: &Reading) -> Result<(), Violation> {
-    let mut read: LargeMap<(ClientId, usize), Vec<i64>> = LargeMap::new();
-    for (_, _, piece) in &reading.pieces {
-        let Piece::Leg(leg) = piece else { continue };
+fn check_transfers(world: &World, reading: &SimConsumer) -> Result<(), Violation> {
+    let mut read: LargeMap<(SimClientId, usize), Vec<i64>> = LargeMap::new();
+    for (_, _, piece) in &reading.checked_records {
+        let CheckedRecord::Transfer(leg) = piece else { continue };
         read.entry((leg.client, leg.number)).or_default().push(leg.amount);
     }
     for (id, client) in &world.clients {
-        let Role::Transferring(transferring) = &client.role else { continue };
-        if reading.committed_topic() != Some(&transferring.transfers.topic) {
+        let ClientRole::TransferProducer(transferring) = &client.role else { continue };
+        if reading.committed_topic() != Some(&transferring.config.topic) {
             continue;
         }
         for (number, outcome) in transferring.outcomes.iter().enumerate() {
             let legs = read.remove(&(*id, number)).unwrap_or_default();
-            let is_whole = legs.len() == 2 && legs.iter().sum::<i64>() == 0;
+            let is_complete = legs.len() == 2 && legs.iter().sum::<i64>() == 0;
             let is_right = match outcome {
-                Some(Outcome::Committed(_)) => is_whole,
-                Some(Outcome::Aborted) => legs.is_empty(),
-                Some(Outcome::Unknown(_)) | None => is_whole || legs.is_empty(),
+                Some(TransactionOutcome::Committed(_)) => is_complete,
+                Some(TransactionOutcome::Aborted) => legs.is_empty(),
+                Some(TransactionOutcome::Unknown(_)) | None => is_complete || legs.is_empty(),
             };
             if !is_right {
                 let what = format!("transfer {number} of client {} ended as {outcome:?}, read were {legs:?}", id.0);

@@ -3,7 +3,7 @@
 //! the first record on, and compared when the cluster is idle (redpanda#31483).
 
 use crate::cluster::hosts::sim::check::Violation;
-use crate::cluster::hosts::sim::world::{Node, StepOutcome, World};
+use crate::cluster::hosts::sim::world::{SimNode, StepOutcome, World};
 use crate::engine::config::TopicConfig;
 use crate::engine::controller::image::{MetadataDelta, MetadataImage};
 use crate::engine::controller::record;
@@ -15,12 +15,12 @@ use crate::protocol::records;
 
 const RULE: &str = "ReplayEqualsLive";
 
-pub(super) fn look(world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+pub(super) fn check(world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         match event.kind {
             EventKind::BecameLeader { partition, .. } | EventKind::Truncated { partition, .. } => {
-                producers(world, id, partition)?;
+                check_producers(world, id, partition)?;
             }
             _ => {}
         }
@@ -29,18 +29,18 @@ pub(super) fn look(world: &World, outcome: &StepOutcome) -> Result<(), Violation
 }
 
 /// All replicas of all brokers, and their metadata.
-pub(super) fn everywhere(world: &World) -> Result<(), Violation> {
+pub(super) fn check_all(world: &World) -> Result<(), Violation> {
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
         for (partition, _, _) in broker.image().partitions() {
-            producers(world, *id, partition)?;
+            check_producers(world, *id, partition)?;
         }
-        metadata(*id, node, broker.image())?;
+        check_metadata(*id, node, broker.image())?;
     }
     Ok(())
 }
 
-fn producers(world: &World, id: BrokerId, partition: PartitionId) -> Result<(), Violation> {
+fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Result<(), Violation> {
     let node = &world.nodes[&id];
     if node.disk.fault().is_some() {
         // Nothing can be read there.
@@ -71,7 +71,7 @@ fn producers(world: &World, id: BrokerId, partition: PartitionId) -> Result<(), 
 }
 
 /// A log that begins with a snapshot is not replayed: its beginning is gone.
-fn metadata(id: BrokerId, node: &Node, live: &MetadataImage) -> Result<(), Violation> {
+fn check_metadata(id: BrokerId, node: &SimNode, live: &MetadataImage) -> Result<(), Violation> {
     let Some(log) = node.disk.log(LogId::METADATA).filter(|log| log.start_offset == 0) else { return Ok(()) };
     let broken = |what: String| Violation { rule: RULE, what: format!("metadata on broker {id}: {what}") };
     let (mut image, mut delta) = (MetadataImage::default(), MetadataDelta::default());

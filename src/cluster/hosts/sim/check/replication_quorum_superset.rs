@@ -3,39 +3,44 @@
 //! a high watermark or the metadata has changed.
 
 use crate::cluster::hosts::sim::check::Violation;
-use crate::cluster::hosts::sim::check::decisions::Decisions;
+use crate::cluster::hosts::sim::check::committed_metadata::CommittedMetadata;
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
-use crate::engine::observe::{EventKind, ReplicaRole, Scope};
+use crate::engine::observe::{EventKind, ReplicaRole, SnapshotScope};
 use crate::protocol::ids::{BrokerId, PartitionId};
 
 const RULE: &str = "ReplicationQuorumSuperset";
 
-pub(super) fn look(
-    decisions: &Decisions,
+pub(super) fn check(
+    metadata: &CommittedMetadata,
     world: &World,
     outcome: &StepOutcome,
-    has_news: bool,
+    metadata_changed: bool,
 ) -> Result<(), Violation> {
-    if has_news {
-        for (id, _, state) in decisions.image().partitions() {
+    if metadata_changed {
+        for (id, _, state) in metadata.image().partitions() {
             if let Some(leader) = state.leader {
-                compare(decisions, world, leader, id)?;
+                check_leader(metadata, world, leader, id)?;
             }
         }
     }
     let Some(leader) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         if let EventKind::HighWatermark { partition, .. } = event.kind {
-            compare(decisions, world, leader, partition)?;
+            check_leader(metadata, world, leader, partition)?;
         }
     }
     Ok(())
 }
 
-fn compare(decisions: &Decisions, world: &World, leader: BrokerId, id: PartitionId) -> Result<(), Violation> {
-    let (Some(state), node) = (decisions.partition(id), &world.nodes[&leader]) else { return Ok(()) };
+fn check_leader(
+    metadata: &CommittedMetadata,
+    world: &World,
+    leader: BrokerId,
+    id: PartitionId,
+) -> Result<(), Violation> {
+    let (Some(state), node) = (metadata.partition(id), &world.nodes[&leader]) else { return Ok(()) };
     let Some(broker) = node.broker.as_ref() else { return Ok(()) };
-    let scope = Scope { partitions: Some(vec![id]), ..Scope::default() };
+    let scope = SnapshotScope { partitions: Some(vec![id]), ..SnapshotScope::default() };
     for replica in broker.replicas().snapshot(&scope) {
         let is_this_term = replica.role == ReplicaRole::Leader && replica.leader_epoch == state.leader_epoch;
         let left_out = state.isr.iter().find(|member| !replica.maximal_isr.contains(member));

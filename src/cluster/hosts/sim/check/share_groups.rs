@@ -8,11 +8,11 @@
 //! records that the leader delivered in an earlier epoch.
 
 use crate::client::metadata::TopicPartition;
-use crate::client::share::{Delivered, Fate, Word};
-use crate::cluster::hosts::sim::check::{History, Violation};
-use crate::cluster::hosts::sim::clients::{Client, ClientId, ShareReading};
+use crate::client::share::{AckOutcome, AcknowledgeType, AcquiredRange};
+use crate::cluster::hosts::sim::check::{CommitHistory, Violation};
+use crate::cluster::hosts::sim::clients::{SimClient, SimClientId, SimShareMember};
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
-use crate::engine::observe::{ReplicaRole, Scope};
+use crate::engine::observe::{ReplicaRole, SnapshotScope};
 use crate::protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use crate::sorted::{LargeMap, LargeSet};
 
@@ -25,15 +25,15 @@ pub const RULES: [&str; 2] = [ONE_MEMBER, ACCEPTED_ONCE];
 
 /// A broker's leadership, in one epoch and one start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Reign {
-    life: u32,
+struct LeaderTerm {
+    incarnation: u32,
     leader_epoch: i32,
     since_ms: u64,
 }
 
 /// The state of a partition's records.
 #[derive(Debug, Clone, Default)]
-struct Records {
+struct AcceptedRecords {
     /// The first with an acknowledgement that is certainly stored. Before that a new leader, or a coordinator that
     /// initializes the partition again, begins at the log's end, as Kafka's do with `share.auto.offset.reset=latest`.
     first: Option<i64>,
@@ -43,137 +43,140 @@ struct Records {
     unknown: LargeSet<i64>,
 }
 
-/// See the module.
+/// Checks that a record of a share group is held by one member at a time and accepted once.
 #[derive(Debug, Clone, Default)]
-pub struct ShareGroups {
+pub struct ShareGroupChecker {
     /// How many deliveries and acknowledgements were checked.
-    seen: LargeMap<ClientId, (usize, usize)>,
-    partitions: LargeMap<(String, TopicPartition), Records>,
-    reigns: LargeMap<(BrokerId, PartitionId), Reign>,
+    checked: LargeMap<SimClientId, (usize, usize)>,
+    partitions: LargeMap<(String, TopicPartition), AcceptedRecords>,
+    terms: LargeMap<(BrokerId, PartitionId), LeaderTerm>,
     /// The highest epoch that a leader has had. When the brokers that know of it are down, the newest metadata lacks it.
     epochs: LargeMap<PartitionId, i32>,
     /// The connection that each session of a member is on.
-    connections: LargeMap<(ClientId, BrokerId, u64), ConnectionId>,
+    connections: LargeMap<(SimClientId, BrokerId, u64), ConnectionId>,
 }
 
-fn place_of(of: &Delivered) -> PartitionId {
-    PartitionId::new(TopicId(of.topic), of.partition.partition)
+fn partition_id(delivery: &AcquiredRange) -> PartitionId {
+    PartitionId::new(TopicId(delivery.topic), delivery.partition.partition)
 }
 
-impl ShareGroups {
+impl ShareGroupChecker {
     /// Notes the leaders of the partitions that share groups read.
-    pub(super) fn look(&mut self, world: &World, outcome: &StepOutcome) {
-        let Some(id) = outcome.stepped.filter(|_| !self.reigns.is_empty()) else { return };
-        let places: LargeSet<PartitionId> = self.reigns.keys().map(|(_, partition)| *partition).collect();
-        for partition in places {
-            self.note_reign(world, id, partition);
+    pub(super) fn track_leaders(&mut self, world: &World, outcome: &StepOutcome) {
+        let Some(id) = outcome.stepped.filter(|_| !self.terms.is_empty()) else { return };
+        let partition_ids: LargeSet<PartitionId> = self.terms.keys().map(|(_, partition)| *partition).collect();
+        for partition in partition_ids {
+            self.record_term(world, id, partition);
         }
     }
 
-    fn note_reign(&mut self, world: &World, id: BrokerId, partition: PartitionId) {
+    fn record_term(&mut self, world: &World, id: BrokerId, partition: PartitionId) {
         let node = &world.nodes[&id];
-        let scope = Scope { partitions: Some(vec![partition]), ..Scope::default() };
+        let scope = SnapshotScope { partitions: Some(vec![partition]), ..SnapshotScope::default() };
         let replica = node.broker.as_ref().and_then(|broker| broker.replicas().snapshot(&scope).pop());
         let Some(replica) = replica.filter(|replica| replica.role == ReplicaRole::Leader) else {
-            self.reigns.remove(&(id, partition));
+            self.terms.remove(&(id, partition));
             return;
         };
-        let (life, leader_epoch, since_ms) = (node.life, replica.leader_epoch, world.now.as_millis());
+        let (incarnation, leader_epoch, since_ms) = (node.incarnation, replica.leader_epoch, world.now.as_millis());
         let highest = self.epochs.entry(partition).or_insert(leader_epoch);
         *highest = leader_epoch.max(*highest);
-        let known = self.reigns.entry((id, partition)).or_insert(Reign { life, leader_epoch, since_ms });
-        if (known.life, known.leader_epoch) != (life, leader_epoch) {
-            *known = Reign { life, leader_epoch, since_ms };
+        let known = self.terms.entry((id, partition)).or_insert(LeaderTerm { incarnation, leader_epoch, since_ms });
+        if (known.incarnation, known.leader_epoch) != (incarnation, leader_epoch) {
+            *known = LeaderTerm { incarnation, leader_epoch, since_ms };
         }
     }
 
     /// Whether the broker that delivered records has led since before the fetch, and is still the leader.
-    fn is_by_leader(&self, world: &World, of: &Delivered) -> bool {
-        let place = place_of(of);
-        let newest = world.newest_image().and_then(|image| Some(image.partition(place)?.leader_epoch));
-        let reign = self.reigns.get(&(of.broker, place));
-        let newest = newest.max(self.epochs.get(&place).copied());
-        reign.is_some_and(|reign| reign.since_ms < of.asked_ms && Some(reign.leader_epoch) == newest)
+    fn is_by_leader(&self, world: &World, delivery: &AcquiredRange) -> bool {
+        let partition_key = partition_id(delivery);
+        let newest = world.newest_image().and_then(|image| Some(image.partition(partition_key)?.leader_epoch));
+        let term = self.terms.get(&(delivery.broker, partition_key));
+        let newest = newest.max(self.epochs.get(&partition_key).copied());
+        term.is_some_and(|term| term.since_ms < delivery.requested_ms && Some(term.leader_epoch) == newest)
     }
 
     /// Checks a member's new deliveries and acknowledgements.
-    pub(super) fn look_at(&mut self, world: &World, client: &Client) -> Result<(), Violation> {
-        let Some(reading) = client.share_reading() else { return Ok(()) };
-        let (given, told) = self.seen.get(&client.id()).copied().unwrap_or_default();
-        for of in &reading.delivered[given..] {
-            self.look_at_delivery(world, client, reading, of)?;
+    pub(super) fn check_member(&mut self, world: &World, client: &SimClient) -> Result<(), Violation> {
+        let Some(reading) = client.as_share_member() else { return Ok(()) };
+        let (delivered_count, settled_count) = self.checked.get(&client.id()).copied().unwrap_or_default();
+        for delivery in &reading.delivered[delivered_count..] {
+            self.check_delivery(world, client, reading, delivery)?;
         }
-        for settled in &reading.settled[told..] {
-            let of = &settled.of;
+        for settled in &reading.settled[settled_count..] {
+            let delivery = &settled.range;
             // In a new epoch a leader does not know the holders, and confirms records that another member finished.
-            let is_sure = self.is_by_leader(world, of);
-            let key = (reading.life.group.clone(), of.partition.clone());
+            let is_sure = self.is_by_leader(world, delivery);
+            let key = (reading.config.group.clone(), delivery.partition.clone());
             let records = self.partitions.entry(key).or_default();
-            if is_sure && settled.fate == Fate::Kept {
-                records.first = Some(records.first.map_or(of.first, |first| first.min(of.first)));
+            if is_sure && settled.outcome == AckOutcome::Stored {
+                records.first = Some(records.first.map_or(delivery.first, |first| first.min(delivery.first)));
             }
-            for offset in (of.first..=of.last).filter(|_| settled.word == Word::Accept) {
-                let is_again = match settled.fate {
-                    Fate::Kept if is_sure => records.accepted.insert(offset, settled.at_ms).is_some(),
-                    Fate::Kept | Fate::Unknown => {
+            for offset in (delivery.first..=delivery.last).filter(|_| settled.ack_type == AcknowledgeType::Accept) {
+                let is_again = match settled.outcome {
+                    AckOutcome::Stored if is_sure => records.accepted.insert(offset, settled.at_ms).is_some(),
+                    AckOutcome::Stored | AckOutcome::Unknown => {
                         records.unknown.insert(offset);
                         false
                     }
-                    Fate::Void => false,
+                    AckOutcome::Invalid => false,
                 };
                 if is_again {
-                    let what = format!("the record at {offset} of {} is accepted twice", of.partition);
+                    let what = format!("the record at {offset} of {} is accepted twice", delivery.partition);
                     return Err(Violation { rule: ACCEPTED_ONCE, what });
                 }
             }
         }
-        self.seen.insert(client.id(), (reading.delivered.len(), reading.settled.len()));
+        self.checked.insert(client.id(), (reading.delivered.len(), reading.settled.len()));
         Ok(())
     }
 
-    fn look_at_delivery(
+    fn check_delivery(
         &mut self,
         world: &World,
-        client: &Client,
-        reading: &ShareReading,
-        of: &Delivered,
+        client: &SimClient,
+        reading: &SimShareMember,
+        delivery: &AcquiredRange,
     ) -> Result<(), Violation> {
-        let place = place_of(of);
-        if !self.reigns.contains_key(&(of.broker, place)) {
-            self.note_reign(world, of.broker, place);
+        let partition_key = partition_id(delivery);
+        if !self.terms.contains_key(&(delivery.broker, partition_key)) {
+            self.record_term(world, delivery.broker, partition_key);
         }
-        if let Some(connection) = client.dialer.plain(of.broker) {
-            self.connections.entry((client.id(), of.broker, of.session)).or_insert(connection.id);
+        if let Some(connection) = client.connections.plain_connection(delivery.broker) {
+            self.connections.entry((client.id(), delivery.broker, delivery.session)).or_insert(connection.id);
         }
-        if !self.is_by_leader(world, of) {
+        if !self.is_by_leader(world, delivery) {
             return Ok(());
         }
-        let key = (reading.life.group.clone(), of.partition.clone());
+        let key = (reading.config.group.clone(), delivery.partition.clone());
         let records = self.partitions.entry(key).or_default();
-        let mut accepted = records.accepted.range(of.first..=of.last);
-        let again = accepted.find(|(_, at_ms)| **at_ms < of.asked_ms).map(|(offset, _)| *offset);
+        let mut accepted = records.accepted.range(delivery.first..=delivery.last);
+        let again = accepted.find(|(_, at_ms)| **at_ms < delivery.requested_ms).map(|(offset, _)| *offset);
         if let Some(offset) = again {
-            let what = format!("the record at {offset} of {} is given out although it was accepted", of.partition);
+            let what =
+                format!("the record at {offset} of {} is given out although it was accepted", delivery.partition);
             return Err(Violation { rule: ACCEPTED_ONCE, what });
         }
         let now_ms = world.now.as_millis();
         let others = std::iter::once(client).chain(world.clients.values().filter(|other| other.id() != client.id()));
         for other in others {
-            let Some(theirs) = other.share_reading().filter(|theirs| theirs.life.group == reading.life.group) else {
+            let Some(theirs) = other.as_share_member().filter(|theirs| theirs.config.group == reading.config.group)
+            else {
                 continue;
             };
-            let has = |held: &&Delivered| {
-                let is_same = (other.id(), held.session, held.asked_ms) == (client.id(), of.session, of.asked_ms);
+            let has = |held: &&AcquiredRange| {
+                let is_same = (other.id(), held.session, held.requested_ms)
+                    == (client.id(), delivery.session, delivery.requested_ms);
                 !is_same
-                    && (held.partition == of.partition && held.broker == of.broker)
-                    && held.first <= of.last
-                    && of.first <= held.last
+                    && (held.partition == delivery.partition && held.broker == delivery.broker)
+                    && held.first <= delivery.last
+                    && delivery.first <= held.last
                     && now_ms < held.until_ms
                     && self.is_connected(world, other, held)
                     && self.is_by_leader(world, held)
             };
             if let Some(held) = theirs.held().iter().find(has) {
-                let (partition, id, first, last) = (&of.partition, other.id().0, held.first, held.last);
+                let (partition, id, first, last) = (&delivery.partition, other.id().0, held.first, held.last);
                 let what =
                     format!("client {id} has {first} to {last} of {partition}, and client {} too", client.id().0);
                 return Err(Violation { rule: ONE_MEMBER, what });
@@ -184,15 +187,15 @@ impl ShareGroups {
 
     /// Whether the session in which a member received records continues: its end releases them. A late request from an
     /// earlier connection can end it, without the member's knowledge.
-    fn is_connected(&self, world: &World, client: &Client, held: &Delivered) -> bool {
+    fn is_connected(&self, world: &World, client: &SimClient, held: &AcquiredRange) -> bool {
         let then = self.connections.get(&(client.id(), held.broker, held.session));
-        let (now, node) = (client.dialer.plain(held.broker), &world.nodes[&held.broker]);
+        let (now, node) = (client.connections.plain_connection(held.broker), &world.nodes[&held.broker]);
         let has_session = |id| node.broker.as_ref().is_some_and(|broker| broker.has_share_session(id));
-        now.is_some_and(|now| Some(&now.id) == then && now.life == node.life && has_session(now.id))
+        now.is_some_and(|now| Some(&now.id) == then && now.incarnation == node.incarnation && has_session(now.id))
     }
 
     /// After healing, when every group is done with all records.
-    pub(super) fn at_end(&self, history: &History) -> Result<(), Violation> {
+    pub(super) fn check_final(&self, history: &CommitHistory) -> Result<(), Violation> {
         for ((group, partition), records) in &self.partitions {
             let Some(first) = records.first else { continue };
             let topics: LargeSet<TopicId> = history.topics_named(&partition.topic).collect();

@@ -2,9 +2,9 @@
 //! of the Kafka replication model). A member that has lost power since it joined is exempt: it registers as unclean and
 //! is removed from the ISR (KIP-966).
 
-use crate::cluster::hosts::sim::check::decisions::Decisions;
-use crate::cluster::hosts::sim::check::history::News;
-use crate::cluster::hosts::sim::check::{History, Violation};
+use crate::cluster::hosts::sim::check::committed_metadata::CommittedMetadata;
+use crate::cluster::hosts::sim::check::history::NewCommits;
+use crate::cluster::hosts::sim::check::{CommitHistory, Violation};
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::{BrokerId, PartitionId};
@@ -19,13 +19,13 @@ pub struct StrongIsr {
 }
 
 impl StrongIsr {
-    pub(super) fn look(
+    pub(super) fn check(
         &mut self,
-        decisions: &Decisions,
-        history: &History,
+        metadata: &CommittedMetadata,
+        history: &CommitHistory,
         world: &World,
         outcome: &StepOutcome,
-        news: &[News],
+        new_commits: &[NewCommits],
     ) -> Result<(), Violation> {
         for event in &outcome.events {
             if let (EventKind::Registered { .. }, Some(broker)) = (&event.kind, outcome.stepped) {
@@ -39,17 +39,17 @@ impl StrongIsr {
                 }
             }
         }
-        for News { partition, leader, from } in news {
-            let isr = decisions.partition(*partition).map(|state| state.isr.clone()).unwrap_or_default();
+        for NewCommits { partition, leader, from } in new_commits {
+            let isr = metadata.partition(*partition).map(|state| state.isr.clone()).unwrap_or_default();
             for member in isr {
                 let node = &world.nodes[&member];
-                if self.is_excused(world, *partition, member) {
+                if self.is_exempt(world, *partition, member) {
                     continue;
                 }
                 let missing = history
-                    .of(*partition)
-                    .from(*from)
-                    .find(|batch| !history.is_in(*partition, node.disk.log_of(*partition), batch));
+                    .batches(*partition)
+                    .iter_from(*from)
+                    .find(|batch| !history.is_in_log(*partition, node.disk.log_of(*partition), batch));
                 if let Some(batch) = missing {
                     let offset = batch.header.base_offset;
                     let what = format!(
@@ -63,7 +63,7 @@ impl StrongIsr {
     }
 
     /// Whether a broker lost power since it joined the ISR: it may have lost records.
-    pub(super) fn is_excused(&self, world: &World, partition: PartitionId, member: BrokerId) -> bool {
+    pub(super) fn is_exempt(&self, world: &World, partition: PartitionId, member: BrokerId) -> bool {
         let joined_after = self.joined_after.get(&(partition, member)).copied().unwrap_or(0);
         joined_after < world.nodes[&member].power_losses
     }

@@ -2,9 +2,9 @@
 //! controller; and a broker that returns after an unclean stop is in neither ISR nor ELR (KIP-966).
 
 use crate::cluster::hosts::sim::check::Violation;
-use crate::cluster::hosts::sim::check::decisions::Decisions;
+use crate::cluster::hosts::sim::check::committed_metadata::CommittedMetadata;
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
-use crate::common::picture::rules::valid_isr_and_elr::{judge, violation};
+use crate::common::picture::rules::valid_isr_and_elr::{check, violation};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::PartitionState;
 use crate::engine::observe::EventKind;
@@ -20,7 +20,7 @@ pub struct ValidIsrAndElr {
 
 impl ValidIsrAndElr {
     /// Notes starts after an unclean stop.
-    pub(super) fn note_starts(&mut self, world: &World, outcome: &StepOutcome) {
+    pub(super) fn record_starts(&mut self, world: &World, outcome: &StepOutcome) {
         let Some(id) = outcome.stepped else { return };
         for event in &outcome.events {
             match event.kind {
@@ -35,14 +35,14 @@ impl ValidIsrAndElr {
         }
     }
 
-    pub(super) fn look(
+    pub(super) fn check(
         &self,
         world: &World,
-        decisions: &Decisions,
+        metadata: &CommittedMetadata,
         before: &MetadataImage,
         stepped: Option<BrokerId>,
     ) -> Result<(), Violation> {
-        let image = decisions.image();
+        let image = metadata.image();
         let Some(cluster) = stepped.map(|id| &world.nodes[&id].config.cluster) else { return Ok(()) };
         let came_back: Vec<BrokerId> = image
             .brokers
@@ -52,7 +52,7 @@ impl ValidIsrAndElr {
             .map(|(id, _)| *id)
             .collect();
         for (id, topic, state) in image.partitions() {
-            judge(image, cluster, &topic.name, id, state)?;
+            check(image, cluster, &topic.name, id, state)?;
             if let Some(wrong) = unclean_member(state, &came_back) {
                 return Err(violation(&topic.name, id, state, &wrong));
             }

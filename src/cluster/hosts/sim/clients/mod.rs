@@ -8,68 +8,68 @@
 
 mod commanded;
 pub mod connections;
-mod membership;
-mod operating;
-mod processing;
-mod producing;
-mod reading;
-mod share_reading;
-mod staging;
-mod topics;
-mod transferring;
+mod consumer;
+mod group_member;
+mod operator;
+mod processor;
+mod producer;
+mod random_committer;
+mod share_member;
+mod topic_creator;
+mod transfer_producer;
 
-pub use commanded::{Commanded, OnceWriter};
-pub use membership::{Belief, KnownOffset, Life, Membership, Sharing};
-pub use operating::{Duties, Operating};
-pub use processing::Done;
-pub use producing::{Acked, Load, Producing};
-pub use reading::{Piece, Reading, Scope};
-pub use share_reading::{ShareLife, ShareReading};
-pub use staging::Staging;
-pub use topics::{NewTopic, Topics};
-pub use transferring::{Leg, Transferring, Transfers};
+pub use commanded::{CommandClient, SimOneShotProducer};
+pub use consumer::{CheckedRecord, ReaderConfig, SimConsumer};
+pub use group_member::{KnownOffset, MemberConfig, OwnedPartitions, RebalanceProtocol, SimGroupMember};
+pub use operator::{OperatorConfig, SimOperator};
+pub use processor::ProcessedRecord;
+pub use producer::{AckedBatch, ProducerLoad, SimProducer};
+pub use random_committer::RandomCommitter;
+pub use share_member::{ShareMemberConfig, SimShareMember};
+pub use topic_creator::{NewTopic, TopicCreator};
+pub use transfer_producer::{TransferConfig, TransferLeg, TransferProducer};
 
-use crate::client::Machine;
-use crate::cluster::hosts::sim::clients::connections::Dialer;
+use crate::client::Client;
+use crate::cluster::hosts::sim::clients::connections::ConnectionPool;
 use crate::common::picture::ledger::Ledger;
 use crate::engine::time::{Instant, WallTime};
 use crate::protocol::ids::BrokerId;
 use std::time::Duration;
 
-/// The group of `Staging`: its offsets are committed and deleted at random, and only have to match the log.
-pub const LOOSE_GROUP: &str = "loose";
+/// The group of `RandomCommitter`: its offsets are committed and deleted at random, and only have to match the log.
+pub const RANDOM_COMMITS_GROUP: &str = "loose";
 
 /// The group of the members that a seed draws: its offsets are never reset.
 pub const READERS_GROUP: &str = "readers";
 
 /// A client's id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ClientId(pub u32);
+pub struct SimClientId(pub u32);
 
 /// What a client does.
 #[derive(Debug, Clone)]
-pub enum Role {
+pub enum ClientRole {
     /// Creates topics.
-    Topics(Box<Topics>),
+    TopicCreator(Box<TopicCreator>),
     /// Writes.
-    Producing(Box<Producing>),
+    Producer(Box<SimProducer>),
     /// Writes in transactions.
-    Transferring(Box<Transferring>),
-    Reading(Box<Reading>),
+    TransferProducer(Box<TransferProducer>),
+    Consumer(Box<SimConsumer>),
     /// Was started by a command.
-    Commanded(Commanded),
+    Command(CommandClient),
     /// Reads as a member of a group.
-    Membership(Box<Membership>),
+    GroupMember(Box<SimGroupMember>),
     /// Reads as a member of a share group.
-    ShareReading(Box<ShareReading>),
+    ShareMember(Box<SimShareMember>),
     /// Commits offsets at random.
-    Staging(Box<Staging>),
+    OffsetCommitter(Box<RandomCommitter>),
     /// Moves partitions, and deletes records and topics.
-    Operating(Box<Operating>),
+    Operator(Box<SimOperator>),
 }
 
 /// What a client knows of the simulated cluster at its turn.
-pub struct Around<'a> {
+pub struct ClientContext<'a> {
     /// The virtual time.
     pub now: Instant,
     /// Wall time, for timestamps.
@@ -82,91 +82,91 @@ pub struct Around<'a> {
     pub ledger: &'a mut Ledger,
 }
 
-/// See the module.
+/// A client in a simulated cluster, with its role and its connections.
 #[derive(Debug, Clone)]
-pub struct Client {
-    id: ClientId,
-    pub role: Role,
+pub struct SimClient {
+    id: SimClientId,
+    pub role: ClientRole,
     /// Its connections.
-    pub dialer: Dialer,
+    pub connections: ConnectionPool,
     /// Its process is paused; what arrives waits.
     pub is_paused: bool,
     /// The extra delay of all messages between it and the brokers.
     pub delay: Duration,
     /// It receives no responses, and repeats its requests.
-    pub is_deaf: bool,
+    pub drops_responses: bool,
     pub(super) planned_wake: Option<Instant>,
 }
 
-impl Client {
+impl SimClient {
     /// A client that has done nothing yet and knows some brokers.
-    pub fn new(id: ClientId, role: Role, bootstrap: Vec<BrokerId>) -> Client {
-        Client {
+    pub fn new(id: SimClientId, role: ClientRole, bootstrap: Vec<BrokerId>) -> SimClient {
+        SimClient {
             id,
             role,
-            dialer: Dialer::new(bootstrap),
+            connections: ConnectionPool::new(bootstrap),
             is_paused: false,
             delay: Duration::ZERO,
-            is_deaf: false,
+            drops_responses: false,
             planned_wake: None,
         }
     }
 
-    pub fn id(&self) -> ClientId {
+    pub fn id(&self) -> SimClientId {
         self.id
     }
 
     /// Its client id; clients that a seed draws have none.
     pub fn client_id(&self) -> Option<&str> {
-        if let Role::Commanded(commanded) = &self.role { Some(commanded.client_id()) } else { None }
+        if let ClientRole::Command(commanded) = &self.role { Some(commanded.client_id()) } else { None }
     }
 
     /// The client of a command, if it is one.
-    pub fn commanded(&self) -> Option<&Commanded> {
-        if let Role::Commanded(commanded) = &self.role { Some(commanded) } else { None }
+    pub fn as_command(&self) -> Option<&CommandClient> {
+        if let ClientRole::Command(commanded) = &self.role { Some(commanded) } else { None }
     }
 
     /// The same, to be changed.
-    pub fn commanded_mut(&mut self) -> Option<&mut Commanded> {
-        if let Role::Commanded(commanded) = &mut self.role { Some(commanded) } else { None }
+    pub fn as_command_mut(&mut self) -> Option<&mut CommandClient> {
+        if let ClientRole::Command(commanded) = &mut self.role { Some(commanded) } else { None }
     }
 
     /// The producer, if it is one.
-    pub fn producing(&self) -> Option<&Producing> {
+    pub fn as_producer(&self) -> Option<&SimProducer> {
         match &self.role {
-            Role::Producing(producing) => Some(producing),
+            ClientRole::Producer(producer) => Some(producer),
             _ => None,
         }
     }
 
     /// The operator, if it is one.
-    pub fn operating(&self) -> Option<&Operating> {
+    pub fn as_operator(&self) -> Option<&SimOperator> {
         match &self.role {
-            Role::Operating(operating) => Some(operating),
+            ClientRole::Operator(operator) => Some(operator),
             _ => None,
         }
     }
 
     /// The member of a group, if it is one.
-    pub fn membership(&self) -> Option<&Membership> {
+    pub fn as_group_member(&self) -> Option<&SimGroupMember> {
         match &self.role {
-            Role::Membership(membership) => Some(membership),
+            ClientRole::GroupMember(member) => Some(member),
             _ => None,
         }
     }
 
     /// The member of a group, if it is one, to change it.
-    pub fn membership_mut(&mut self) -> Option<&mut Membership> {
+    pub fn as_group_member_mut(&mut self) -> Option<&mut SimGroupMember> {
         match &mut self.role {
-            Role::Membership(membership) => Some(membership),
+            ClientRole::GroupMember(member) => Some(member),
             _ => None,
         }
     }
 
     /// The member of a share group, if it is one.
-    pub fn share_reading(&self) -> Option<&ShareReading> {
+    pub fn as_share_member(&self) -> Option<&SimShareMember> {
         match &self.role {
-            Role::ShareReading(reading) => Some(reading),
+            ClientRole::ShareMember(consumer) => Some(consumer),
             _ => None,
         }
     }
@@ -174,8 +174,8 @@ impl Client {
     /// Whether it is a member of a group and does not have to leave for good.
     pub fn stays_in_group(&self) -> bool {
         match &self.role {
-            Role::Membership(membership) => !membership.is_retired(),
-            Role::ShareReading(reading) => !reading.is_retired(),
+            ClientRole::GroupMember(member) => !member.is_retired(),
+            ClientRole::ShareMember(consumer) => !consumer.is_retired(),
             _ => false,
         }
     }
@@ -183,26 +183,26 @@ impl Client {
     /// Makes it leave its group for good, if it is in one.
     pub fn retire(&mut self) {
         match &mut self.role {
-            Role::Membership(membership) => membership.retire(),
-            Role::ShareReading(reading) => reading.retire(),
+            ClientRole::GroupMember(member) => member.retire(),
+            ClientRole::ShareMember(consumer) => consumer.retire(),
             _ => {}
         }
     }
 
     /// Whether it processes the records of others.
-    pub fn processes(&self) -> bool {
-        self.membership().is_some_and(Membership::processes)
+    pub fn is_processor(&self) -> bool {
+        self.as_group_member().is_some_and(SimGroupMember::is_processor)
     }
 
     /// Whether a call is its second machine's, which has connections of its own.
-    pub(super) fn is_second(&self, call: u64) -> bool {
-        self.processes() && Membership::is_second(call)
+    pub(super) fn is_producer_call(&self, call: u64) -> bool {
+        self.is_processor() && SimGroupMember::is_producer_call(call)
     }
 
     /// How long it stalls from now on, if it has just decided to.
     pub(super) fn take_stall(&mut self) -> Option<Duration> {
         match &mut self.role {
-            Role::Membership(membership) => membership.take_stall(),
+            ClientRole::GroupMember(member) => member.take_stall(),
             _ => None,
         }
     }
@@ -210,140 +210,147 @@ impl Client {
     /// Whether it writes nothing any more, if it ever did.
     pub fn is_quiet(&self, now: Instant) -> bool {
         match &self.role {
-            Role::Topics(_) | Role::Reading(_) | Role::ShareReading(_) | Role::Commanded(_) | Role::Operating(_) => {
-                true
+            ClientRole::TopicCreator(_)
+            | ClientRole::Consumer(_)
+            | ClientRole::ShareMember(_)
+            | ClientRole::Command(_)
+            | ClientRole::Operator(_) => true,
+            ClientRole::Producer(_) | ClientRole::TransferProducer(_) | ClientRole::OffsetCommitter(_) => {
+                self.is_done(now)
             }
-            Role::Producing(_) | Role::Transferring(_) | Role::Staging(_) => self.is_done(now),
-            Role::Membership(membership) => {
-                !membership.processes() || (membership.is_retired() && membership.is_done(now))
-            }
+            ClientRole::GroupMember(member) => !member.is_processor() || (member.is_retired() && member.is_done(now)),
         }
     }
 
     /// A response that no correct cluster returns.
     pub fn violation(&self) -> Option<String> {
         match &self.role {
-            Role::Topics(_) | Role::Staging(_) | Role::Commanded(_) | Role::Operating(_) => None,
-            Role::Producing(producing) => producing.violation.clone(),
-            Role::Transferring(transferring) => transferring.violation(),
-            Role::Reading(reading) => reading.violation.clone(),
-            Role::Membership(membership) => membership.violation.clone(),
-            Role::ShareReading(reading) => reading.violation.clone(),
+            ClientRole::TopicCreator(_)
+            | ClientRole::OffsetCommitter(_)
+            | ClientRole::Command(_)
+            | ClientRole::Operator(_) => None,
+            ClientRole::Producer(producer) => producer.violation.clone(),
+            ClientRole::TransferProducer(transfers) => transfers.violation(),
+            ClientRole::Consumer(consumer) => consumer.violation.clone(),
+            ClientRole::GroupMember(member) => member.violation.clone(),
+            ClientRole::ShareMember(consumer) => consumer.violation.clone(),
         }
     }
 
     /// Ends its time: from now on it only finishes its work.
-    pub fn end(&mut self, now: Instant) {
+    pub fn wind_down(&mut self, now: Instant) {
         match &mut self.role {
-            Role::Topics(_) | Role::Commanded(_) => {}
-            Role::Producing(producing) => producing.load.until = producing.load.until.min(now),
-            Role::Transferring(transferring) => {
-                transferring.transfers.until = transferring.transfers.until.min(now);
+            ClientRole::TopicCreator(_) | ClientRole::Command(_) => {}
+            ClientRole::Producer(producer) => producer.load.until = producer.load.until.min(now),
+            ClientRole::TransferProducer(transfers) => {
+                transfers.config.until = transfers.config.until.min(now);
             }
-            Role::Reading(reading) => reading.until = reading.until.min(now),
-            Role::Staging(staging) => staging.until = staging.until.min(now),
-            Role::Operating(operating) => operating.duties.until = operating.duties.until.min(now),
-            Role::Membership(membership) => membership.life.until = membership.life.until.min(now),
-            Role::ShareReading(reading) => reading.life.until = reading.life.until.min(now),
+            ClientRole::Consumer(consumer) => consumer.until = consumer.until.min(now),
+            ClientRole::OffsetCommitter(committer) => committer.until = committer.until.min(now),
+            ClientRole::Operator(operator) => operator.config.until = operator.config.until.min(now),
+            ClientRole::GroupMember(member) => member.config.until = member.config.until.min(now),
+            ClientRole::ShareMember(consumer) => consumer.config.until = consumer.config.until.min(now),
         }
     }
 
     /// What it still has to do; `None` when it is done.
-    pub fn what_is_missing(&self, now: Instant) -> Option<String> {
+    pub fn pending_work(&self, now: Instant) -> Option<String> {
         match &self.role {
-            Role::Topics(topics) => (!topics.is_done).then(|| "topics to make".to_owned()),
-            Role::Producing(producing) => {
-                (!producing.is_done(now)).then(|| format!("{} unacknowledged records", producing.unfinished()))
+            ClientRole::TopicCreator(topics) => (!topics.is_done).then(|| "topics to make".to_owned()),
+            ClientRole::Producer(producer) => {
+                (!producer.is_done(now)).then(|| format!("{} unacknowledged records", producer.unfinished()))
             }
-            Role::Transferring(transferring) => {
-                (!transferring.is_done(now)).then(|| "a transaction under way".to_owned())
+            ClientRole::TransferProducer(transfers) => {
+                (!transfers.is_done(now)).then(|| "a transaction under way".to_owned())
             }
-            Role::Reading(reading) => (!reading.is_done).then(|| "records to read".to_owned()),
+            ClientRole::Consumer(consumer) => (!consumer.is_done).then(|| "records to read".to_owned()),
             // The command that started it ends it.
-            Role::Commanded(_) => None,
-            Role::Membership(membership) => membership.what_is_missing(now),
-            Role::ShareReading(reading) => reading.what_is_missing(now),
-            Role::Staging(staging) => (!staging.is_done(now)).then(|| "a commit under way".to_owned()),
-            Role::Operating(operating) => operating.what_is_missing(),
+            ClientRole::Command(_) => None,
+            ClientRole::GroupMember(member) => member.pending_work(now),
+            ClientRole::ShareMember(consumer) => consumer.pending_work(now),
+            ClientRole::OffsetCommitter(committer) => {
+                (!committer.is_done(now)).then(|| "a commit under way".to_owned())
+            }
+            ClientRole::Operator(operator) => operator.pending_work(),
         }
     }
 
     /// Whether it has nothing more to do.
     pub fn is_done(&self, now: Instant) -> bool {
         match &self.role {
-            Role::Topics(topics) => topics.is_done,
-            Role::Producing(producing) => producing.is_done(now),
-            Role::Transferring(transferring) => transferring.is_done(now),
-            Role::Reading(reading) => reading.is_done,
-            Role::Commanded(commanded) => commanded.is_done(now),
-            Role::Membership(membership) => membership.is_done(now),
-            Role::ShareReading(reading) => reading.what_is_missing(now).is_none(),
-            Role::Staging(staging) => staging.is_done(now),
-            Role::Operating(operating) => operating.is_done(),
+            ClientRole::TopicCreator(topics) => topics.is_done,
+            ClientRole::Producer(producer) => producer.is_done(now),
+            ClientRole::TransferProducer(transfers) => transfers.is_done(now),
+            ClientRole::Consumer(consumer) => consumer.is_done,
+            ClientRole::Command(commanded) => commanded.is_done(now),
+            ClientRole::GroupMember(member) => member.is_done(now),
+            ClientRole::ShareMember(consumer) => consumer.pending_work(now).is_none(),
+            ClientRole::OffsetCommitter(committer) => committer.is_done(now),
+            ClientRole::Operator(operator) => operator.is_done(),
         }
     }
 
     /// Its state machine; `None` outside its time.
-    pub(super) fn machine(&mut self, now: Instant) -> Option<&mut dyn Machine> {
+    pub(super) fn client_mut(&mut self, now: Instant) -> Option<&mut dyn Client> {
         match &mut self.role {
-            Role::Topics(topics) => Some(&mut topics.machine),
-            Role::Producing(producing) => Some(&mut producing.machine),
-            Role::Transferring(transferring) => Some(&mut transferring.machine),
-            Role::Reading(reading) => {
-                (now >= reading.begins_at && !reading.is_done).then_some(&mut reading.machine as &mut dyn Machine)
+            ClientRole::TopicCreator(topics) => Some(&mut topics.admin),
+            ClientRole::Producer(producer) => Some(&mut producer.client),
+            ClientRole::TransferProducer(transfers) => Some(&mut transfers.producer),
+            ClientRole::Consumer(consumer) => {
+                (now >= consumer.begins_at && !consumer.is_done).then_some(&mut consumer.client as &mut dyn Client)
             }
-            Role::Commanded(commanded) => commanded.machine(now),
-            Role::Membership(membership) => membership.machine(),
-            Role::ShareReading(reading) => reading.machine(),
-            Role::Staging(staging) => Some(staging.as_mut()),
-            Role::Operating(operating) => Some(operating.as_mut()),
+            ClientRole::Command(commanded) => commanded.client_mut(now),
+            ClientRole::GroupMember(member) => member.client_mut(),
+            ClientRole::ShareMember(consumer) => consumer.client_mut(),
+            ClientRole::OffsetCommitter(committer) => Some(committer.as_mut()),
+            ClientRole::Operator(operator) => Some(operator.as_mut()),
         }
     }
 
-    /// Before its machine's turn.
-    pub(super) fn prepare(&mut self, around: &Around) {
+    /// Gives its client new work before it is polled.
+    pub(super) fn prepare(&mut self, cx: &ClientContext) {
         match &mut self.role {
-            Role::Topics(topics) => topics.prepare(around.now),
-            Role::Producing(producing) => {
-                producing.prepare(around.now, around.wall, self.dialer.next_deadline().is_some())
+            ClientRole::TopicCreator(topics) => topics.prepare(cx.now),
+            ClientRole::Producer(producer) => {
+                producer.prepare(cx.now, cx.wall, self.connections.next_deadline().is_some())
             }
-            Role::Transferring(transferring) => transferring.prepare(around.now, around.wall),
-            Role::Reading(_) => {}
-            Role::Commanded(commanded) => commanded.prepare(around),
-            Role::Membership(membership) => membership.prepare(around),
-            Role::ShareReading(reading) => reading.prepare(around.now),
-            Role::Staging(staging) => staging.prepare(around.now),
-            Role::Operating(operating) => operating.prepare(around.now),
+            ClientRole::TransferProducer(transfers) => transfers.prepare(cx.now, cx.wall),
+            ClientRole::Consumer(_) => {}
+            ClientRole::Command(commanded) => commanded.prepare(cx),
+            ClientRole::GroupMember(member) => member.prepare(cx),
+            ClientRole::ShareMember(consumer) => consumer.prepare(cx.now),
+            ClientRole::OffsetCommitter(committer) => committer.prepare(cx.now),
+            ClientRole::Operator(operator) => operator.prepare(cx.now),
         }
     }
 
-    /// After its machine's turn; `note` takes lines for the trace.
-    pub(super) fn harvest(&mut self, around: &mut Around, note: &mut dyn FnMut(std::fmt::Arguments)) {
+    /// Collects the results after its client was polled; `trace` takes lines for the trace.
+    pub(super) fn collect_results(&mut self, cx: &mut ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
         match &mut self.role {
-            Role::Topics(topics) => topics.harvest(around.now),
-            Role::Producing(producing) => producing.harvest(around.ledger, note),
-            Role::Transferring(transferring) => transferring.harvest(around.now, note),
-            Role::Reading(reading) => reading.harvest(around, note),
-            Role::Commanded(commanded) => commanded.harvest(around, note),
-            Role::Membership(membership) => membership.harvest(around, note),
-            Role::ShareReading(reading) => reading.harvest(around, note),
-            Role::Staging(_) => {}
-            Role::Operating(operating) => operating.harvest(around.now, note),
+            ClientRole::TopicCreator(topics) => topics.collect_results(cx.now),
+            ClientRole::Producer(producer) => producer.collect_results(cx.ledger, trace),
+            ClientRole::TransferProducer(transfers) => transfers.collect_results(cx.now, trace),
+            ClientRole::Consumer(consumer) => consumer.collect_results(cx, trace),
+            ClientRole::Command(commanded) => commanded.collect_results(cx, trace),
+            ClientRole::GroupMember(member) => member.collect_results(cx, trace),
+            ClientRole::ShareMember(consumer) => consumer.collect_results(cx, trace),
+            ClientRole::OffsetCommitter(_) => {}
+            ClientRole::Operator(operator) => operator.collect_results(cx.now, trace),
         }
     }
 
     /// When it needs its next turn.
-    pub(super) fn next_at(&self) -> Option<Instant> {
+    pub(super) fn next_wake(&self) -> Option<Instant> {
         match &self.role {
-            Role::Topics(topics) => topics.next_at(),
-            Role::Producing(producing) => producing.next_at(),
-            Role::Transferring(transferring) => transferring.next_at(),
-            Role::Reading(reading) => reading.next_at(),
-            Role::Commanded(commanded) => commanded.next_at(),
-            Role::Membership(membership) => membership.next_at(),
-            Role::ShareReading(reading) => reading.next_at(),
-            Role::Staging(staging) => staging.next_at(),
-            Role::Operating(operating) => operating.next_at(),
+            ClientRole::TopicCreator(topics) => topics.next_wake(),
+            ClientRole::Producer(producer) => producer.next_wake(),
+            ClientRole::TransferProducer(transfers) => transfers.next_wake(),
+            ClientRole::Consumer(consumer) => consumer.next_wake(),
+            ClientRole::Command(commanded) => commanded.next_wake(),
+            ClientRole::GroupMember(member) => member.next_wake(),
+            ClientRole::ShareMember(consumer) => consumer.next_wake(),
+            ClientRole::OffsetCommitter(committer) => committer.next_wake(),
+            ClientRole::Operator(operator) => operator.next_wake(),
         }
     }
 }

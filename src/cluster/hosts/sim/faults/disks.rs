@@ -7,9 +7,11 @@
 //! Not here: the simulated disk (`disk`), and the broker's reaction (`world`).
 
 use crate::cluster::hosts::sim::faults::links;
-use crate::cluster::hosts::sim::faults::{Fault, Plan, damages, is_whole_but_for, somebody_has_all_without};
-use crate::cluster::hosts::sim::world::disk::{Damage, DiskFailure};
-use crate::cluster::hosts::sim::world::{Power, World};
+use crate::cluster::hosts::sim::faults::{
+    FaultPlan, SimFault, corruption, has_complete_replica_without, is_healthy_except,
+};
+use crate::cluster::hosts::sim::world::disk::{DamageKind, DiskFailure};
+use crate::cluster::hosts::sim::world::{PowerState, World};
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
@@ -19,15 +21,15 @@ use std::time::Duration;
 const INTERVAL_MS_MIN: u64 = 300;
 const INTERVAL_MS_MAX: u64 = 6_000;
 /// How long one lasts, in milliseconds.
-const LASTS_MS_MIN: u64 = 20;
-const LASTS_MS_MAX: u64 = 4_000;
+const DURATION_MS_MIN: u64 = 20;
+const DURATION_MS_MAX: u64 = 4_000;
 /// How much longer a write takes on a slow disk, in microseconds.
 const SLOW_US_MIN: u64 = 1_000;
 const SLOW_US_MAX: u64 = 500_000;
 
 /// A disk fault, or its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DiskFault {
+pub enum SimDiskFault {
     /// Every write takes so many microseconds longer.
     Slow(u64),
     /// No space left.
@@ -37,7 +39,7 @@ pub enum DiskFault {
     /// The last record on the disk of a broker that is down is damaged.
     DamageTail,
     /// Synced data is damaged; the number determines the place.
-    Damage(Damage, u32),
+    Damage(DamageKind, u32),
     /// The disk is fast, works and has space again.
     Heal,
 }
@@ -58,7 +60,7 @@ pub struct DiskSwarm {
 
 impl DiskSwarm {
     /// A seed's choice.
-    pub fn draw(rng: &mut Prng) -> DiskSwarm {
+    pub fn random(rng: &mut Prng) -> DiskSwarm {
         let is_there = rng.chance(2, 3);
         let mut on = || is_there && rng.chance(1, 2);
         DiskSwarm { slow: on(), full: on(), failing: on(), torn_writes: on(), damaged_tails: on() }
@@ -66,8 +68,8 @@ impl DiskSwarm {
 }
 
 /// Adds faults of disks to a plan.
-pub(in crate::cluster::hosts::sim) fn draw(
-    plan: &mut Plan,
+pub(in crate::cluster::hosts::sim) fn plan_faults(
+    plan: &mut FaultPlan,
     mut rng: Prng,
     brokers: &[BrokerId],
     swarm: DiskSwarm,
@@ -75,72 +77,72 @@ pub(in crate::cluster::hosts::sim) fn draw(
     until: Instant,
 ) {
     let kinds = [
-        (swarm.slow, DiskFault::Slow(rng.range(SLOW_US_MIN, SLOW_US_MAX))),
-        (swarm.full, DiskFault::Full),
-        (swarm.failing, DiskFault::Fail),
-        (swarm.damaged_tails, DiskFault::DamageTail),
+        (swarm.slow, SimDiskFault::Slow(rng.range(SLOW_US_MIN, SLOW_US_MAX))),
+        (swarm.full, SimDiskFault::Full),
+        (swarm.failing, SimDiskFault::Fail),
+        (swarm.damaged_tails, SimDiskFault::DamageTail),
     ];
-    let possible: Vec<DiskFault> = kinds.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault).collect();
+    let possible: Vec<SimDiskFault> = kinds.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault).collect();
     let mut at = from;
     loop {
         at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
         let Some(fault) = rng.pick(&possible).copied().filter(|_| at < until) else { return };
         let broker = *rng.pick(brokers).expect("a cluster has brokers");
-        let back = at.plus_millis(rng.range(LASTS_MS_MIN, LASTS_MS_MAX)).min(until);
-        let (heal, start) = (Fault::Disk(broker, DiskFault::Heal), Fault::Start(broker));
+        let back = at.plus_millis(rng.range(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
+        let (heal, start) = (SimFault::Disk(broker, SimDiskFault::Heal), SimFault::Start(broker));
         match fault {
-            DiskFault::DamageTail => {
+            SimDiskFault::DamageTail => {
                 // After the power loss, so that the damage hits the last write that survived.
-                let damage = Fault::Disk(broker, fault);
-                plan.faults.extend([(at, Fault::PowerLoss(broker)), (at, damage), (back, start)]);
+                let damage = SimFault::Disk(broker, fault);
+                plan.faults.extend([(at, SimFault::PowerLoss(broker)), (at, damage), (back, start)]);
             }
-            DiskFault::Slow(_) => plan.faults.extend([(at, Fault::Disk(broker, fault)), (back, heal)]),
-            DiskFault::Full | DiskFault::Fail | DiskFault::Damage(..) | DiskFault::Heal => {
-                plan.faults.extend([(at, Fault::Disk(broker, fault)), (back, heal), (back, start)]);
+            SimDiskFault::Slow(_) => plan.faults.extend([(at, SimFault::Disk(broker, fault)), (back, heal)]),
+            SimDiskFault::Full | SimDiskFault::Fail | SimDiskFault::Damage(..) | SimDiskFault::Heal => {
+                plan.faults.extend([(at, SimFault::Disk(broker, fault)), (back, heal), (back, start)]);
             }
         }
     }
 }
 
 /// Whether Kafka's guarantees survive a fault now.
-pub(in crate::cluster::hosts::sim) fn is_allowed(world: &mut World, broker: BrokerId, fault: DiskFault) -> bool {
+pub(in crate::cluster::hosts::sim) fn is_allowed(world: &mut World, broker: BrokerId, fault: SimDiskFault) -> bool {
     match fault {
-        DiskFault::Full | DiskFault::Fail => somebody_has_all_without(world, broker),
-        DiskFault::DamageTail => {
-            let is_down = world.nodes.get(&broker).is_some_and(|node| node.power == Power::Off);
-            is_down && !links::is_any_broken(world) && is_whole_but_for(world, &[broker])
+        SimDiskFault::Full | SimDiskFault::Fail => has_complete_replica_without(world, broker),
+        SimDiskFault::DamageTail => {
+            let is_down = world.nodes.get(&broker).is_some_and(|node| node.power == PowerState::Off);
+            is_down && !links::any_link_broken(world) && is_healthy_except(world, &[broker])
         }
-        DiskFault::Damage(damage, _) => damages::is_allowed(world, broker, damage),
-        DiskFault::Slow(_) | DiskFault::Heal => true,
+        SimDiskFault::Damage(damage, _) => corruption::is_allowed(world, broker, damage),
+        SimDiskFault::Slow(_) | SimDiskFault::Heal => true,
     }
 }
 
-pub(in crate::cluster::hosts::sim) fn inflict(world: &mut World, broker: BrokerId, fault: DiskFault) {
+pub(in crate::cluster::hosts::sim) fn inject(world: &mut World, broker: BrokerId, fault: SimDiskFault) {
     let Some(node) = world.nodes.get_mut(&broker) else { return };
     match fault {
-        DiskFault::Slow(us) => node.write_delay = Duration::from_micros(us),
-        DiskFault::Full => node.disk.set_fault(Some(DiskFailure::Full)),
-        DiskFault::Fail => node.disk.set_fault(Some(DiskFailure::Failing)),
-        DiskFault::DamageTail => {
+        SimDiskFault::Slow(us) => node.write_delay = Duration::from_micros(us),
+        SimDiskFault::Full => node.disk.set_fault(Some(DiskFailure::Full)),
+        SimDiskFault::Fail => node.disk.set_fault(Some(DiskFailure::Failing)),
+        SimDiskFault::DamageTail => {
             // A broker that runs has already read its disk.
-            if node.power == Power::Off && node.damage_tail() == Some(true) {
+            if node.power == PowerState::Off && node.damage_tail() == Some(true) {
                 *world.counts.entry("synced tails lost").or_default() += 1;
             }
         }
-        DiskFault::Damage(damage, place) => damages::inflict(world, broker, damage, place),
-        DiskFault::Heal => node.heal_disk(),
+        SimDiskFault::Damage(damage, position) => corruption::inject(world, broker, damage, position),
+        SimDiskFault::Heal => node.heal_disk(),
     }
 }
 
 /// Its name in a run's summary.
-pub(in crate::cluster::hosts::sim) fn name(fault: DiskFault) -> &'static str {
+pub(in crate::cluster::hosts::sim) fn summary_label(fault: SimDiskFault) -> &'static str {
     match fault {
-        DiskFault::Slow(_) => "slow disks",
-        DiskFault::Full => "full disks",
-        DiskFault::Fail => "failing disks",
-        DiskFault::DamageTail => "damaged tails",
-        DiskFault::Damage(damage, _) => damages::name(damage),
-        DiskFault::Heal => "disks healed",
+        SimDiskFault::Slow(_) => "slow disks",
+        SimDiskFault::Full => "full disks",
+        SimDiskFault::Fail => "failing disks",
+        SimDiskFault::DamageTail => "damaged tails",
+        SimDiskFault::Damage(damage, _) => corruption::summary_label(damage),
+        SimDiskFault::Heal => "disks healed",
     }
 }
 
@@ -151,9 +153,9 @@ mod tests {
 
     const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
-    fn drawn(swarm: DiskSwarm) -> Vec<Fault> {
-        let mut plan = Plan::default();
-        draw(&mut plan, Prng::new(1), &BROKERS, swarm, Instant::ZERO, Instant::from_millis(60_000));
+    fn drawn(swarm: DiskSwarm) -> Vec<SimFault> {
+        let mut plan = FaultPlan::default();
+        plan_faults(&mut plan, Prng::new(1), &BROKERS, swarm, Instant::ZERO, Instant::from_millis(60_000));
         plan.faults.into_iter().map(|(_, fault)| fault).collect()
     }
 
@@ -161,11 +163,11 @@ mod tests {
     fn a_class_that_is_off_is_not_drawn() {
         assert!(drawn(DiskSwarm { torn_writes: true, ..DiskSwarm::default() }).is_empty());
         let slow = drawn(DiskSwarm { slow: true, ..DiskSwarm::default() });
-        let is_slow = |fault: &Fault| matches!(fault, Fault::Disk(_, DiskFault::Slow(_) | DiskFault::Heal));
+        let is_slow = |fault: &SimFault| matches!(fault, SimFault::Disk(_, SimDiskFault::Slow(_) | SimDiskFault::Heal));
         assert!(!slow.is_empty() && slow.iter().all(is_slow));
         let full = drawn(DiskSwarm { full: true, ..DiskSwarm::default() });
         assert_eq!(
-            full.iter().filter(|fault| matches!(fault, Fault::Disk(_, DiskFault::Full))).count() * 3,
+            full.iter().filter(|fault| matches!(fault, SimFault::Disk(_, SimDiskFault::Full))).count() * 3,
             full.len()
         );
     }
@@ -176,17 +178,17 @@ mod tests {
         for broker in BROKERS {
             world.start(broker);
         }
-        while world.next_at().is_some_and(|at| at < Instant::from_millis(3_000)) {
+        while world.next_event_at().is_some_and(|at| at < Instant::from_millis(3_000)) {
             world.step();
         }
         let broker = BrokerId(2);
-        assert!(!is_allowed(&mut world, broker, DiskFault::DamageTail), "it runs");
+        assert!(!is_allowed(&mut world, broker, SimDiskFault::DamageTail), "it runs");
         world.kill(broker);
-        assert!(is_allowed(&mut world, broker, DiskFault::DamageTail));
-        inflict(&mut world, BrokerId(3), DiskFault::Full);
-        assert!(!is_allowed(&mut world, broker, DiskFault::DamageTail), "another is about to end");
-        inflict(&mut world, BrokerId(3), DiskFault::Heal);
+        assert!(is_allowed(&mut world, broker, SimDiskFault::DamageTail));
+        inject(&mut world, BrokerId(3), SimDiskFault::Full);
+        assert!(!is_allowed(&mut world, broker, SimDiskFault::DamageTail), "another is about to end");
+        inject(&mut world, BrokerId(3), SimDiskFault::Heal);
         world.network.set_cut(BrokerId(1), BrokerId(3), true);
-        assert!(!is_allowed(&mut world, broker, DiskFault::DamageTail), "the others do not hear each other");
+        assert!(!is_allowed(&mut world, broker, SimDiskFault::DamageTail), "the others do not hear each other");
     }
 }

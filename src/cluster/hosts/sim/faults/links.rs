@@ -7,12 +7,12 @@
 //! are lost, never changed. Data of clients is never lost, because TCP sends it again. A message arrives twice only if
 //! the sender has repeated it on a new connection.
 //!
-//! Not here: the effect on a message (`common/link.rs`), cuts and constant delays (`faults`), and links that reorder
+//! Not here: the effect on a message (`common/link_faults.rs`), cuts and constant delays (`faults`), and links that reorder
 //! (`relapses`).
 
-use crate::cluster::hosts::sim::faults::{Fault, Plan, somebody_has_all_without};
+use crate::cluster::hosts::sim::faults::{FaultPlan, SimFault, has_complete_replica_without};
 use crate::cluster::hosts::sim::world::World;
-use crate::common::link::{CLIENTS, Drops, Link, LinkFaults};
+use crate::common::link_faults::{CLIENTS, DropRule, Link, LinkFaults};
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
@@ -23,23 +23,23 @@ use std::time::Duration;
 const INTERVAL_MS_MIN: u64 = 200;
 const INTERVAL_MS_MAX: u64 = 5_000;
 /// How long one lasts, in milliseconds.
-const LASTS_MS_MIN: u64 = 20;
-const LASTS_MS_MAX: u64 = 4_000;
+const DURATION_MS_MIN: u64 = 20;
+const DURATION_MS_MAX: u64 = 4_000;
 /// The least extra delay on a late link.
-pub const LATE_AT_LEAST: Duration = Duration::from_millis(1);
+pub const MIN_EXTRA_DELAY: Duration = Duration::from_millis(1);
 /// The most extra delay, in microseconds.
-const LATE_US_MIN: u64 = 10_000;
-const LATE_US_MAX: u64 = 1_500_000;
+const DELAY_US_MIN: u64 = 10_000;
+const DELAY_US_MAX: u64 = 1_500_000;
 /// The throughput of a narrow link, in bytes per second.
-const NARROW_MIN: u64 = 2_000;
-const NARROW_MAX: u64 = 200_000;
+const BANDWIDTH_MIN: u64 = 2_000;
+const BANDWIDTH_MAX: u64 = 200_000;
 /// How many of a million messages are lost.
 const LOSS_MIN: u64 = 10_000;
 const LOSS_MAX: u64 = 500_000;
 /// How far a wall clock is off at most, in milliseconds.
 const SKEW_MS_MAX: i64 = 120_000;
 /// APIs whose requests and responses are lost.
-const DROPPED: [ApiKey; 8] = [
+const DROPPED_APIS: [ApiKey; 8] = [
     ApiKey::Produce,
     ApiKey::Produce,
     ApiKey::Fetch,
@@ -65,7 +65,7 @@ pub enum LinkFault {
     Hold,
     /// So many bytes per second pass.
     Narrow(u64),
-    /// Ends the fault: between brokers a [`Fault::HealOneWay`] is planned.
+    /// Ends the fault: between brokers a [`SimFault::HealOneWay`] is planned.
     Heal,
 }
 
@@ -92,7 +92,7 @@ pub struct LinkSwarm {
 
 impl LinkSwarm {
     /// A seed's choice.
-    pub fn draw(rng: &mut Prng) -> LinkSwarm {
+    pub fn random(rng: &mut Prng) -> LinkSwarm {
         let is_there = rng.chance(1, 2);
         let mut on = || is_there && rng.chance(1, 2);
         LinkSwarm {
@@ -119,8 +119,8 @@ enum DrawnFault {
 }
 
 /// Adds these faults to a plan.
-pub(in crate::cluster::hosts::sim) fn draw(
-    plan: &mut Plan,
+pub(in crate::cluster::hosts::sim) fn plan_faults(
+    plan: &mut FaultPlan,
     mut rng: Prng,
     brokers: &[BrokerId],
     swarm: LinkSwarm,
@@ -130,37 +130,37 @@ pub(in crate::cluster::hosts::sim) fn draw(
     let mut at = from;
     loop {
         at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
-        let possible = possible(swarm, &mut rng);
+        let possible = candidate_faults(swarm, &mut rng);
         let Some(kind) = rng.pick(&possible).copied().filter(|_| at < until) else { return };
         let broker = *rng.pick(brokers).expect("a cluster has brokers");
         let other = *rng.pick(brokers).expect("a cluster has brokers");
-        let back = at.plus_millis(rng.range(LASTS_MS_MIN, LASTS_MS_MAX)).min(until);
+        let back = at.plus_millis(rng.range(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
         match kind {
             DrawnFault::Link(fault) if broker != other => {
-                plan.faults.push((at, Fault::Link(broker, other, fault)));
-                plan.faults.push((back, Fault::HealOneWay(broker, other)));
+                plan.faults.push((at, SimFault::Link(broker, other, fault)));
+                plan.faults.push((back, SimFault::HealOneWay(broker, other)));
             }
             DrawnFault::Link(_) => {}
             DrawnFault::Clients(fault) => {
                 let (from, to) = if rng.chance(1, 2) { (CLIENTS, broker) } else { (broker, CLIENTS) };
-                plan.faults.push((at, Fault::Link(from, to, fault)));
-                plan.faults.push((back, Fault::Link(from, to, LinkFault::Heal)));
+                plan.faults.push((at, SimFault::Link(from, to, fault)));
+                plan.faults.push((back, SimFault::Link(from, to, LinkFault::Heal)));
             }
             DrawnFault::Drop => {
-                let (api, of_responses) = (*rng.pick(&DROPPED).expect("an API"), rng.chance(3, 4));
-                plan.faults.push((at, Fault::DropNext { broker, api, of_responses }));
+                let (api, of_responses) = (*rng.pick(&DROPPED_APIS).expect("an API"), rng.chance(3, 4));
+                plan.faults.push((at, SimFault::DropNext { broker, api, of_responses }));
             }
             DrawnFault::Clock => {
                 let range = SKEW_MS_MAX.unsigned_abs() * 2;
                 let skew_ms = i64::try_from(rng.range(0, range)).expect("a few minutes") - SKEW_MS_MAX;
-                plan.faults.extend([(at, Fault::Skew(broker, skew_ms)), (back, Fault::Skew(broker, 0))]);
+                plan.faults.extend([(at, SimFault::Skew(broker, skew_ms)), (back, SimFault::Skew(broker, 0))]);
             }
             DrawnFault::ProcessKill => {
-                plan.faults.push((at, Fault::KillAll));
+                plan.faults.push((at, SimFault::KillAll));
                 for id in brokers {
                     // Most return soon, each at its own time, some after every session has expired.
                     let pause_ms = if rng.chance(2, 3) { rng.range(20, 600) } else { rng.range(600, 5_000) };
-                    plan.faults.push((at.plus_millis(pause_ms).min(until), Fault::Start(*id)));
+                    plan.faults.push((at.plus_millis(pause_ms).min(until), SimFault::Start(*id)));
                 }
             }
         }
@@ -168,10 +168,10 @@ pub(in crate::cluster::hosts::sim) fn draw(
 }
 
 /// The faults that a seed's classes allow.
-fn possible(swarm: LinkSwarm, rng: &mut Prng) -> Vec<DrawnFault> {
-    let late = LinkFault::Late(rng.range(LATE_US_MIN, LATE_US_MAX));
+fn candidate_faults(swarm: LinkSwarm, rng: &mut Prng) -> Vec<DrawnFault> {
+    let late = LinkFault::Late(rng.range(DELAY_US_MIN, DELAY_US_MAX));
     let lossy = LinkFault::Lose(u32::try_from(rng.range(LOSS_MIN, LOSS_MAX)).expect("less than a million"));
-    let narrow = LinkFault::Narrow(rng.range(NARROW_MIN, NARROW_MAX));
+    let narrow = LinkFault::Narrow(rng.range(BANDWIDTH_MIN, BANDWIDTH_MAX));
     let links = [(swarm.late, late), (swarm.lossy, lossy), (swarm.held, LinkFault::Hold), (swarm.narrow, narrow)];
     let links = links.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault);
     let mut kinds: Vec<DrawnFault> = links.clone().map(DrawnFault::Link).collect();
@@ -191,18 +191,18 @@ fn possible(swarm: LinkSwarm, rng: &mut Prng) -> Vec<DrawnFault> {
 /// Whether Kafka's guarantees survive a link fault now: a broker without a connection can soon leave ISRs.
 pub(in crate::cluster::hosts::sim) fn is_allowed(world: &mut World, (from, to): Link, fault: LinkFault) -> bool {
     let is_harmless = fault == LinkFault::Heal || from == CLIENTS || to == CLIENTS;
-    is_harmless || somebody_has_all_without(world, from) && somebody_has_all_without(world, to)
+    is_harmless || has_complete_replica_without(world, from) && has_complete_replica_without(world, to)
 }
 
 /// Whether a link between brokers has a fault that can keep messages from arriving.
-pub(in crate::cluster::hosts::sim) fn is_any_broken(world: &World) -> bool {
+pub(in crate::cluster::hosts::sim) fn any_link_broken(world: &World) -> bool {
     world.network.has_cuts() || world.links.faulty().any(|((from, to), _)| from != CLIENTS && to != CLIENTS)
 }
 
-pub(in crate::cluster::hosts::sim) fn inflict(world: &mut World, link: Link, fault: LinkFault) {
-    let released = world.links.change(link, |faults| match fault {
+pub(in crate::cluster::hosts::sim) fn inject(world: &mut World, link: Link, fault: LinkFault) {
+    let released = world.links.update_faults(link, |faults| match fault {
         LinkFault::Stop => faults.is_cut = true,
-        LinkFault::Late(us) => (faults.delay, faults.jitter) = (LATE_AT_LEAST, Duration::from_micros(us)),
+        LinkFault::Late(us) => (faults.delay, faults.jitter) = (MIN_EXTRA_DELAY, Duration::from_micros(us)),
         LinkFault::Lose(per_million) => faults.loss_per_million = per_million,
         LinkFault::Reorder(per_million) => faults.reordered_per_million = per_million,
         LinkFault::Hold => faults.is_held = true,
@@ -215,12 +215,12 @@ pub(in crate::cluster::hosts::sim) fn inflict(world: &mut World, link: Link, fau
     for message in released {
         world.transmit(link.0, link.1, world.now, message);
     }
-    world.let_go(link);
+    world.release_stopped(link);
 }
 
 /// Drops the next request of an API to a broker, or the next response.
 pub(in crate::cluster::hosts::sim) fn drop_next(world: &mut World, broker: BrokerId, api: ApiKey, of_responses: bool) {
-    world.links.drop_next(Drops { of_responses, api: format!("{api:?}"), by: Some(broker), left: 1 });
+    world.links.drop_next(DropRule { of_responses, api: format!("{api:?}"), sender: Some(broker), remaining: 1 });
 }
 
 /// Heals the links between brokers, or all links.
@@ -228,7 +228,7 @@ pub(in crate::cluster::hosts::sim) fn heal(world: &mut World, clients_too: bool)
     let of_brokers = |(from, to): Link| from != CLIENTS && to != CLIENTS;
     let faulty = world.links.faulty().map(|(link, _)| link).filter(|link| clients_too || of_brokers(*link));
     for link in faulty.collect::<Vec<_>>() {
-        inflict(world, link, LinkFault::Heal);
+        inject(world, link, LinkFault::Heal);
     }
 }
 
@@ -236,12 +236,12 @@ pub(in crate::cluster::hosts::sim) fn heal(world: &mut World, clients_too: bool)
 pub(in crate::cluster::hosts::sim) fn heal_all(world: &mut World) {
     world.network.heal();
     heal(world, true);
-    world.links.forget_drops();
+    world.links.clear_drops();
     world.nodes.values_mut().for_each(|node| node.skew_ms = 0);
 }
 
 /// Its name in a run's summary.
-pub(in crate::cluster::hosts::sim) fn name((from, to): Link, fault: LinkFault) -> &'static str {
+pub(in crate::cluster::hosts::sim) fn summary_label((from, to): Link, fault: LinkFault) -> &'static str {
     let is_clients = from == CLIENTS || to == CLIENTS;
     match (fault, is_clients) {
         (LinkFault::Stop, _) => "clients' links stopped",

@@ -6,19 +6,19 @@
 //! written by hand can remove this limit (`may-lose-records`).
 
 pub mod commands;
-pub mod damages;
+pub mod corruption;
 pub mod disks;
 pub mod links;
 pub mod nemesis;
-pub mod relapses;
+pub mod network_partitions;
+pub mod repeated;
 mod scenarios;
-pub mod shapes;
 
-use crate::cluster::hosts::sim::faults::disks::{DiskFault, DiskSwarm};
+use crate::cluster::hosts::sim::faults::disks::{DiskSwarm, SimDiskFault};
 use crate::cluster::hosts::sim::faults::links::{LinkFault, LinkSwarm};
 use crate::cluster::hosts::sim::world::disk::DiskFailure;
-use crate::cluster::hosts::sim::world::{self, Happening, Node, Power, StepOutcome, World};
-use crate::common::link::{Link, LinkFaults};
+use crate::cluster::hosts::sim::world::{self, PowerState, SimEvent, SimNode, StepOutcome, World};
+use crate::common::link_faults::{Link, LinkFaults};
 use crate::engine::broker::Broker;
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
@@ -29,7 +29,7 @@ use std::time::Duration;
 
 /// A fault, or its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fault {
+pub enum SimFault {
     /// kill −9.
     Kill(BrokerId),
     /// The machine loses power.
@@ -57,7 +57,7 @@ pub enum Fault {
     /// Heals all links between brokers.
     HealLinks,
     /// A broker's disk has a fault, or heals.
-    Disk(BrokerId, DiskFault),
+    Disk(BrokerId, SimDiskFault),
     /// The link from the first to the second has a fault, or heals; `CLIENTS` means all clients.
     Link(BrokerId, BrokerId, LinkFault),
     /// The next request of an API to a broker is lost, or the next response.
@@ -95,7 +95,7 @@ pub struct Swarm {
 
 impl Swarm {
     /// A seed's choice.
-    pub fn draw(rng: &mut Prng) -> Swarm {
+    pub fn random(rng: &mut Prng) -> Swarm {
         let mut on = || rng.chance(1, 2);
         Swarm {
             kills: on(),
@@ -112,14 +112,14 @@ impl Swarm {
 
 /// The faults of a run, each with its moment, in the order in which they were drawn.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Plan {
-    pub faults: Vec<(Instant, Fault)>,
+pub struct FaultPlan {
+    pub faults: Vec<(Instant, SimFault)>,
 }
 
-impl Plan {
+impl FaultPlan {
     /// Draws faults from one moment to another.
-    pub fn draw(mut rng: Prng, brokers: &[BrokerId], swarm: Swarm, from: Instant, until: Instant) -> Plan {
-        let mut plan = Plan::default();
+    pub fn random(mut rng: Prng, brokers: &[BrokerId], swarm: Swarm, from: Instant, until: Instant) -> FaultPlan {
+        let mut plan = FaultPlan::default();
         let mut at = from;
         loop {
             at = at.plus_millis(rng.range(50, 2_500));
@@ -130,14 +130,14 @@ impl Plan {
             let other = *rng.pick(brokers).expect("a cluster has brokers");
             let back = at.plus_millis(rng.range(20, 4_000)).min(until);
             let slow_us = rng.range(1_000, 60_000);
-            let possible = possible(swarm, broker, other, slow_us);
+            let possible = candidate_faults(swarm, broker, other, slow_us);
             let Some((fault, remedy)) = rng.pick(&possible).copied() else { return plan };
             plan.faults.extend([(at, fault), (back, remedy)]);
         }
     }
 
     /// Adds replaced disks, in a quarter of all seeds.
-    pub(in crate::cluster::hosts::sim) fn draw_wipes(
+    pub(in crate::cluster::hosts::sim) fn plan_wipes(
         &mut self,
         mut rng: Prng,
         brokers: &[BrokerId],
@@ -155,86 +155,90 @@ impl Plan {
             }
             let broker = *rng.pick(brokers).expect("a cluster has brokers");
             let back = at.plus_millis(rng.range(20, 4_000)).min(until);
-            self.faults.extend([(at, Fault::Wipe(broker)), (back, Fault::Start(broker))]);
+            self.faults.extend([(at, SimFault::Wipe(broker)), (back, SimFault::Start(broker))]);
         }
     }
 
     /// Schedules it in a simulated cluster.
     pub fn schedule(&self, world: &mut World) {
         for (at, fault) in &self.faults {
-            world.plan(*at, Happening::Fault(Arc::new(*fault)));
+            world.schedule(*at, SimEvent::Fault(Arc::new(*fault)));
         }
     }
 }
 
 /// What a seed's classes allow, each fault with what ends it.
-fn possible(swarm: Swarm, broker: BrokerId, other: BrokerId, slow_us: u64) -> Vec<(Fault, Fault)> {
+fn candidate_faults(swarm: Swarm, broker: BrokerId, other: BrokerId, slow_us: u64) -> Vec<(SimFault, SimFault)> {
     let is_pair = broker != other;
     let kinds = [
-        (swarm.kills, Fault::Kill(broker), Fault::Start(broker)),
-        (swarm.power_losses, Fault::PowerLoss(broker), Fault::Start(broker)),
-        (swarm.stops, Fault::Stop(broker), Fault::Start(broker)),
-        (swarm.suspends, Fault::Suspend(broker), Fault::Resume(broker)),
-        (swarm.cuts && is_pair, Fault::Cut(broker, other), Fault::HealLinks),
-        (swarm.cuts && is_pair, Fault::CutOneWay(broker, other), Fault::HealLinks),
-        (swarm.cuts, Fault::Isolate(broker), Fault::HealLinks),
-        (swarm.slow_links && is_pair, Fault::Slow(broker, other, slow_us), Fault::HealLinks),
+        (swarm.kills, SimFault::Kill(broker), SimFault::Start(broker)),
+        (swarm.power_losses, SimFault::PowerLoss(broker), SimFault::Start(broker)),
+        (swarm.stops, SimFault::Stop(broker), SimFault::Start(broker)),
+        (swarm.suspends, SimFault::Suspend(broker), SimFault::Resume(broker)),
+        (swarm.cuts && is_pair, SimFault::Cut(broker, other), SimFault::HealLinks),
+        (swarm.cuts && is_pair, SimFault::CutOneWay(broker, other), SimFault::HealLinks),
+        (swarm.cuts, SimFault::Isolate(broker), SimFault::HealLinks),
+        (swarm.slow_links && is_pair, SimFault::Slow(broker, other, slow_us), SimFault::HealLinks),
     ];
     kinds.into_iter().filter(|(on, _, _)| *on).map(|(_, fault, remedy)| (fault, remedy)).collect()
 }
 
-impl world::Fault for Fault {
-    fn inflict(&self, world: &mut World) -> StepOutcome {
-        inflict(world, self)
+impl world::InjectableFault for SimFault {
+    fn inject(&self, world: &mut World) -> StepOutcome {
+        inject_if_allowed(world, self)
     }
 }
 
-fn inflict(world: &mut World, fault: &Fault) -> StepOutcome {
+fn inject_if_allowed(world: &mut World, fault: &SimFault) -> StepOutcome {
     let is_allowed = match fault {
-        Fault::PowerLoss(broker) => {
-            is_whole(world) || !has_unsynced_data(world, *broker) && somebody_has_all_without(world, *broker)
+        SimFault::PowerLoss(broker) => {
+            is_healthy(world) || !has_unsynced_data(world, *broker) && has_complete_replica_without(world, *broker)
         }
-        Fault::Wipe(broker) => is_whole(world) && can_elect_without(world, *broker),
-        Fault::Kill(broker) | Fault::Stop(broker) | Fault::Suspend(broker) | Fault::Isolate(broker) => {
-            somebody_has_all_without(world, *broker)
+        SimFault::Wipe(broker) => is_healthy(world) && can_elect_without(world, *broker),
+        SimFault::Kill(broker) | SimFault::Stop(broker) | SimFault::Suspend(broker) | SimFault::Isolate(broker) => {
+            has_complete_replica_without(world, *broker)
         }
-        Fault::Cut(a, b) | Fault::CutOneWay(a, b) => {
-            somebody_has_all_without(world, *a) && somebody_has_all_without(world, *b)
+        SimFault::Cut(a, b) | SimFault::CutOneWay(a, b) => {
+            has_complete_replica_without(world, *a) && has_complete_replica_without(world, *b)
         }
-        Fault::Disk(broker, fault) => disks::is_allowed(world, *broker, *fault),
-        Fault::Link(from, to, fault) => links::is_allowed(world, (*from, *to), *fault),
-        Fault::KillAll => !has_anybody_lost_records(world),
-        Fault::DropNext { .. } | Fault::Skew(..) => true,
-        Fault::Start(_) | Fault::Resume(_) | Fault::Slow(..) | Fault::HealOneWay(..) | Fault::HealLinks => true,
+        SimFault::Disk(broker, fault) => disks::is_allowed(world, *broker, *fault),
+        SimFault::Link(from, to, fault) => links::is_allowed(world, (*from, *to), *fault),
+        SimFault::KillAll => !any_lost_records(world),
+        SimFault::DropNext { .. } | SimFault::Skew(..) => true,
+        SimFault::Start(_)
+        | SimFault::Resume(_)
+        | SimFault::Slow(..)
+        | SimFault::HealOneWay(..)
+        | SimFault::HealLinks => true,
     };
     let line = commands::line_of(*fault, world.nodes.keys().last().map_or(0, |last| last.0));
     if !is_allowed && !world.may_lose_records {
-        world.trace.line(world.now, format_args!("refused {line}"));
+        world.trace.add_line(world.now, format_args!("refused {line}"));
         *world.counts.entry("faults refused").or_default() += 1;
         return StepOutcome::default();
     }
-    world.trace.line(world.now, format_args!("fault {line}"));
-    let before = Condition::of(world);
-    let outcome = act(world, fault);
+    world.trace.add_line(world.now, format_args!("fault {line}"));
+    let before = FaultSnapshot::capture(world);
+    let outcome = apply_fault(world, fault);
     // Faults without an effect do not count; a dropped message takes effect only later.
-    if matches!(fault, Fault::DropNext { .. }) || before != Condition::of(world) {
-        *world.counts.entry(name(fault)).or_default() += 1;
+    if matches!(fault, SimFault::DropNext { .. }) || before != FaultSnapshot::capture(world) {
+        *world.counts.entry(summary_label(fault)).or_default() += 1;
     }
     outcome
 }
 
 /// What faults change.
 #[derive(PartialEq)]
-struct Condition {
-    brokers: Vec<BrokerCondition>,
+struct FaultSnapshot {
+    brokers: Vec<BrokerFaultSnapshot>,
     network: Vec<(Link, bool, u64)>,
     links: Vec<(Link, LinkFaults)>,
 }
 
 #[derive(PartialEq)]
-struct BrokerCondition {
-    power: Power,
-    life: u32,
+struct BrokerFaultSnapshot {
+    power: PowerState,
+    incarnation: u32,
     is_shutting_down: bool,
     directory: DirectoryId,
     power_losses: u32,
@@ -243,11 +247,11 @@ struct BrokerCondition {
     disk: Option<DiskFailure>,
 }
 
-impl Condition {
-    fn of(world: &World) -> Condition {
-        let broker = |node: &Node| BrokerCondition {
+impl FaultSnapshot {
+    fn capture(world: &World) -> FaultSnapshot {
+        let broker = |node: &SimNode| BrokerFaultSnapshot {
             power: node.power,
-            life: node.life,
+            incarnation: node.incarnation,
             is_shutting_down: node.broker.as_ref().is_some_and(Broker::is_shutting_down),
             directory: node.config.directory,
             power_losses: node.power_losses,
@@ -255,57 +259,57 @@ impl Condition {
             write_delay: node.write_delay,
             disk: node.disk.fault(),
         };
-        Condition {
+        FaultSnapshot {
             brokers: world.nodes.values().map(broker).collect(),
-            network: world.network.faulty().map(|(ends, link)| (ends, link.is_cut, link.delay_us_max)).collect(),
+            network: world.network.faulty_links().map(|(ends, link)| (ends, link.is_cut, link.delay_us_max)).collect(),
             links: world.links.faulty().collect(),
         }
     }
 }
 
-fn act(world: &mut World, fault: &Fault) -> StepOutcome {
+fn apply_fault(world: &mut World, fault: &SimFault) -> StepOutcome {
     match *fault {
-        Fault::Kill(broker) => world.kill(broker),
-        Fault::PowerLoss(broker) => world.power_loss(broker),
-        Fault::Wipe(broker) => world.wipe(broker),
-        Fault::Stop(broker) => return world.stop(broker),
-        Fault::Suspend(broker) => world.suspend(broker),
-        Fault::Resume(broker) => world.resume(broker),
-        Fault::Start(broker) => return world.start(broker),
-        Fault::CutOneWay(from, to) => world.network.link(from, to).is_cut = true,
-        Fault::Cut(a, b) => world.network.set_cut(a, b, true),
-        Fault::Isolate(broker) => {
+        SimFault::Kill(broker) => world.kill(broker),
+        SimFault::PowerLoss(broker) => world.power_loss(broker),
+        SimFault::Wipe(broker) => world.wipe(broker),
+        SimFault::Stop(broker) => return world.stop(broker),
+        SimFault::Suspend(broker) => world.suspend(broker),
+        SimFault::Resume(broker) => world.resume(broker),
+        SimFault::Start(broker) => return world.start(broker),
+        SimFault::CutOneWay(from, to) => world.network.link_mut(from, to).is_cut = true,
+        SimFault::Cut(a, b) => world.network.set_cut(a, b, true),
+        SimFault::Isolate(broker) => {
             let others: Vec<BrokerId> = world.nodes.keys().copied().filter(|other| *other != broker).collect();
             for other in others {
                 world.network.set_cut(broker, other, true);
             }
         }
-        Fault::Slow(from, to, delay_us_max) => {
-            let link = world.network.link(from, to);
+        SimFault::Slow(from, to, delay_us_max) => {
+            let link = world.network.link_mut(from, to);
             link.delay_us_max = delay_us_max.max(link.delay_us_min);
         }
-        Fault::HealOneWay(from, to) => {
-            world.network.link(from, to).is_cut = false;
-            links::inflict(world, (from, to), LinkFault::Heal);
+        SimFault::HealOneWay(from, to) => {
+            world.network.link_mut(from, to).is_cut = false;
+            links::inject(world, (from, to), LinkFault::Heal);
         }
-        Fault::HealLinks => {
+        SimFault::HealLinks => {
             world.network.heal();
             links::heal(world, false);
         }
-        Fault::Disk(broker, fault) => disks::inflict(world, broker, fault),
-        Fault::Link(from, to, fault) => links::inflict(world, (from, to), fault),
-        Fault::DropNext { broker, api, of_responses } => links::drop_next(world, broker, api, of_responses),
-        Fault::Skew(broker, skew_ms) => world.nodes.get_mut(&broker).expect("a broker").skew_ms = skew_ms,
-        Fault::KillAll => {
+        SimFault::Disk(broker, fault) => disks::inject(world, broker, fault),
+        SimFault::Link(from, to, fault) => links::inject(world, (from, to), fault),
+        SimFault::DropNext { broker, api, of_responses } => links::drop_next(world, broker, api, of_responses),
+        SimFault::Skew(broker, skew_ms) => world.nodes.get_mut(&broker).expect("a broker").skew_ms = skew_ms,
+        SimFault::KillAll => {
             let has_all_voters = world.nodes.keys().all(|id| can_elect_without(world, *id));
-            let died_whole_at = (has_all_voters && is_whole(world)).then_some(world.now);
-            world.nodes.values_mut().for_each(|node| node.died_whole_at = died_whole_at);
+            let died_healthy_at = (has_all_voters && is_healthy(world)).then_some(world.now);
+            world.nodes.values_mut().for_each(|node| node.died_healthy_at = died_healthy_at);
             let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
             ids.into_iter().for_each(|id| world.kill(id));
         }
     }
-    if matches!(fault, Fault::Cut(..) | Fault::Isolate(_))
-        && let Some(shape) = shapes::name(world)
+    if matches!(fault, SimFault::Cut(..) | SimFault::Isolate(_))
+        && let Some(shape) = network_partitions::topology_label(world)
     {
         *world.counts.entry(shape).or_default() += 1;
     }
@@ -314,12 +318,12 @@ fn act(world: &mut World, fault: &Fault) -> StepOutcome {
 
 /// Whether a replica with all records remains without a broker for a while, although others in the ISR may have lost
 /// theirs. A broker that serves clients has registered again: its losses no longer matter.
-pub(in crate::cluster::hosts::sim) fn somebody_has_all_without(world: &mut World, broker: BrokerId) -> bool {
-    let mut without = who_has_lost_records(world);
+pub(in crate::cluster::hosts::sim) fn has_complete_replica_without(world: &mut World, broker: BrokerId) -> bool {
+    let mut without = brokers_with_lost_records(world);
     without.retain(|id| *id != broker);
     // A broker that is cut off can soon leave the ISR, so the one with all records has to be connected.
     without.is_empty()
-        || !links::is_any_broken(world) && is_whole_but_for(world, &without) && !has_pending_metadata(world)
+        || !links::any_link_broken(world) && is_healthy_except(world, &without) && !has_pending_metadata(world)
 }
 
 /// Whether the metadata log has records that no broker has applied: they may fence a broker that still counts as in sync.
@@ -329,12 +333,12 @@ fn has_pending_metadata(world: &World) -> bool {
 }
 
 /// Whether the others can continue without a broker after healing: none of them has lost records, or is shutting down.
-pub(in crate::cluster::hosts::sim) fn can_be_done_without(world: &mut World, broker: BrokerId) -> bool {
-    let lost = who_has_lost_records(world);
-    let is_whole = |node: &Node| node.broker.as_ref().is_none_or(|broker| !broker.is_shutting_down());
+pub(in crate::cluster::hosts::sim) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
+    let lost = brokers_with_lost_records(world);
+    let stays = |node: &SimNode| node.broker.as_ref().is_none_or(|broker| !broker.is_shutting_down());
     lost.iter().all(|id| *id == broker)
         && can_elect_without(world, broker)
-        && world.nodes.iter().all(|(id, node)| *id == broker || is_whole(node))
+        && world.nodes.iter().all(|(id, node)| *id == broker || stays(node))
 }
 
 /// Whether a majority of the voters has its disk without a broker: a voter with a replaced disk votes again only after
@@ -352,31 +356,31 @@ fn has_unsynced_data(world: &World, broker: BrokerId) -> bool {
     world.nodes.get(&broker).is_some_and(|node| node.disk.has_unsynced_data())
 }
 
-fn who_has_lost_records(world: &mut World) -> Vec<BrokerId> {
+fn brokers_with_lost_records(world: &mut World) -> Vec<BrokerId> {
     for node in world.nodes.values_mut() {
         // A voter in doubt is no voter yet.
-        let is_back = |broker: &Broker| broker.serves_clients() && !broker.quorum().is_in_doubt();
-        if node.power == Power::On && node.broker.as_ref().is_some_and(is_back) {
+        let is_back = |broker: &Broker| broker.serves_clients() && !broker.quorum().is_recovering();
+        if node.power == PowerState::On && node.broker.as_ref().is_some_and(is_back) {
             node.has_lost_records = false;
         }
     }
     world.nodes.iter().filter(|(_, node)| node.has_lost_records).map(|(id, _)| *id).collect()
 }
 
-fn has_anybody_lost_records(world: &mut World) -> bool {
-    !who_has_lost_records(world).is_empty()
+fn any_lost_records(world: &mut World) -> bool {
+    !brokers_with_lost_records(world).is_empty()
 }
 
 /// Whether every broker runs, is connected and serves clients, and sees a complete ISR for every partition. (A broker
 /// that has just lost power stays in ISRs, without all of its records, until it registers.)
-fn is_whole(world: &World) -> bool {
-    !links::is_any_broken(world) && is_whole_but_for(world, &[])
+fn is_healthy(world: &World) -> bool {
+    !links::any_link_broken(world) && is_healthy_except(world, &[])
 }
 
-/// [`is_whole`] for all brokers but `without`, which may be down or have lost records.
-pub(in crate::cluster::hosts::sim) fn is_whole_but_for(world: &World, without: &[BrokerId]) -> bool {
+/// [`is_healthy`] for all brokers but `without`, which may be down or have lost records.
+pub(in crate::cluster::hosts::sim) fn is_healthy_except(world: &World, without: &[BrokerId]) -> bool {
     world.nodes.iter().filter(|(id, _)| !without.contains(id)).all(|(_, node)| {
-        node.power == Power::On
+        node.power == PowerState::On
             && node.disk.fault().is_none()
             && node.broker.as_ref().is_some_and(|broker| {
                 // A broker in controlled shutdown counts as stopped.
@@ -390,27 +394,27 @@ pub(in crate::cluster::hosts::sim) fn is_whole_but_for(world: &World, without: &
     })
 }
 
-fn name(fault: &Fault) -> &'static str {
+fn summary_label(fault: &SimFault) -> &'static str {
     match fault {
-        Fault::Kill(_) => "kills",
-        Fault::PowerLoss(_) => "power losses",
-        Fault::Wipe(_) => "wipes",
-        Fault::Stop(_) => "stops",
-        Fault::Suspend(_) => "suspends",
-        Fault::Resume(_) => "resumes",
-        Fault::Start(_) => "restarts",
-        Fault::CutOneWay(..) => "one-way cuts",
-        Fault::Cut(..) => "cuts",
-        Fault::Isolate(_) => "isolations",
-        Fault::Slow(..) => "slow links",
-        Fault::HealOneWay(..) => "one-way heals",
-        Fault::HealLinks => "heals",
-        Fault::Disk(_, fault) => disks::name(*fault),
-        Fault::Link(from, to, fault) => links::name((*from, *to), *fault),
-        Fault::DropNext { of_responses: false, .. } => "requests dropped",
-        Fault::DropNext { of_responses: true, .. } => "answers dropped",
-        Fault::Skew(_, 0) => "clocks set right",
-        Fault::Skew(..) => "clock steps",
-        Fault::KillAll => "process kills",
+        SimFault::Kill(_) => "kills",
+        SimFault::PowerLoss(_) => "power losses",
+        SimFault::Wipe(_) => "wipes",
+        SimFault::Stop(_) => "stops",
+        SimFault::Suspend(_) => "suspends",
+        SimFault::Resume(_) => "resumes",
+        SimFault::Start(_) => "restarts",
+        SimFault::CutOneWay(..) => "one-way cuts",
+        SimFault::Cut(..) => "cuts",
+        SimFault::Isolate(_) => "isolations",
+        SimFault::Slow(..) => "slow links",
+        SimFault::HealOneWay(..) => "one-way heals",
+        SimFault::HealLinks => "heals",
+        SimFault::Disk(_, fault) => disks::summary_label(*fault),
+        SimFault::Link(from, to, fault) => links::summary_label((*from, *to), *fault),
+        SimFault::DropNext { of_responses: false, .. } => "requests dropped",
+        SimFault::DropNext { of_responses: true, .. } => "answers dropped",
+        SimFault::Skew(_, 0) => "clocks set right",
+        SimFault::Skew(..) => "clock steps",
+        SimFault::KillAll => "process kills",
     }
 }

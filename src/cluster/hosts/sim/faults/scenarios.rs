@@ -4,8 +4,8 @@
 //! Invariant: each part is a fault of the nemesis, planned and removed like any other. A sequence that makes no
 //! progress is dropped.
 
-use crate::cluster::hosts::sim::faults::Fault;
-use crate::cluster::hosts::sim::faults::nemesis::Striker;
+use crate::cluster::hosts::sim::faults::SimFault;
+use crate::cluster::hosts::sim::faults::nemesis::FaultInjector;
 use crate::engine::controller::record::PartitionState;
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::{BrokerId, PartitionId};
@@ -15,81 +15,86 @@ const PHASE_MS: u64 = 5_000;
 
 /// A scenario against one partition, and what it waits for.
 #[derive(Debug, Clone)]
-pub(in crate::cluster::hosts::sim) enum Scenario {
+pub(in crate::cluster::hosts::sim) enum FaultScenario {
     /// Three leaders in a row, each with records that the next does not have (KIP-279): the second is cut off and
     /// killed when it has become the leader.
-    Tails { partition: PartitionId, first: BrokerId },
+    DivergentTails { partition: PartitionId, first: BrokerId },
     /// A follower is cut off with records that its leader then loses. The leader leads again when it reconnects (KIP-320).
-    Stranger { partition: PartitionId, leader: BrokerId, follower: BrokerId, phase: Phase },
+    StaleFollower { partition: PartitionId, leader: BrokerId, follower: BrokerId, phase: ScenarioPhase },
 }
 
 /// The phases of the second scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::cluster::hosts::sim) enum Phase {
+pub(in crate::cluster::hosts::sim) enum ScenarioPhase {
     /// Waits for another leader.
-    Deposed,
+    AwaitsNewLeader,
     /// Waits for the old leader in the ISR.
-    Follows,
-    LeadsAgain,
+    AwaitsIsr,
+    AwaitsOldLeader,
 }
 
-impl Scenario {
+impl FaultScenario {
     /// Begins one, if three replicas are in sync.
     pub fn begin(
-        striker: &mut Striker,
+        injector: &mut FaultInjector,
         leader: BrokerId,
         partition: PartitionId,
         state: &PartitionState,
-    ) -> Option<Scenario> {
+    ) -> Option<FaultScenario> {
         if state.isr.len() < 3 {
             return None;
         }
         let mut others = state.replicas.iter().copied().filter(|id| *id != leader);
         let (next, last) = (others.next()?, others.next()?);
-        if striker.rng.chance(1, 2) {
-            return Some(tails(striker, partition, leader, next));
+        if injector.rng.chance(1, 2) {
+            return Some(begin_divergent_tails(injector, partition, leader, next));
         }
         // If possible, the follower that is cut off is not a voter.
-        let is_voter = |id: &BrokerId| striker.world.nodes[id].config.initial_voters.contains_key(id);
+        let is_voter = |id: &BrokerId| injector.world.nodes[id].config.initial_voters.contains_key(id);
         let (follower, other) = if is_voter(&last) && !is_voter(&next) { (next, last) } else { (last, next) };
-        Some(stranger(striker, partition, leader, follower, other))
+        Some(begin_stale_follower(injector, partition, leader, follower, other))
     }
 
     /// Handles an event. Returns whether the scenario is over.
-    pub fn next_phase(&mut self, striker: &mut Striker, broker: BrokerId, event: &EventKind) -> bool {
+    pub fn next_phase(&mut self, injector: &mut FaultInjector, broker: BrokerId, event: &EventKind) -> bool {
         match self {
-            Scenario::Tails { partition, first } => match *event {
+            FaultScenario::DivergentTails { partition, first } => match *event {
                 EventKind::BecameLeader { partition: now, .. } if now == *partition && broker != *first => {
-                    let end_ms = striker.ms(60, 700);
-                    for id in others(striker, broker) {
-                        striker.strike(0, Fault::CutOneWay(broker, id), end_ms + 300, Fault::HealOneWay(broker, id));
+                    let end_ms = injector.random_ms(60, 700);
+                    for id in other_brokers(injector, broker) {
+                        injector.inject(
+                            0,
+                            SimFault::CutOneWay(broker, id),
+                            end_ms + 300,
+                            SimFault::HealOneWay(broker, id),
+                        );
                     }
-                    let back_ms = end_ms + striker.ms(700, 1_800);
-                    striker.strike(end_ms * 1_000, Fault::Kill(broker), back_ms, Fault::Start(broker));
+                    let back_ms = end_ms + injector.random_ms(700, 1_800);
+                    injector.inject(end_ms * 1_000, SimFault::Kill(broker), back_ms, SimFault::Start(broker));
                     true
                 }
                 _ => false,
             },
-            Scenario::Stranger { partition, leader, follower, phase } => {
+            FaultScenario::StaleFollower { partition, leader, follower, phase } => {
                 let (partition, leader, follower) = (*partition, *leader, *follower);
                 match (*phase, event) {
-                    (Phase::Deposed, EventKind::BecameLeader { partition: now, .. })
+                    (ScenarioPhase::AwaitsNewLeader, EventKind::BecameLeader { partition: now, .. })
                         if *now == partition && broker != leader =>
                     {
-                        *phase = Phase::Follows;
+                        *phase = ScenarioPhase::AwaitsIsr;
                         false
                     }
-                    (Phase::Follows, EventKind::IsrChanged { partition: now, isr, .. })
+                    (ScenarioPhase::AwaitsIsr, EventKind::IsrChanged { partition: now, isr, .. })
                         if *now == partition && isr.contains(&leader) && isr.len() > 1 =>
                     {
-                        *phase = Phase::LeadsAgain;
-                        depose(striker, partition, leader, broker);
+                        *phase = ScenarioPhase::AwaitsOldLeader;
+                        stop_current_leader(injector, partition, leader, broker);
                         false
                     }
-                    (Phase::LeadsAgain, EventKind::BecameLeader { partition: now, .. })
+                    (ScenarioPhase::AwaitsOldLeader, EventKind::BecameLeader { partition: now, .. })
                         if *now == partition && broker == leader =>
                     {
-                        wake(striker, leader, follower);
+                        reconnect_follower(injector, leader, follower);
                         true
                     }
                     _ => false,
@@ -100,51 +105,56 @@ impl Scenario {
 }
 
 /// The next leader does not get the last records of this one; the third does. (They are not committed.)
-fn tails(striker: &mut Striker, partition: PartitionId, leader: BrokerId, next: BrokerId) -> Scenario {
-    let at_ms = striker.ms(60, 500);
-    striker.strike(0, Fault::CutOneWay(leader, next), at_ms + 1, Fault::HealOneWay(leader, next));
-    let back_ms = at_ms + striker.ms(1_500, PHASE_MS);
-    striker.strike(at_ms * 1_000, Fault::Kill(leader), back_ms, Fault::Start(leader));
-    Scenario::Tails { partition, first: leader }
+fn begin_divergent_tails(
+    injector: &mut FaultInjector,
+    partition: PartitionId,
+    leader: BrokerId,
+    next: BrokerId,
+) -> FaultScenario {
+    let at_ms = injector.random_ms(60, 500);
+    injector.inject(0, SimFault::CutOneWay(leader, next), at_ms + 1, SimFault::HealOneWay(leader, next));
+    let back_ms = at_ms + injector.random_ms(1_500, PHASE_MS);
+    injector.inject(at_ms * 1_000, SimFault::Kill(leader), back_ms, SimFault::Start(leader));
+    FaultScenario::DivergentTails { partition, first: leader }
 }
 
 /// A follower gets the last records of its leader, another does not. The first is then cut off, and the leader restarts.
-fn stranger(
-    striker: &mut Striker,
+fn begin_stale_follower(
+    injector: &mut FaultInjector,
     partition: PartitionId,
     leader: BrokerId,
     follower: BrokerId,
     other: BrokerId,
-) -> Scenario {
-    let at_ms = striker.ms(60, 500);
-    striker.strike(0, Fault::CutOneWay(leader, other), at_ms + 1, Fault::HealOneWay(leader, other));
-    for id in others(striker, follower) {
-        striker.strike(at_ms * 1_000, Fault::CutOneWay(id, follower), PHASE_MS, Fault::HealOneWay(id, follower));
-        striker.strike(at_ms * 1_000, Fault::CutOneWay(follower, id), PHASE_MS, Fault::HealOneWay(follower, id));
+) -> FaultScenario {
+    let at_ms = injector.random_ms(60, 500);
+    injector.inject(0, SimFault::CutOneWay(leader, other), at_ms + 1, SimFault::HealOneWay(leader, other));
+    for id in other_brokers(injector, follower) {
+        injector.inject(at_ms * 1_000, SimFault::CutOneWay(id, follower), PHASE_MS, SimFault::HealOneWay(id, follower));
+        injector.inject(at_ms * 1_000, SimFault::CutOneWay(follower, id), PHASE_MS, SimFault::HealOneWay(follower, id));
     }
-    let back_ms = at_ms + striker.ms(50, 400);
-    striker.strike(at_ms * 1_000 + 500, Fault::Kill(leader), back_ms, Fault::Start(leader));
-    Scenario::Stranger { partition, leader, follower, phase: Phase::Deposed }
+    let back_ms = at_ms + injector.random_ms(50, 400);
+    injector.inject(at_ms * 1_000 + 500, SimFault::Kill(leader), back_ms, SimFault::Start(leader));
+    FaultScenario::StaleFollower { partition, leader, follower, phase: ScenarioPhase::AwaitsNewLeader }
 }
 
 /// Stops or kills the present leader.
-fn depose(striker: &mut Striker, partition: PartitionId, heir: BrokerId, teller: BrokerId) {
-    let Some(state) = striker.state_of(teller, partition) else { return };
-    let Some(leader) = state.leader.filter(|leader| *leader != heir) else { return };
-    let (at_ms, is_orderly) = (striker.ms(20, 300), striker.rng.chance(2, 3));
-    let fault = if is_orderly { Fault::Stop(leader) } else { Fault::Kill(leader) };
-    let back_ms = at_ms + striker.ms(1_500, 3_000);
-    striker.strike(at_ms * 1_000, fault, back_ms, Fault::Start(leader));
+fn stop_current_leader(injector: &mut FaultInjector, partition: PartitionId, successor: BrokerId, source: BrokerId) {
+    let Some(state) = injector.partition_state(source, partition) else { return };
+    let Some(leader) = state.leader.filter(|leader| *leader != successor) else { return };
+    let (at_ms, is_orderly) = (injector.random_ms(20, 300), injector.rng.chance(2, 3));
+    let fault = if is_orderly { SimFault::Stop(leader) } else { SimFault::Kill(leader) };
+    let back_ms = at_ms + injector.random_ms(1_500, 3_000);
+    injector.inject(at_ms * 1_000, fault, back_ms, SimFault::Start(leader));
 }
 
 /// Reconnects the follower to its old leader first, and to the others a little later.
-fn wake(striker: &mut Striker, leader: BrokerId, follower: BrokerId) {
-    let at_ms = striker.ms(2, 60);
-    let all_ms = at_ms + striker.ms(80, 400);
-    striker.strike(at_ms * 1_000, Fault::HealOneWay(leader, follower), all_ms, Fault::HealLinks);
-    striker.strike(at_ms * 1_000, Fault::HealOneWay(follower, leader), all_ms, Fault::HealLinks);
+fn reconnect_follower(injector: &mut FaultInjector, leader: BrokerId, follower: BrokerId) {
+    let at_ms = injector.random_ms(2, 60);
+    let all_ms = at_ms + injector.random_ms(80, 400);
+    injector.inject(at_ms * 1_000, SimFault::HealOneWay(leader, follower), all_ms, SimFault::HealLinks);
+    injector.inject(at_ms * 1_000, SimFault::HealOneWay(follower, leader), all_ms, SimFault::HealLinks);
 }
 
-fn others(striker: &Striker, broker: BrokerId) -> Vec<BrokerId> {
-    striker.world.nodes.keys().copied().filter(|id| *id != broker).collect()
+fn other_brokers(injector: &FaultInjector, broker: BrokerId) -> Vec<BrokerId> {
+    injector.world.nodes.keys().copied().filter(|id| *id != broker).collect()
 }

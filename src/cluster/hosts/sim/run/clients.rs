@@ -3,12 +3,13 @@
 //!
 //! Not here: the behaviour of each client (`clients`), and clients that commands start (`commanded`).
 
-use crate::client::consumer::Start;
+use crate::client::consumer::StartOffset;
 use crate::cluster::hosts::sim::clients::{
-    Client, ClientId, Duties, Life, Load, Membership, NewTopic, Operating, Producing, READERS_GROUP, Reading, Role,
-    Scope, ShareLife, ShareReading, Sharing, Staging, Topics, Transferring, Transfers,
+    ClientRole, MemberConfig, NewTopic, OperatorConfig, ProducerLoad, READERS_GROUP, RandomCommitter, ReaderConfig,
+    RebalanceProtocol, ShareMemberConfig, SimClient, SimClientId, SimConsumer, SimGroupMember, SimOperator,
+    SimProducer, SimShareMember, TopicCreator, TransferConfig, TransferProducer,
 };
-use crate::cluster::hosts::sim::world::{Happening, World};
+use crate::cluster::hosts::sim::world::{SimEvent, World};
 use crate::common::language::Acks;
 use crate::engine::group::OFFSETS_TOPIC;
 use crate::engine::prng::Prng;
@@ -23,11 +24,11 @@ const REPLICAS: i16 = 3;
 /// The racks of a seed that has some.
 pub(in crate::cluster::hosts::sim) const RACKS: &str = "a,b,c";
 /// The delivery timeout of an impatient producer, in milliseconds.
-const IMPATIENCE_MS_MIN: u64 = 1_600;
-const IMPATIENCE_MS_MAX: u64 = 5_000;
+const SHORT_DELIVERY_MS_MIN: u64 = 1_600;
+const SHORT_DELIVERY_MS_MAX: u64 = 5_000;
 /// Time between two restarts of a producer that restarts, in milliseconds.
-const LIFETIME_MS_MIN: u64 = 1_000;
-const LIFETIME_MS_MAX: u64 = 8_000;
+const RESTART_MS_MIN: u64 = 1_000;
+const RESTART_MS_MAX: u64 = 8_000;
 
 /// The topic of the accounts, in a seed that has transfers, and how many partitions it has.
 const ACCOUNTS: &str = "accounts";
@@ -61,10 +62,10 @@ const COORDINATORS_SEGMENT_MAX: u64 = 6_000;
 /// The topics whose records an operator deletes, by DeleteRecords and by retention, and the one that it deletes and creates again.
 const TRIMMED: &str = "trimmed";
 const EXPIRING: &str = "expiring";
-const REBORN: &str = "reborn";
+const RECREATED: &str = "reborn";
 /// The longest pause between two of its commands, in milliseconds.
-const OPERATING_PAUSE_MS_MIN: u64 = 200;
-const OPERATING_PAUSE_MS_MAX: u64 = 4_000;
+const OPERATOR_PAUSE_MS_MIN: u64 = 200;
+const OPERATOR_PAUSE_MS_MAX: u64 = 4_000;
 
 /// How many impatient clients a crowd has, how often each writes, and its retry backoff, in milliseconds. A shorter
 /// backoff only costs time: what counts is that all of them retry at once.
@@ -79,7 +80,7 @@ const CROWD_BACKOFF_MS_MAX: u64 = 80;
 const SHARE_GROUP: &str = "sharers";
 /// One in so many seeds has one. This excludes all seeds that were recorded before share groups existed.
 const SHARES_ONE_IN: u64 = 18;
-const SHARES_REST: u64 = 17;
+const SHARES_REMAINDER: u64 = 17;
 /// How long a member holds acquired records at most, in milliseconds.
 const SHARE_LOCK_MS: u64 = 2_000;
 /// The session timeout of a share group's members, in milliseconds.
@@ -112,20 +113,23 @@ pub(in crate::cluster::hosts::sim) fn configure(world: &mut World, mut rng: Prng
 }
 
 /// Adds clients that transfer amounts in transactions and a consumer with read_committed, in a third of all seeds or on request.
-pub(in crate::cluster::hosts::sim) fn begin_transfers(
+pub(in crate::cluster::hosts::sim) fn add_transfer_clients(
     world: &mut World,
     mut rng: Prng,
     until: Instant,
-    is_wanted: bool,
+    is_forced: bool,
 ) {
-    if !rng.chance(1, 3) && !is_wanted {
+    if !rng.chance(1, 3) && !is_forced {
         return;
     }
-    add(world, Role::Topics(Box::new(Topics::new(&[topic(ACCOUNTS, ACCOUNT_PARTITIONS, REPLICAS)]))));
+    add_client(
+        world,
+        ClientRole::TopicCreator(Box::new(TopicCreator::new(&[new_topic(ACCOUNTS, ACCOUNT_PARTITIONS, REPLICAS)]))),
+    );
     let shares_name = rng.chance(1, 4);
     for number in 0..rng.range(1, 2) {
         let timeout_ms = rng.range(TRANSACTION_TIMEOUT_MS_MIN, TRANSACTION_TIMEOUT_MS_MAX);
-        let transfers = Transfers {
+        let transfers = TransferConfig {
             topic: ACCOUNTS.to_owned(),
             partitions: ACCOUNT_PARTITIONS,
             transactional_id: format!("bank-{}", if shares_name { 0 } else { number }),
@@ -134,22 +138,30 @@ pub(in crate::cluster::hosts::sim) fn begin_transfers(
             from: world.now.plus_millis(rng.range(0, 5_000)),
             until,
         };
-        let transferring = Transferring::new(world.next_client(), transfers, rng.fork("transfers"));
-        add(world, Role::Transferring(Box::new(transferring)));
+        let transferring = TransferProducer::new(world.next_client_id(), transfers, rng.fork("transfers"));
+        add_client(world, ClientRole::TransferProducer(Box::new(transferring)));
     }
     if rng.chance(1, 2) {
         world.late_ends_one_in = rng.range(LATE_ENDS_MIN, LATE_ENDS_MAX);
     }
     let topics = vec![ACCOUNTS.to_owned()];
     let begins_at = world.now;
-    read(
+    add_consumer(
         world,
-        Scope { topics, start: Start::Earliest, begins_at, until, is_followed: false, is_committed: true, rack: None },
+        ReaderConfig {
+            topics,
+            start: StartOffset::Earliest,
+            begins_at,
+            until,
+            is_tracked: false,
+            read_committed: true,
+            rack: None,
+        },
     );
 }
 
 /// Adds clients that write values and tombstones of a few keys to a compacted topic with short segments, in a third of all seeds.
-pub(in crate::cluster::hosts::sim) fn begin_compaction(world: &mut World, mut rng: Prng, until: Instant) {
+pub(in crate::cluster::hosts::sim) fn add_compaction_clients(world: &mut World, mut rng: Prng, until: Instant) {
     if !rng.chance(1, 3) {
         return;
     }
@@ -158,68 +170,84 @@ pub(in crate::cluster::hosts::sim) fn begin_compaction(world: &mut World, mut rn
         ("segment.ms", rng.range(SEGMENT_MS_MIN, SEGMENT_MS_MAX).to_string()),
         ("min.cleanable.dirty.ratio", "0.01".to_owned()),
     ];
-    let topic = NewTopic { configs, ..topic(COMPACTED, 1, REPLICAS) };
-    add(world, Role::Topics(Box::new(Topics::new(&[topic]))));
+    let topic = NewTopic { configs, ..new_topic(COMPACTED, 1, REPLICAS) };
+    add_client(world, ClientRole::TopicCreator(Box::new(TopicCreator::new(&[topic]))));
     for _ in 0..rng.range(1, 2) {
-        let load =
-            Load { until, is_followed: false, is_compacted: true, ..Load::new(COMPACTED, 1, rng.range(20, 200)) };
+        let load = ProducerLoad {
+            until,
+            is_tracked: false,
+            is_compacted: true,
+            ..ProducerLoad::new(COMPACTED, 1, rng.range(20, 200))
+        };
         let acks = *rng.pick(&[Acks::All, Acks::All, Acks::Leader]).expect("a choice");
-        produce(world, Load { acks, ..load }, rng.fork("producer"));
+        add_producer(world, ProducerLoad { acks, ..load }, rng.fork("producer"));
     }
 }
 
 /// Adds members of a group, in two of five seeds. In some they process records in transactions, and a read_committed consumer reads the results.
-pub(in crate::cluster::hosts::sim) fn begin_groups(world: &mut World, mut rng: Prng, until: Instant) {
+pub(in crate::cluster::hosts::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant) {
     if rng.chance(1, 6) {
         let span = (world.now.plus_millis(500), until);
-        add(world, Role::Staging(Box::new(Staging::new("topic-0", PARTITIONS, span, rng.fork("staging")))));
+        add_client(
+            world,
+            ClientRole::OffsetCommitter(Box::new(RandomCommitter::new(
+                "topic-0",
+                PARTITIONS,
+                span,
+                rng.fork("staging"),
+            ))),
+        );
     }
     if !rng.chance(2, 5) {
         return;
     }
     let processes = rng.chance(1, 2);
-    let sharings = [Sharing::Eager, Sharing::Cooperative, Sharing::Coordinated];
-    let sharing = *rng.pick(&sharings).expect("a choice");
-    let is_mixed = sharing != Sharing::Cooperative && rng.chance(1, 5);
-    let is_restless = rng.chance(2, 3);
+    let protocols = [RebalanceProtocol::Eager, RebalanceProtocol::Cooperative, RebalanceProtocol::Consumer];
+    let sharing = *rng.pick(&protocols).expect("a choice");
+    let is_mixed = sharing != RebalanceProtocol::Cooperative && rng.chance(1, 5);
+    let has_churn = rng.chance(2, 3);
     let stalls_one_in = if rng.chance(1, 2) { rng.range(10, 60) } else { 0 };
     if processes {
-        add(world, Role::Topics(Box::new(Topics::new(&[topic(OUTPUT, OUTPUT_PARTITIONS, REPLICAS)]))));
+        add_client(
+            world,
+            ClientRole::TopicCreator(Box::new(TopicCreator::new(&[new_topic(OUTPUT, OUTPUT_PARTITIONS, REPLICAS)]))),
+        );
     }
     for number in 0..rng.range(2, 4) {
         let is_other = is_mixed && rng.chance(1, 2);
-        let other = if sharing == Sharing::Eager { Sharing::Coordinated } else { Sharing::Eager };
+        let other =
+            if sharing == RebalanceProtocol::Eager { RebalanceProtocol::Consumer } else { RebalanceProtocol::Eager };
         let timeout_ms = u32::try_from(rng.range(SESSION_MS_MIN, SESSION_MS_MAX)).expect("a few seconds");
-        let life = Life {
+        let config = MemberConfig {
             group: READERS_GROUP.to_owned(),
             topics: vec!["topic-0".to_owned()],
-            sharing: if is_other { other } else { sharing },
+            rebalance_protocol: if is_other { other } else { sharing },
             is_mixed,
             instance: rng.chance(1, 4).then(|| format!("instance-{number}")),
             session_timeout_ms: timeout_ms,
             rebalance_timeout_ms: timeout_ms,
             work_ms: if rng.chance(1, 5) { rng.range(200, 2_000) } else { rng.range(1, 50) },
-            stint_ms: is_restless.then(|| rng.range(800, 8_000)),
+            membership_ms: has_churn.then(|| rng.range(800, 8_000)),
             stalls_one_in,
             output: processes.then(|| (OUTPUT.to_owned(), OUTPUT_PARTITIONS)),
             from: world.now.plus_millis(rng.range(0, 6_000)),
             until,
         };
-        let membership = Membership::new(world.next_client(), life, rng.fork("member"));
-        add(world, Role::Membership(Box::new(membership)));
+        let membership = SimGroupMember::new(world.next_client_id(), config, rng.fork("member"));
+        add_client(world, ClientRole::GroupMember(Box::new(membership)));
     }
     if processes {
         let topics = vec![OUTPUT.to_owned()];
         let begins_at = world.now;
-        read(
+        add_consumer(
             world,
-            Scope {
+            ReaderConfig {
                 topics,
-                start: Start::Earliest,
+                start: StartOffset::Earliest,
                 begins_at,
                 until,
-                is_followed: false,
-                is_committed: true,
+                is_tracked: false,
+                read_committed: true,
                 rack: None,
             },
         );
@@ -227,94 +255,110 @@ pub(in crate::cluster::hosts::sim) fn begin_groups(world: &mut World, mut rng: P
 }
 
 /// Adds members of a share group, in some seeds or on request.
-pub(in crate::cluster::hosts::sim) fn begin_shares(world: &mut World, mut rng: Prng, until: Instant, is_wanted: bool) {
-    if world.seed() % SHARES_ONE_IN != SHARES_REST && !is_wanted {
+pub(in crate::cluster::hosts::sim) fn add_share_clients(
+    world: &mut World,
+    mut rng: Prng,
+    until: Instant,
+    is_forced: bool,
+) {
+    if world.seed() % SHARES_ONE_IN != SHARES_REMAINDER && !is_forced {
         return;
     }
-    let is_restless = rng.chance(2, 3);
+    let has_churn = rng.chance(2, 3);
     for _ in 0..rng.range(2, 4) {
-        let life = ShareLife {
+        let config = ShareMemberConfig {
             group: SHARE_GROUP.to_owned(),
             topic: "topic-0".to_owned(),
             work_ms: rng.range(2, 300),
             reads_ahead: rng.chance(1, 2),
             lock_ms: SHARE_LOCK_MS,
-            stint_ms: is_restless.then(|| rng.range(800, 8_000)),
+            membership_ms: has_churn.then(|| rng.range(800, 8_000)),
             from: world.now.plus_millis(rng.range(0, 4_000)),
             until,
         };
-        let reading = ShareReading::new(world.next_client(), life, rng.fork("member"));
-        add(world, Role::ShareReading(Box::new(reading)));
+        let reading = SimShareMember::new(world.next_client_id(), config, rng.fork("member"));
+        add_client(world, ClientRole::ShareMember(Box::new(reading)));
     }
 }
 
 /// Adds an operator, in a third of all seeds, and producers for the topics whose records it deletes.
-pub(in crate::cluster::hosts::sim) fn begin_operations(world: &mut World, mut rng: Prng, until: Instant) {
+pub(in crate::cluster::hosts::sim) fn add_operator(world: &mut World, mut rng: Prng, until: Instant) {
     if !rng.chance(1, 3) {
         return;
     }
-    let written = world.clients.values().filter_map(|client| Some(client.producing()?.load()));
+    let written = world.clients.values().filter_map(|client| Some(client.as_producer()?.load()));
     let written: LargeSet<(String, i32)> = written.map(|load| (load.topic.clone(), load.partitions)).collect();
     let coordinators = [(OFFSETS_TOPIC, GROUP_PARTITIONS), (TRANSACTIONS_TOPIC, TRANSACTION_PARTITIONS)];
     let coordinators = coordinators.map(|(name, partitions)| (name.to_owned(), partitions));
     let moved = if rng.chance(3, 4) { written.into_iter().chain(coordinators).collect() } else { Vec::new() };
-    let mut kept = |name: &str, configs: Vec<(&'static str, String)>| {
-        let wanted = rng.chance(1, 2);
-        let topic = NewTopic { configs, ..topic(name, PARTITIONS, REPLICAS) };
-        wanted.then(|| add(world, Role::Topics(Box::new(Topics::new(&[topic])))));
-        wanted.then(|| (name.to_owned(), PARTITIONS))
+    let mut maybe_create = |name: &str, configs: Vec<(&'static str, String)>| {
+        let is_chosen = rng.chance(1, 2);
+        let topic = NewTopic { configs, ..new_topic(name, PARTITIONS, REPLICAS) };
+        is_chosen.then(|| add_client(world, ClientRole::TopicCreator(Box::new(TopicCreator::new(&[topic])))));
+        is_chosen.then(|| (name.to_owned(), PARTITIONS))
     };
-    let trimmed = kept(TRIMMED, Vec::new());
-    let expiring = kept(EXPIRING, vec![("segment.ms", SEGMENT_MS_MIN.to_string())]);
-    let reborn = rng.chance(1, 2).then(|| (REBORN.to_owned(), PARTITIONS));
-    for (name, _) in trimmed.iter().chain(&expiring).chain(&reborn) {
-        let load = Load { until, is_followed: false, ..Load::new(name, PARTITIONS, rng.range(20, 200)) };
-        let delivery_timeout_ms = rng.range(IMPATIENCE_MS_MIN, IMPATIENCE_MS_MAX);
-        produce(world, Load { delivery_timeout_ms, ..load }, rng.fork("producer"));
+    let trimmed = maybe_create(TRIMMED, Vec::new());
+    let expiring = maybe_create(EXPIRING, vec![("segment.ms", SEGMENT_MS_MIN.to_string())]);
+    let recreated = rng.chance(1, 2).then(|| (RECREATED.to_owned(), PARTITIONS));
+    for (name, _) in trimmed.iter().chain(&expiring).chain(&recreated) {
+        let load = ProducerLoad { until, is_tracked: false, ..ProducerLoad::new(name, PARTITIONS, rng.range(20, 200)) };
+        let delivery_timeout_ms = rng.range(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
+        add_producer(world, ProducerLoad { delivery_timeout_ms, ..load }, rng.fork("producer"));
     }
-    let duties = Duties {
+    let config = OperatorConfig {
         brokers: world.nodes.keys().copied().collect(),
         replication_factor: usize::try_from(REPLICAS).expect("a few replicas"),
         moved,
         trimmed,
         expiring,
-        reborn,
-        pause_ms: rng.range(OPERATING_PAUSE_MS_MIN, OPERATING_PAUSE_MS_MAX),
+        recreated,
+        pause_ms: rng.range(OPERATOR_PAUSE_MS_MIN, OPERATOR_PAUSE_MS_MAX),
         from: world.now.plus_millis(rng.range(1_000, 5_000)),
         until,
     };
-    add(world, Role::Operating(Box::new(Operating::new(duties, rng.fork("operator")))));
+    add_client(world, ClientRole::Operator(Box::new(SimOperator::new(config, rng.fork("operator")))));
 }
 
 /// Adds clients that read from the replicas in their rack, some of them with read_committed.
-pub(in crate::cluster::hosts::sim) fn begin_nearby(world: &mut World, mut rng: Prng, until: Instant) {
-    let transfers = world.clients.values().any(|client| matches!(client.role, Role::Transferring(_)));
+pub(in crate::cluster::hosts::sim) fn add_rack_consumers(world: &mut World, mut rng: Prng, until: Instant) {
+    let transfers = world.clients.values().any(|client| matches!(client.role, ClientRole::TransferProducer(_)));
     for rack in RACKS.split(',').filter(|_| rng.chance(2, 3)).collect::<Vec<_>>() {
-        let is_committed = transfers && rng.chance(1, 2);
-        let topics = vec![if is_committed { ACCOUNTS } else { "topic-0" }.to_owned()];
+        let read_committed = transfers && rng.chance(1, 2);
+        let topics = vec![if read_committed { ACCOUNTS } else { "topic-0" }.to_owned()];
         let begins_at = world.now.plus_millis(rng.range(0, 10_000));
         let rack = Some(rack.to_owned());
-        read(world, Scope { topics, start: Start::Earliest, begins_at, until, is_followed: false, is_committed, rack });
+        add_consumer(
+            world,
+            ReaderConfig {
+                topics,
+                start: StartOffset::Earliest,
+                begins_at,
+                until,
+                is_tracked: false,
+                read_committed,
+                rack,
+            },
+        );
     }
 }
 
 /// Adds a crowd of clients that write seldom and retry soon without a response.
-pub(in crate::cluster::hosts::sim) fn begin_crowd(world: &mut World, mut rng: Prng, until: Instant) {
+pub(in crate::cluster::hosts::sim) fn add_retry_storm_clients(world: &mut World, mut rng: Prng, until: Instant) {
     for _ in 0..rng.range(CROWD_MIN, CROWD_MAX) {
         let interval_ms = rng.range(CROWD_INTERVAL_MS_MIN, CROWD_INTERVAL_MS_MAX);
         let retry_backoff_ms = rng.range(CROWD_BACKOFF_MS_MIN, CROWD_BACKOFF_MS_MAX);
-        let load = Load { until, retry_backoff_ms, ..Load::new("topic-0", PARTITIONS, interval_ms) };
-        produce(world, load, rng.fork("producer"));
+        let load = ProducerLoad { until, retry_backoff_ms, ..ProducerLoad::new("topic-0", PARTITIONS, interval_ms) };
+        add_producer(world, load, rng.fork("producer"));
     }
 }
 
 /// Pauses clients for a while, in a third of all seeds: they become zombies that continue with outdated knowledge, or
 /// slow readers.
-pub(in crate::cluster::hosts::sim) fn pause_some(world: &mut World, mut rng: Prng, until: Instant) {
+pub(in crate::cluster::hosts::sim) fn plan_client_pauses(world: &mut World, mut rng: Prng, until: Instant) {
     if !rng.chance(1, 3) {
         return;
     }
-    let clients: Vec<ClientId> = world.clients.keys().copied().collect();
+    let clients: Vec<SimClientId> = world.clients.keys().copied().collect();
     let mut at = world.now;
     loop {
         at = at.plus_millis(rng.range(500, 8_000));
@@ -323,21 +367,21 @@ pub(in crate::cluster::hosts::sim) fn pause_some(world: &mut World, mut rng: Prn
         }
         let client = *rng.pick(&clients).expect("a seed has clients");
         let pause_ms = if rng.chance(1, 3) { rng.range(2_000, 15_000) } else { rng.range(10, 2_000) };
-        world.plan(at, Happening::ClientPause { client });
-        world.plan(at.plus_millis(pause_ms).min(until), Happening::ClientResume { client });
+        world.schedule(at, SimEvent::ClientPause { client });
+        world.schedule(at.plus_millis(pause_ms).min(until), SimEvent::ClientResume { client });
     }
 }
 
 /// Adds the clients that a seed draws; they write until a moment.
-pub(in crate::cluster::hosts::sim) fn begin(world: &mut World, choices: &mut Prng, until: Instant) {
+pub(in crate::cluster::hosts::sim) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Instant) {
     let producers = choices.range(1, 3);
     let names: Vec<String> = (0..producers.min(2)).map(|number| format!("topic-{number}")).collect();
-    let topics: Vec<NewTopic> = names.iter().map(|name| topic(name, PARTITIONS, REPLICAS)).collect();
-    add(world, Role::Topics(Box::new(Topics::new(&topics))));
+    let topics: Vec<NewTopic> = names.iter().map(|name| new_topic(name, PARTITIONS, REPLICAS)).collect();
+    add_client(world, ClientRole::TopicCreator(Box::new(TopicCreator::new(&topics))));
     for number in 0..producers {
         let interval_ms = if choices.chance(1, 4) { choices.range(300, 2_000) } else { choices.range(10, 60) };
         let topic = if number == 0 { &names[0] } else { choices.pick(&names).expect("a topic") };
-        let mut load = Load { until, ..Load::new(topic, PARTITIONS, interval_ms) };
+        let mut load = ProducerLoad { until, ..ProducerLoad::new(topic, PARTITIONS, interval_ms) };
         if number > 0 {
             // The first producer starts at once, with `acks=all`.
             if choices.chance(1, 2) {
@@ -346,50 +390,59 @@ pub(in crate::cluster::hosts::sim) fn begin(world: &mut World, choices: &mut Prn
             load.acks = *choices.pick(&[Acks::All, Acks::All, Acks::All, Acks::Leader, Acks::None]).expect("a choice");
         }
         if choices.chance(1, 4) {
-            load.delivery_timeout_ms = choices.range(IMPATIENCE_MS_MIN, IMPATIENCE_MS_MAX);
+            load.delivery_timeout_ms = choices.range(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
         }
         if choices.chance(1, 3) {
-            load.renewed_every_ms = Some(choices.range(LIFETIME_MS_MIN, LIFETIME_MS_MAX));
+            load.renewed_every_ms = Some(choices.range(RESTART_MS_MIN, RESTART_MS_MAX));
         }
         let rng = choices.fork("producer");
-        produce(world, load, rng);
+        add_producer(world, load, rng);
     }
-    read(
+    add_consumer(
         world,
-        Scope {
+        ReaderConfig {
             topics: names.clone(),
-            start: Start::Earliest,
+            start: StartOffset::Earliest,
             begins_at: world.now,
             until,
-            is_followed: true,
-            is_committed: false,
+            is_tracked: true,
+            read_committed: false,
             rack: None,
         },
     );
     if choices.chance(1, 3) {
         let begins_at = world.now.plus_millis(choices.range(1_000, 15_000));
-        let start = *choices.pick(&[Start::Earliest, Start::Latest, Start::BeforeEnd(50)]).expect("a choice");
-        read(
+        let start =
+            *choices.pick(&[StartOffset::Earliest, StartOffset::Latest, StartOffset::BeforeEnd(50)]).expect("a choice");
+        add_consumer(
             world,
-            Scope { topics: names, start, begins_at, until, is_followed: false, is_committed: false, rack: None },
+            ReaderConfig {
+                topics: names,
+                start,
+                begins_at,
+                until,
+                is_tracked: false,
+                read_committed: false,
+                rack: None,
+            },
         );
     }
 }
 
-fn topic(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
+fn new_topic(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
     NewTopic { name: name.to_owned(), partitions, replication_factor, configs: Vec::new() }
 }
 
-fn produce(world: &mut World, load: Load, rng: Prng) {
-    let producing = Producing::new(world.next_client(), load, rng, &mut world.ledger);
-    add(world, Role::Producing(Box::new(producing)));
+fn add_producer(world: &mut World, load: ProducerLoad, rng: Prng) {
+    let producing = SimProducer::new(world.next_client_id(), load, rng, &mut world.ledger);
+    add_client(world, ClientRole::Producer(Box::new(producing)));
 }
 
-fn read(world: &mut World, scope: Scope) {
-    add(world, Role::Reading(Box::new(Reading::new(scope))));
+fn add_consumer(world: &mut World, config: ReaderConfig) {
+    add_client(world, ClientRole::Consumer(Box::new(SimConsumer::new(config))));
 }
 
-fn add(world: &mut World, role: Role) {
+fn add_client(world: &mut World, role: ClientRole) {
     let brokers: Vec<BrokerId> = world.nodes.keys().copied().collect();
-    world.add_client(Client::new(world.next_client(), role, brokers));
+    world.add_client(SimClient::new(world.next_client_id(), role, brokers));
 }

@@ -4,8 +4,8 @@
 //! Invariant: a bug counts as found only by one of its expected rules. Other broken rules and failed assertions of the
 //! engine are counted separately.
 
-use crate::cluster::hosts::sim::run::{self, Options};
-use crate::engine::mutant::{Mutant, STORIES};
+use crate::cluster::hosts::sim::run::{self, SimOptions};
+use crate::engine::mutant::{MUTANTS, Mutant};
 use crate::sorted::{LargeMap, SortedMap};
 use std::fmt::Write;
 
@@ -15,9 +15,9 @@ pub const SEEDS_MAX: u64 = 2_000;
 /// The table's text if nothing was found.
 const NOT_FOUND: &str = "not found";
 
-/// How a hunt ended.
+/// The result of a search for a seed that detects a mutant.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Hunt {
+pub struct MutantSearch {
     /// The planted bug.
     pub mutant: Mutant,
     /// The seed and the rule that found it.
@@ -28,44 +28,44 @@ pub struct Hunt {
     pub others: SortedMap<&'static str, u64>,
 }
 
-/// Runs seeds with the options `like` until their planted mutant is found.
+/// Runs seeds with the options `template` until their planted mutant is found.
 ///
 /// # Panics
 /// If none is planted.
-pub fn hunt(like: Options, seeds: impl IntoIterator<Item = u64>) -> Hunt {
-    let mutant = like.mutant.expect("a mutant is planted");
-    let mut hunt = Hunt { mutant, found: None, seeds: 0, others: SortedMap::new() };
+pub fn search(template: SimOptions, seeds: impl IntoIterator<Item = u64>) -> MutantSearch {
+    let mutant = template.mutant.expect("a mutant is planted");
+    let mut result = MutantSearch { mutant, found: None, seeds: 0, others: SortedMap::new() };
     for seed in seeds {
-        hunt.seeds += 1;
-        match run::run(Options { seed, ..like }).failure.map(|failure| failure.violation.rule) {
-            Some(rule) if mutant.story().checkers.contains(&rule) => {
-                hunt.found = Some((seed, rule));
-                return hunt;
+        result.seeds += 1;
+        match run::run(SimOptions { seed, ..template }).failure.map(|failure| failure.violation.rule) {
+            Some(rule) if mutant.info().checkers.contains(&rule) => {
+                result.found = Some((seed, rule));
+                return result;
             }
-            Some(rule) => *hunt.others.entry(rule).or_default() += 1,
+            Some(rule) => *result.others.entry(rule).or_default() += 1,
             None => {}
         }
     }
-    hunt
+    result
 }
 
 /// The Markdown table, in the order of the stories.
-pub fn table(hunts: &[Hunt]) -> String {
-    let mut text = String::from(HEAD);
-    for story in STORIES {
-        let Some(hunt) = hunts.iter().find(|hunt| hunt.mutant == story.mutant) else { continue };
-        let (seed, checker) = match hunt.found {
+pub fn render_table(results: &[MutantSearch]) -> String {
+    let mut text = String::from(TABLE_HEADER);
+    for info in MUTANTS {
+        let Some(result) = results.iter().find(|result| result.mutant == info.mutant) else { continue };
+        let (seed, checker) = match result.found {
             Some((seed, checker)) => (seed.to_string(), checker),
             None => (NOT_FOUND.to_owned(), ""),
         };
-        let (name, breaks, source, seeds) = (story.name, story.breaks, story.source, hunt.seeds);
+        let (name, breaks, source, seeds) = (info.name, info.breaks, info.source, result.seeds);
         writeln!(text, "| `{name}` | {breaks} | {source} | {checker} | {seed} | {seeds} |")
             .expect("a string takes what is written");
     }
     text
 }
 
-const HEAD: &str = "# Mutants\n\n\
+const TABLE_HEADER: &str = "# Mutants\n\n\
     Bugs from the history of Kafka and other systems. The [simulator](simulator.md#planted-bugs) plants one at a time in a\n\
     simulated cluster, and has to find each by the rule that it breaks. A bug is a value of `src/engine/mutant.rs`, planted at\n\
     the line that prevents it. A live cluster cannot have one. `kafkarium sim --mutants --write docs/mutants.md` runs seeds from\n\
@@ -75,7 +75,7 @@ const HEAD: &str = "# Mutants\n\n\
 
 /// A table's entry for a mutant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Recorded {
+pub struct MutantEntry {
     /// The seed that found it; `None` if none did.
     pub seed: Option<u64>,
     /// How many seeds were run.
@@ -83,14 +83,14 @@ pub struct Recorded {
 }
 
 /// What a table records, by mutant.
-pub fn recorded(table: &str) -> LargeMap<Mutant, Recorded> {
+pub fn parse_table(table: &str) -> LargeMap<Mutant, MutantEntry> {
     let mut found = LargeMap::new();
     for line in table.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
         let name = cells.get(1).map(|name| name.trim_matches('`')).and_then(Mutant::by_name);
         let seeds = cells.get(6).and_then(|seeds| seeds.parse().ok());
         if let (Some(mutant), Some(seed), Some(seeds)) = (name, cells.get(5), seeds) {
-            found.insert(mutant, Recorded { seed: seed.parse().ok(), seeds });
+            found.insert(mutant, MutantEntry { seed: seed.parse().ok(), seeds });
         }
     }
     found
@@ -103,12 +103,17 @@ mod tests {
     #[test]
     fn a_table_that_was_written_is_read_again() {
         let (found, missed) = (Mutant::AckBeforeIsr, Mutant::NoPreVote);
-        let hunts = [
-            Hunt { mutant: found, found: Some((17, "NoCommittedRecordLost")), seeds: 17, others: SortedMap::new() },
-            Hunt { mutant: missed, found: None, seeds: 2_000, others: SortedMap::new() },
+        let results = [
+            MutantSearch {
+                mutant: found,
+                found: Some((17, "NoCommittedRecordLost")),
+                seeds: 17,
+                others: SortedMap::new(),
+            },
+            MutantSearch { mutant: missed, found: None, seeds: 2_000, others: SortedMap::new() },
         ];
         let expected =
-            [(found, Recorded { seed: Some(17), seeds: 17 }), (missed, Recorded { seed: None, seeds: 2_000 })];
-        assert_eq!(recorded(&table(&hunts)), LargeMap::from(expected));
+            [(found, MutantEntry { seed: Some(17), seeds: 17 }), (missed, MutantEntry { seed: None, seeds: 2_000 })];
+        assert_eq!(parse_table(&render_table(&results)), LargeMap::from(expected));
     }
 }

@@ -6,15 +6,15 @@
 //! Invariant: a plan that was written and read gives exactly the same run.
 
 use crate::cluster::hosts::sim::faults::commands::line_of;
-use crate::cluster::hosts::sim::faults::disks::DiskFault;
+use crate::cluster::hosts::sim::faults::disks::SimDiskFault;
 use crate::cluster::hosts::sim::faults::links::LinkFault;
-use crate::cluster::hosts::sim::faults::{Fault, Plan, damages};
-use crate::cluster::hosts::sim::run::{BROKERS, Options, Report, Run, SECONDS};
-use crate::common::language::values::duration_text;
+use crate::cluster::hosts::sim::faults::{FaultPlan, SimFault, corruption};
+use crate::cluster::hosts::sim::run::{BROKERS, RunReport, SECONDS, SimOptions, SimRun};
+use crate::common::language::values::duration_argument;
 use crate::common::language::{
-    ClockCommand, Command, Direction, DiskCommand, DropCommand, LinkCommand, Who, parse_line,
+    BrokerSelector, ClockCommand, Command, DiskCommand, DropCommand, LinkCommand, MessageDirection, parse_line,
 };
-use crate::common::link::CLIENTS;
+use crate::common::link_faults::CLIENTS;
 use crate::engine::mutant::Mutant;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
@@ -29,22 +29,22 @@ const JUST_BEFORE_MS: u64 = 1_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlanFile {
     /// The options of the run, with its number of brokers.
-    pub options: Options,
+    pub options: SimOptions,
     /// The faults.
-    pub plan: Plan,
+    pub plan: FaultPlan,
 }
 
 impl PlanFile {
     /// The plan of a seed. This runs the seed, because the faults of the nemesis are known only then.
-    pub fn of_seed(options: Options) -> PlanFile {
-        let run = Run::new(options, None);
+    pub fn from_seed(options: SimOptions) -> PlanFile {
+        let run = SimRun::new(options, None);
         let brokers = i32::try_from(run.world.nodes.len()).expect("a few brokers");
-        PlanFile { options: Options { brokers: Some(brokers), ..options }, plan: run.finish().plan }
+        PlanFile { options: SimOptions { brokers: Some(brokers), ..options }, plan: run.finish().plan }
     }
 
     /// The run that it describes, at its beginning.
-    pub fn run(&self) -> Run {
-        Run::new(self.options, Some(self.plan.clone()))
+    pub fn to_run(&self) -> SimRun {
+        SimRun::new(self.options, Some(self.plan.clone()))
     }
 
     /// How many brokers there are.
@@ -56,10 +56,10 @@ impl PlanFile {
     }
 
     /// As text.
-    pub fn write(&self) -> String {
-        let Options { seed, seconds, has_transfers, has_shares, has_log_dirs, mutant, may_lose_records, .. } =
+    pub fn to_text(&self) -> String {
+        let SimOptions { seed, seconds, has_transfers, has_shares, has_log_dirs, mutant, may_lose_records, .. } =
             self.options;
-        let facts = [
+        let header = [
             Some(format!("seed {seed}")),
             Some(format!("brokers {}", self.brokers())),
             seconds.map(|seconds| format!("seconds {seconds}")),
@@ -70,8 +70,8 @@ impl PlanFile {
             may_lose_records.then(|| "may-lose-records".to_owned()),
         ];
         let mut text = "# What goes wrong in a simulated world: `kafkarium sim --plan FILE` runs it.\n".to_owned();
-        for fact in facts.into_iter().flatten() {
-            writeln!(text, "{fact}").expect("a string takes everything");
+        for line in header.into_iter().flatten() {
+            writeln!(text, "{line}").expect("a string takes everything");
         }
         for (at, fault) in &self.plan.faults {
             writeln!(text, "{at} {}", line_of(*fault, self.brokers())).expect("a string takes everything");
@@ -83,8 +83,8 @@ impl PlanFile {
     ///
     /// # Errors
     /// The line that cannot be read, and why.
-    pub fn read(text: &str) -> Result<PlanFile, String> {
-        let (mut options, mut plan, mut has_seed) = (Options::of(0), Plan::default(), false);
+    pub fn parse(text: &str) -> Result<PlanFile, String> {
+        let (mut options, mut plan, mut has_seed) = (SimOptions::for_seed(0), FaultPlan::default(), false);
         let mut commands = Vec::new();
         for (number, line) in (1..).zip(text.lines()) {
             let line = line.trim();
@@ -94,18 +94,18 @@ impl PlanFile {
             let (first, rest) = line.split_once(' ').unwrap_or((line, ""));
             has_seed |= first == "seed";
             let read = if first.starts_with(|first: char| first.is_ascii_digit()) {
-                planned(first, rest).map(|(at, line, fault)| {
+                parse_fault_line(first, rest).map(|(at, line, fault)| {
                     plan.faults.push((at, fault));
                     commands.push((number, line));
                 })
             } else {
-                fact(&mut options, first, rest)
+                parse_option(&mut options, first, rest)
             };
             read.map_err(|reason| format!("line {number}: {reason}"))?;
         }
         let brokers = options.brokers.ok_or("how many brokers is missing: `brokers 3`")?;
         let known = |id: &BrokerId| *id == CLIENTS || (1..=brokers).contains(&id.0);
-        if let Some(id) = plan.faults.iter().flat_map(|(_, fault)| named(*fault)).find(|id| !known(id)) {
+        if let Some(id) = plan.faults.iter().flat_map(|(_, fault)| fault_brokers(*fault)).find(|id| !known(id)) {
             return Err(format!("there is no broker {id}"));
         }
         for ((number, line), (_, fault)) in commands.into_iter().zip(&plan.faults) {
@@ -117,11 +117,11 @@ impl PlanFile {
         if has_seed { Ok(PlanFile { options, plan }) } else { Err("the seed is missing: `seed 7`".to_owned()) }
     }
 
-    /// The plan as a demo, which repeats the run with its clients and faults, and checks every rule. `ended`: the run's report.
-    pub fn demo(&self, ended: &Report) -> String {
+    /// The plan as a lesson, which repeats the run with its clients and faults, and checks every rule.
+    pub fn to_lesson(&self, report: &RunReport) -> String {
         let seed = self.options.seed;
-        let rule = ended.failure.as_ref().map(|failure| failure.violation.rule);
-        let (title, teaches, told) = match rule {
+        let rule = report.failure.as_ref().map(|failure| failure.violation.rule);
+        let (title, teaches, description) = match rule {
             Some(rule) => (
                 format!("Seed {seed} breaks {rule}"),
                 rule.to_owned(),
@@ -133,25 +133,26 @@ impl PlanFile {
                 format!("The simulator's run of seed {seed}, with its clients and its faults."),
             ),
         };
-        let plan = self.write();
-        let mut text = format!("---\ntitle: {title}\nteaches: {teaches}\n---\n{told}\n\n```plan\n{plan}```\n");
+        let plan = self.to_text();
+        let mut text = format!("---\ntitle: {title}\nteaches: {teaches}\n---\n{description}\n\n```plan\n{plan}```\n");
         let mut first = "focus cluster\n";
-        let mut go_on = |told: &str, milliseconds: u64| {
-            let (first, time) = (std::mem::take(&mut first), duration_text(Duration::from_millis(milliseconds)));
-            write!(text, "\n{told}\n\n```kafkarium\n{first}run {time}\n```\n").expect("a string takes everything");
+        let mut add_step = |description: &str, milliseconds: u64| {
+            let (first, time) = (std::mem::take(&mut first), duration_argument(Duration::from_millis(milliseconds)));
+            write!(text, "\n{description}\n\n```kafkarium\n{first}run {time}\n```\n")
+                .expect("a string takes everything");
         };
         if let Some(rule) = rule {
-            let before_ms = ended.virtual_ms.saturating_sub(JUST_BEFORE_MS).max(1);
-            go_on("Up to here every rule holds:", before_ms);
-            go_on(&format!("Now {rule} is broken, unless that has been mended:"), 2 * JUST_BEFORE_MS);
+            let before_ms = report.virtual_ms.saturating_sub(JUST_BEFORE_MS).max(1);
+            add_step("Up to here every rule holds:", before_ms);
+            add_step(&format!("Now {rule} is broken, unless that has been mended:"), 2 * JUST_BEFORE_MS);
         }
-        go_on("To the end of the run, when everything is healed and the cluster is whole:", self.options.end_ms());
+        add_step("To the end of the run, when everything is healed and the cluster is whole:", self.options.end_ms());
         text
     }
 }
 
 /// Reads an option.
-fn fact(options: &mut Options, name: &str, value: &str) -> Result<(), String> {
+fn parse_option(options: &mut SimOptions, name: &str, value: &str) -> Result<(), String> {
     let number = |range: RangeInclusive<u64>| {
         let number = value.parse().ok().filter(|number| range.contains(number));
         number.ok_or_else(|| format!("`{value}` is no number of {name} from {} to {}", range.start(), range.end()))
@@ -173,18 +174,18 @@ fn fact(options: &mut Options, name: &str, value: &str) -> Result<(), String> {
 }
 
 /// A fault, its time, and its text.
-fn planned(moment: &str, line: &str) -> Result<(Instant, String, Fault), String> {
-    let at = moment_of(moment).ok_or_else(|| format!("`{moment}` is no moment: 1.250000"))?;
-    if let Some(fault) = damages::parse(line) {
+fn parse_fault_line(moment: &str, line: &str) -> Result<(Instant, String, SimFault), String> {
+    let at = parse_time(moment).ok_or_else(|| format!("`{moment}` is no moment: 1.250000"))?;
+    if let Some(fault) = corruption::parse_line(line) {
         return Ok((at, line.to_owned(), fault));
     }
     let command = parse_line(line).map_err(|error| error.to_string())?;
-    let fault = fault_of(&command).ok_or_else(|| format!("`{command}` cannot be planned"))?;
+    let fault = to_fault(&command).ok_or_else(|| format!("`{command}` cannot be planned"))?;
     Ok((at, command.to_string(), fault))
 }
 
 /// `1.250000`, to the microsecond.
-fn moment_of(text: &str) -> Option<Instant> {
+fn parse_time(text: &str) -> Option<Instant> {
     let (seconds, micros) = text.split_once('.')?;
     let is_digits = micros.len() == 6 && micros.bytes().all(|byte| byte.is_ascii_digit());
     let (seconds, micros): (u64, u64) = (seconds.parse().ok()?, micros.parse().ok()?);
@@ -192,49 +193,51 @@ fn moment_of(text: &str) -> Option<Instant> {
     is_digits.then_some(Instant(nanos))
 }
 
-fn named(fault: Fault) -> Vec<BrokerId> {
+fn fault_brokers(fault: SimFault) -> Vec<BrokerId> {
     match fault {
-        Fault::Kill(id)
-        | Fault::PowerLoss(id)
-        | Fault::Wipe(id)
-        | Fault::Stop(id)
-        | Fault::Suspend(id)
-        | Fault::Resume(id)
-        | Fault::Start(id)
-        | Fault::Isolate(id)
-        | Fault::Disk(id, _)
-        | Fault::Skew(id, _)
-        | Fault::DropNext { broker: id, .. } => vec![id],
-        Fault::CutOneWay(a, b) | Fault::HealOneWay(a, b) | Fault::Cut(a, b) | Fault::Slow(a, b, _) => vec![a, b],
-        Fault::Link(a, b, _) => vec![a, b],
-        Fault::HealLinks | Fault::KillAll => Vec::new(),
+        SimFault::Kill(id)
+        | SimFault::PowerLoss(id)
+        | SimFault::Wipe(id)
+        | SimFault::Stop(id)
+        | SimFault::Suspend(id)
+        | SimFault::Resume(id)
+        | SimFault::Start(id)
+        | SimFault::Isolate(id)
+        | SimFault::Disk(id, _)
+        | SimFault::Skew(id, _)
+        | SimFault::DropNext { broker: id, .. } => vec![id],
+        SimFault::CutOneWay(a, b) | SimFault::HealOneWay(a, b) | SimFault::Cut(a, b) | SimFault::Slow(a, b, _) => {
+            vec![a, b]
+        }
+        SimFault::Link(a, b, _) => vec![a, b],
+        SimFault::HealLinks | SimFault::KillAll => Vec::new(),
     }
 }
 
-fn link_fault_of(command: &LinkCommand) -> Option<Fault> {
+fn link_command_to_fault(command: &LinkCommand) -> Option<SimFault> {
     let link = command.link();
     let ends = match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
         ([from], [to], true) => Some((*from, *to)),
         _ => None,
     };
     let is_clients = ends.is_some_and(|(from, to)| from == CLIENTS || to == CLIENTS);
-    let plain = |fault: LinkFault| ends.map(|(from, to)| Fault::Link(from, to, fault));
+    let plain = |fault: LinkFault| ends.map(|(from, to)| SimFault::Link(from, to, fault));
     match command {
         LinkCommand::Heal { .. } => Some(match ends {
-            Some((from, to)) if is_clients => Fault::Link(from, to, LinkFault::Heal),
-            Some((from, to)) => Fault::HealOneWay(from, to),
-            None => Fault::HealLinks,
+            Some((from, to)) if is_clients => SimFault::Link(from, to, LinkFault::Heal),
+            Some((from, to)) => SimFault::HealOneWay(from, to),
+            None => SimFault::HealLinks,
         }),
         LinkCommand::Cut { .. } if is_clients => plain(LinkFault::Stop),
         LinkCommand::Cut { link } => match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
-            ([from], [to], true) => Some(Fault::CutOneWay(*from, *to)),
-            ([a], [b], false) => Some(Fault::Cut(*a, *b)),
-            ([id], [_, ..], false) => Some(Fault::Isolate(*id)),
+            ([from], [to], true) => Some(SimFault::CutOneWay(*from, *to)),
+            ([a], [b], false) => Some(SimFault::Cut(*a, *b)),
+            ([id], [_, ..], false) => Some(SimFault::Isolate(*id)),
             _ => None,
         },
         LinkCommand::Delay { by, jitter: Some(jitter), .. } => {
             let us = u64::try_from(jitter.as_micros()).ok()?;
-            let slow = |(from, to)| Fault::Slow(from, to, us);
+            let slow = |(from, to)| SimFault::Slow(from, to, us);
             if by.is_zero() { ends.map(slow) } else { plain(LinkFault::Late(us)) }
         }
         LinkCommand::Lose { share, .. } => plain(LinkFault::Lose(share.per_million)),
@@ -247,99 +250,104 @@ fn link_fault_of(command: &LinkCommand) -> Option<Fault> {
 }
 
 /// The fault that a command injects, if it can be planned.
-fn fault_of(command: &Command) -> Option<Fault> {
+fn to_fault(command: &Command) -> Option<SimFault> {
     match command {
-        Command::Kill { who: Who::Ids(ids) } if ids.len() > 1 => Some(Fault::KillAll),
-        Command::Kill { who } => one(who).map(Fault::Kill),
-        Command::Powerloss { who } => one(who).map(Fault::PowerLoss),
-        Command::Wipe { who } => one(who).map(Fault::Wipe),
-        Command::Stop { who } => one(who).map(Fault::Stop),
-        Command::Suspend { who } => one(who).map(Fault::Suspend),
-        Command::Resume { who } => one(who).map(Fault::Resume),
-        Command::Start { who } => one(who).map(Fault::Start),
-        Command::Disk(disk) => disk_fault_of(disk),
-        Command::Link(link) => link_fault_of(link),
-        Command::Clock(ClockCommand::Skew(skew)) => Some(Fault::Skew(one(&skew.who)?, skew.skew.millis)),
-        Command::Drop(DropCommand::Next { traffic, broker: Some(broker), count: 1 }) => Some(Fault::DropNext {
+        Command::Kill { who: BrokerSelector::Ids(ids) } if ids.len() > 1 => Some(SimFault::KillAll),
+        Command::Kill { who } => single_broker(who).map(SimFault::Kill),
+        Command::Powerloss { who } => single_broker(who).map(SimFault::PowerLoss),
+        Command::Wipe { who } => single_broker(who).map(SimFault::Wipe),
+        Command::Stop { who } => single_broker(who).map(SimFault::Stop),
+        Command::Suspend { who } => single_broker(who).map(SimFault::Suspend),
+        Command::Resume { who } => single_broker(who).map(SimFault::Resume),
+        Command::Start { who } => single_broker(who).map(SimFault::Start),
+        Command::Disk(disk) => disk_command_to_fault(disk),
+        Command::Link(link) => link_command_to_fault(link),
+        Command::Clock(ClockCommand::Skew(skew)) => {
+            Some(SimFault::Skew(single_broker(&skew.brokers)?, skew.skew.millis))
+        }
+        Command::Drop(DropCommand::Next { traffic, broker: Some(broker), count: 1 }) => Some(SimFault::DropNext {
             broker: *broker,
             api: traffic.api.0,
-            of_responses: traffic.direction == Direction::Response,
+            of_responses: traffic.direction == MessageDirection::Response,
         }),
         _ => None,
     }
 }
 
-fn one(who: &Who) -> Option<BrokerId> {
-    match who {
-        Who::Ids(ids) if ids.len() == 1 => Some(ids[0]),
+fn single_broker(selector: &BrokerSelector) -> Option<BrokerId> {
+    match selector {
+        BrokerSelector::Ids(ids) if ids.len() == 1 => Some(ids[0]),
         _ => None,
     }
 }
 
-fn disk_fault_of(command: &DiskCommand) -> Option<Fault> {
+fn disk_command_to_fault(command: &DiskCommand) -> Option<SimFault> {
     let (who, fault) = match command {
-        DiskCommand::Slow { who, by } => (who, DiskFault::Slow(u64::try_from(by.as_micros()).ok()?)),
-        DiskCommand::Full { who } => (who, DiskFault::Full),
-        DiskCommand::Fail { who } => (who, DiskFault::Fail),
-        DiskCommand::Corrupt { who, partition: None, offset: None } => (who, DiskFault::DamageTail),
+        DiskCommand::Slow { who, by } => (who, SimDiskFault::Slow(u64::try_from(by.as_micros()).ok()?)),
+        DiskCommand::Full { who } => (who, SimDiskFault::Full),
+        DiskCommand::Fail { who } => (who, SimDiskFault::Fail),
+        DiskCommand::Corrupt { who, partition: None, offset: None } => (who, SimDiskFault::DamageTail),
         DiskCommand::Corrupt { .. } => return None,
-        DiskCommand::Heal { who } => (who, DiskFault::Heal),
+        DiskCommand::Heal { who } => (who, SimDiskFault::Heal),
     };
-    Some(Fault::Disk(one(who)?, fault))
+    Some(SimFault::Disk(single_broker(who)?, fault))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::hosts::sim::world::disk::Damage;
+    use crate::cluster::hosts::sim::world::disk::DamageKind;
     use kafka_protocol::messages::ApiKey;
 
     #[test]
     fn what_is_written_is_read_again() {
         let (a, b) = (BrokerId(1), BrokerId(3));
         let faults = [
-            Fault::Kill(a),
-            Fault::PowerLoss(a),
-            Fault::Wipe(b),
-            Fault::Stop(a),
-            Fault::Suspend(b),
-            Fault::Resume(b),
-            Fault::Start(a),
-            Fault::CutOneWay(a, b),
-            Fault::Cut(a, b),
-            Fault::Isolate(b),
-            Fault::Slow(b, a, 59_999),
-            Fault::HealOneWay(a, b),
-            Fault::HealLinks,
-            Fault::Link(a, b, LinkFault::Late(1_234_567)),
-            Fault::Link(CLIENTS, b, LinkFault::Late(77)),
-            Fault::Link(a, b, LinkFault::Lose(123_457)),
-            Fault::Link(a, b, LinkFault::Reorder(31_415)),
-            Fault::Link(b, a, LinkFault::Hold),
-            Fault::Link(b, CLIENTS, LinkFault::Narrow(12_345)),
-            Fault::Link(b, CLIENTS, LinkFault::Stop),
-            Fault::Link(b, CLIENTS, LinkFault::Heal),
-            Fault::DropNext { broker: b, api: ApiKey::Produce, of_responses: true },
-            Fault::DropNext { broker: a, api: ApiKey::EndTxn, of_responses: false },
-            Fault::Skew(a, -119_999),
-            Fault::Skew(b, 0),
-            Fault::KillAll,
-            Fault::Disk(a, DiskFault::Slow(20_500)),
-            Fault::Disk(b, DiskFault::Full),
-            Fault::Disk(a, DiskFault::Fail),
-            Fault::Disk(b, DiskFault::DamageTail),
-            Fault::Disk(a, DiskFault::Heal),
-            Fault::Disk(a, DiskFault::Damage(Damage::Record, 0)),
-            Fault::Disk(b, DiskFault::Damage(Damage::Stretch, u32::MAX)),
-            Fault::Disk(b, DiskFault::Damage(Damage::Quorum, 2)),
-            Fault::Disk(a, DiskFault::Damage(Damage::Batch, 7)),
-            Fault::Disk(b, DiskFault::Damage(Damage::Everything, 8)),
+            SimFault::Kill(a),
+            SimFault::PowerLoss(a),
+            SimFault::Wipe(b),
+            SimFault::Stop(a),
+            SimFault::Suspend(b),
+            SimFault::Resume(b),
+            SimFault::Start(a),
+            SimFault::CutOneWay(a, b),
+            SimFault::Cut(a, b),
+            SimFault::Isolate(b),
+            SimFault::Slow(b, a, 59_999),
+            SimFault::HealOneWay(a, b),
+            SimFault::HealLinks,
+            SimFault::Link(a, b, LinkFault::Late(1_234_567)),
+            SimFault::Link(CLIENTS, b, LinkFault::Late(77)),
+            SimFault::Link(a, b, LinkFault::Lose(123_457)),
+            SimFault::Link(a, b, LinkFault::Reorder(31_415)),
+            SimFault::Link(b, a, LinkFault::Hold),
+            SimFault::Link(b, CLIENTS, LinkFault::Narrow(12_345)),
+            SimFault::Link(b, CLIENTS, LinkFault::Stop),
+            SimFault::Link(b, CLIENTS, LinkFault::Heal),
+            SimFault::DropNext { broker: b, api: ApiKey::Produce, of_responses: true },
+            SimFault::DropNext { broker: a, api: ApiKey::EndTxn, of_responses: false },
+            SimFault::Skew(a, -119_999),
+            SimFault::Skew(b, 0),
+            SimFault::KillAll,
+            SimFault::Disk(a, SimDiskFault::Slow(20_500)),
+            SimFault::Disk(b, SimDiskFault::Full),
+            SimFault::Disk(a, SimDiskFault::Fail),
+            SimFault::Disk(b, SimDiskFault::DamageTail),
+            SimFault::Disk(a, SimDiskFault::Heal),
+            SimFault::Disk(a, SimDiskFault::Damage(DamageKind::Record, 0)),
+            SimFault::Disk(b, SimDiskFault::Damage(DamageKind::Stretch, u32::MAX)),
+            SimFault::Disk(b, SimDiskFault::Damage(DamageKind::Quorum, 2)),
+            SimFault::Disk(a, SimDiskFault::Damage(DamageKind::Batch, 7)),
+            SimFault::Disk(b, SimDiskFault::Damage(DamageKind::Everything, 8)),
         ];
         let faults = (1..).zip(faults).map(|(n, fault)| (Instant::from_millis(n * 1_337), fault)).collect();
-        let usual = PlanFile { options: Options { brokers: Some(3), ..Options::of(77) }, plan: Plan { faults } };
-        assert_eq!(PlanFile::read(&usual.write()), Ok(usual.clone()));
+        let usual = PlanFile {
+            options: SimOptions { brokers: Some(3), ..SimOptions::for_seed(77) },
+            plan: FaultPlan { faults },
+        };
+        assert_eq!(PlanFile::parse(&usual.to_text()), Ok(usual.clone()));
         let mutant = Some(Mutant::NoPreVote);
-        let options = Options {
+        let options = SimOptions {
             seconds: Some(60),
             has_transfers: true,
             has_shares: true,
@@ -349,12 +357,12 @@ mod tests {
             ..usual.options
         };
         let file = PlanFile { options, ..usual };
-        assert_eq!(PlanFile::read(&file.write()), Ok(file));
+        assert_eq!(PlanFile::parse(&file.to_text()), Ok(file));
     }
 
     #[test]
     fn a_line_that_makes_no_sense_is_named() {
-        let wrong = |line: &str| PlanFile::read(&format!("seed 1\nbrokers 3\n{line}\n")).expect_err(line);
+        let wrong = |line: &str| PlanFile::parse(&format!("seed 1\nbrokers 3\n{line}\n")).expect_err(line);
         assert!(wrong("1.000000 explode 2").starts_with("line 3:"));
         assert!(wrong("1.0 kill 2").starts_with("line 3:"));
         assert!(wrong("1.000000 topic list").starts_with("line 3:"));

@@ -14,13 +14,13 @@
 use crate::caught::caught;
 use crate::cluster::hosts::sim::check::Violation;
 use crate::cluster::hosts::sim::run::execute;
-use crate::cluster::hosts::sim::run::watch::Watch;
-use crate::cluster::hosts::sim::run::{self, Phase, Run};
+use crate::cluster::hosts::sim::run::observer_feed::SimObserver;
+use crate::cluster::hosts::sim::run::{self, RunPhase, SimRun};
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
-use crate::common::language::{BrokerCommand, Command, Reply, pin};
-use crate::common::picture::census::{Census, Extent};
-use crate::common::picture::deeds::{Deed, Deeds};
-use crate::common::picture::messages::Ring;
+use crate::common::language::{BrokerCommand, Command, Reply, resolve_selector};
+use crate::common::picture::cluster_api::{ClusterReport, ReportScope};
+use crate::common::picture::command_history::{CommandHistory, HistoryEntry};
+use crate::common::picture::messages::MessageRing;
 use crate::common::picture::observation::Observer;
 use crate::common::picture::view::{BrokerState, ClockMode, ViewRequest, WireMessage, WireRequest};
 use crate::engine::time::Instant;
@@ -39,14 +39,14 @@ const CHECKPOINTS_MAX: usize = 64;
 struct Checkpoint {
     steps: u64,
     next_command: usize,
-    run: Run,
-    watch: Option<Box<Watch>>,
+    run: SimRun,
+    observer: Option<Box<SimObserver>>,
     undo: Vec<Command>,
 }
 
 /// A rule that was broken, and when.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Broken {
+pub struct TimedViolation {
     /// The step after which it was found.
     pub step: u64,
     pub at: Instant,
@@ -54,7 +54,7 @@ pub struct Broken {
     pub violation: Violation,
 }
 
-impl fmt::Display for Broken {
+impl fmt::Display for TimedViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ms = self.at.as_millis();
         write!(f, "{} (T {}.{:03} s, step {})", self.violation, ms / 1_000, ms % 1_000, self.step)
@@ -63,7 +63,7 @@ impl fmt::Display for Broken {
 
 /// A command that was given.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Given {
+pub struct CommandEntry {
     /// The step at which it was given.
     pub step: u64,
     pub at: Instant,
@@ -74,12 +74,12 @@ pub struct Given {
     pub end_step: u64,
 }
 
-/// See the module.
+/// A simulation with its checkpoints and commands, which can be stepped, rewound and branched.
 #[derive(Debug, Clone)]
 pub struct Timeline {
-    run: Run,
+    run: SimRun,
     steps: u64,
-    commands: Vec<Given>,
+    commands: Vec<CommandEntry>,
     next_command: usize,
     checkpoints: Vec<Checkpoint>,
     is_in_command: bool,
@@ -87,18 +87,18 @@ pub struct Timeline {
     furthest: Instant,
     /// The number of steps by then.
     furthest_step: u64,
-    broken: Option<Broken>,
+    violation: Option<TimedViolation>,
     /// The step before an assertion of the engine fails, and the violation.
-    wall: Option<(u64, Violation)>,
+    failed_assertion: Option<(u64, Violation)>,
     /// The observer's view; `None` without an observer.
-    watch: Option<Box<Watch>>,
+    observer: Option<Box<SimObserver>>,
     /// Commands that undo the last interventions, the newest last.
     undo: Vec<Command>,
 }
 
 impl Timeline {
     /// A timeline at its beginning.
-    pub fn new(run: Run) -> Timeline {
+    pub fn new(run: SimRun) -> Timeline {
         Timeline {
             furthest: run.world.now,
             furthest_step: 0,
@@ -109,49 +109,49 @@ impl Timeline {
             checkpoints: Vec::new(),
             is_in_command: false,
             branch: 0,
-            broken: None,
-            wall: None,
-            watch: None,
+            violation: None,
+            failed_assertion: None,
+            observer: None,
             undo: Vec::new(),
         }
     }
 
     /// A timeline at its beginning, with an observer.
-    pub fn watched(mut run: Run) -> Timeline {
-        let watch = Some(Box::new(Watch::new(&mut run.world)));
-        Timeline { watch, ..Timeline::new(run) }
+    pub fn with_observer(mut run: SimRun) -> Timeline {
+        let observer = Some(Box::new(SimObserver::new(&mut run.world)));
+        Timeline { observer, ..Timeline::new(run) }
     }
 
-    /// The next messages if nothing intervenes, found in a copy of the run: as many as requested, or those of the next
-    /// `happenings` steps.
-    pub fn what_follows(&self, want: &WireRequest, messages: usize, happenings: usize) -> Vec<WireMessage> {
+    /// The next messages if nothing intervenes, found in a copy of the run: as many as requested, or those of the
+    /// next `max_steps` steps.
+    pub fn predict_messages(&self, request: &WireRequest, messages: usize, max_steps: usize) -> Vec<WireMessage> {
         let mut run = self.run.clone();
-        let Some(first) = run.world.wire.as_ref().map(Ring::next_id) else { return Vec::new() };
-        let look = |run: &Run| {
-            let shown = run.world.wire.as_ref().map(|ring| ring.view(want, true).messages).unwrap_or_default();
+        let Some(first) = run.world.wire.as_ref().map(MessageRing::next_id) else { return Vec::new() };
+        let new_messages = |run: &SimRun| {
+            let shown = run.world.wire.as_ref().map(|ring| ring.view(request, true).messages).unwrap_or_default();
             shown.into_iter().filter(|message| message.id >= first).collect::<Vec<_>>()
         };
-        for happening in 1..=happenings {
+        for step in 1..=max_steps {
             // What fails an assertion is never sent.
             if !matches!(caught(|| run.step()), Ok(Ok(Some(_)))) {
                 break;
             }
-            let shown = if happening % 32 == 0 { look(&run) } else { Vec::new() };
+            let shown = if step % 32 == 0 { new_messages(&run) } else { Vec::new() };
             if shown.len() >= messages {
                 return shown.into_iter().take(messages).collect();
             }
         }
-        look(&run).into_iter().take(messages).collect()
+        new_messages(&run).into_iter().take(messages).collect()
     }
 
-    /// The observer, updated to this moment. `want` selects the logs to look into.
+    /// The observer, updated to this moment. `request` selects the logs to look into.
     ///
     /// # Panics
     /// Without an observer.
-    pub fn picture(&mut self, clock: ClockMode, want: &ViewRequest) -> &mut Observer {
-        let watch = self.watch.as_mut().expect("somebody looks at it");
+    pub fn refreshed_observer(&mut self, clock: ClockMode, request: &ViewRequest) -> &mut Observer {
+        let watch = self.observer.as_mut().expect("somebody looks at it");
         // A restored checkpoint has its own selection.
-        watch.observer.look_at(want.xray.as_ref());
+        watch.observer.select_partition(request.partition_detail.as_ref());
         watch.refresh(&self.run.world, clock);
         &mut watch.observer
     }
@@ -160,10 +160,10 @@ impl Timeline {
     ///
     /// # Panics
     /// Without an observer.
-    pub fn census(&self, clock: ClockMode, extent: &Extent) -> Census {
-        let mut watch = self.watch.clone().expect("somebody looks at it");
+    pub fn report(&self, clock: ClockMode, scope: &ReportScope) -> ClusterReport {
+        let mut watch = self.observer.clone().expect("somebody looks at it");
         watch.refresh(&self.run.world, clock);
-        watch.observer.census(extent)
+        watch.observer.report(scope)
     }
 
     /// The observer with its last view.
@@ -171,12 +171,12 @@ impl Timeline {
     /// # Panics
     /// Without an observer.
     pub fn observer(&self) -> &Observer {
-        &self.watch.as_ref().expect("somebody looks at it").observer
+        &self.observer.as_ref().expect("somebody looks at it").observer
     }
 
     /// How a broker has ended, if there is an observer.
-    pub(in crate::cluster::hosts::sim) fn ended_as(&self, id: BrokerId) -> Option<BrokerState> {
-        self.watch.as_ref()?.observer.cards(1).into_iter().find(|card| card.id == id).map(|card| card.state)
+    pub(in crate::cluster::hosts::sim) fn exit_state(&self, id: BrokerId) -> Option<BrokerState> {
+        self.observer.as_ref()?.observer.broker_cards(1).into_iter().find(|card| card.id == id).map(|card| card.state)
     }
 
     /// The simulated cluster at this moment.
@@ -190,17 +190,17 @@ impl Timeline {
     }
 
     /// The run's phase. Just before an assertion that fails it is over.
-    pub fn phase(&self) -> Phase {
-        if self.is_at_wall() { Phase::Done } else { self.run.phase() }
+    pub fn phase(&self) -> RunPhase {
+        if self.is_at_failed_assertion() { RunPhase::Done } else { self.run.phase() }
     }
 
     /// Whether it is the run of a seed, with clients and faults of its own.
     pub fn has_plan(&self) -> bool {
-        self.run.phase() != Phase::Open
+        self.run.phase() != RunPhase::Interactive
     }
 
-    fn is_at_wall(&self) -> bool {
-        self.wall.as_ref().is_some_and(|(steps, _)| *steps == self.steps)
+    fn is_at_failed_assertion(&self) -> bool {
+        self.failed_assertion.as_ref().is_some_and(|(steps, _)| *steps == self.steps)
     }
 
     /// The number of steps up to now.
@@ -218,7 +218,7 @@ impl Timeline {
         self.furthest
     }
 
-    fn note_furthest(&mut self) {
+    fn update_furthest(&mut self) {
         self.furthest = self.furthest.max(self.now());
         self.furthest_step = self.furthest_step.max(self.steps);
     }
@@ -226,10 +226,10 @@ impl Timeline {
     /// Returns to the latest moment: repeats the steps up to then, and no others of the same moment.
     pub fn go_to_end(&mut self) {
         let (end, step) = (self.furthest, self.furthest_step);
-        self.walk_to(step);
-        while self.repeat_commands(Some(end)).is_some() {}
-        if self.phase() == Phase::Open {
-            self.run.world.pass(end.max(self.now()));
+        self.advance_to_step(step);
+        while self.replay_commands(Some(end)).is_some() {}
+        if self.phase() == RunPhase::Interactive {
+            self.run.world.advance_to(end.max(self.now()));
         }
     }
 
@@ -239,64 +239,64 @@ impl Timeline {
     }
 
     /// The first rule that was broken on this branch.
-    pub fn broken(&self) -> Option<&Broken> {
-        self.broken.as_ref()
+    pub fn violation(&self) -> Option<&TimedViolation> {
+        self.violation.as_ref()
     }
 
     /// The commands of this branch that changed something or may have.
-    pub fn commands(&self) -> &[Given] {
+    pub fn commands(&self) -> &[CommandEntry] {
         &self.commands
     }
 
     /// The commands up to now, for a demo.
-    pub fn deeds(&self, seed: u64) -> Deeds {
+    pub fn command_history(&self, seed: u64) -> CommandHistory {
         let so_far = |moment: Instant| Duration::from_millis(moment.as_millis());
-        let deeds = self.commands.iter().take(self.next_command).filter_map(|given| {
-            let (until, _) = given.outcome.filter(|(_, is_done)| *is_done)?;
-            Some(Deed { at: so_far(given.at), until: so_far(until), command: given.command.clone() })
+        let deeds = self.commands.iter().take(self.next_command).filter_map(|entry| {
+            let (until, _) = entry.outcome.filter(|(_, is_done)| *is_done)?;
+            Some(HistoryEntry { started_at: so_far(entry.at), ended_at: so_far(until), command: entry.command.clone() })
         });
         // Nothing happens before the first checkpoint.
         let first = self.checkpoints.first().map_or(self.world(), |point| &point.run.world);
-        Deeds {
+        CommandHistory {
             brokers: u8::try_from(first.nodes.len()).unwrap_or(u8::MAX),
             seed: Some(seed),
-            deeds: deeds.collect(),
-            topics: self.observer().topics_anew(),
+            entries: deeds.collect(),
+            topics: self.observer().topic_create_commands(),
             now: so_far(self.now()),
         }
     }
 
     /// Processes the next event, with the commands given at this point; `None` at the end.
     pub fn step(&mut self) -> Option<StepOutcome> {
-        self.repeat_commands(None);
+        self.replay_commands(None);
         self.advance()
     }
 
-    /// Steps until `is_wanted` returns true, or until a moment. Returns whether it did.
-    pub fn run_until(&mut self, end: Instant, mut is_wanted: impl FnMut(&World, &StepOutcome) -> bool) -> bool {
-        self.run_while(end, |timeline, outcome| !is_wanted(&timeline.run.world, outcome))
+    /// Steps until `should_stop` returns true, or until a moment. Returns whether it did.
+    pub fn run_until(&mut self, end: Instant, mut should_stop: impl FnMut(&World, &StepOutcome) -> bool) -> bool {
+        self.run_while(end, |timeline, outcome| !should_stop(&timeline.run.world, outcome))
     }
 
-    /// Steps while `goes_on` returns true, up to a moment. Returns whether it stopped before.
-    fn run_while(&mut self, end: Instant, mut goes_on: impl FnMut(&Timeline, &StepOutcome) -> bool) -> bool {
+    /// Steps while `should_continue` returns true, up to a moment. Returns whether it stopped before.
+    fn run_while(&mut self, end: Instant, mut should_continue: impl FnMut(&Timeline, &StepOutcome) -> bool) -> bool {
         loop {
-            if self.repeat_commands(Some(end)).is_some() {
+            if self.replay_commands(Some(end)).is_some() {
                 continue;
             }
             if self.next_at().is_none_or(|at| at > end) {
                 return false;
             }
             let Some(outcome) = self.step() else { return false };
-            if !goes_on(self, &outcome) {
+            if !should_continue(self, &outcome) {
                 return true;
             }
         }
     }
 
     /// Advances time to a moment, but not beyond the first broken rule.
-    pub fn run_to_or_broken(&mut self, end: Instant) {
-        let was_broken = self.broken.is_some();
-        if !self.run_while(end, |timeline, _| timeline.broken.is_some() == was_broken) {
+    pub fn run_to_or_violation(&mut self, end: Instant) {
+        let was_broken = self.violation.is_some();
+        if !self.run_while(end, |timeline, _| timeline.violation.is_some() == was_broken) {
             self.run_to(end);
         }
     }
@@ -304,15 +304,15 @@ impl Timeline {
     /// Advances time to a moment, with all events that are due by then.
     pub fn run_to(&mut self, end: Instant) {
         self.run_until(end, |_, _| false);
-        if self.phase() == Phase::Open {
-            self.run.world.pass(end.max(self.now()));
-            self.note_furthest();
+        if self.phase() == RunPhase::Interactive {
+            self.run.world.advance_to(end.max(self.now()));
+            self.update_furthest();
         }
     }
 
     /// When the next event happens.
     pub fn next_at(&self) -> Option<Instant> {
-        (self.phase() != Phase::Done).then(|| self.run.world.next_at())?
+        (self.phase() != RunPhase::Done).then(|| self.run.world.next_event_at())?
     }
 
     /// Goes to a moment in the past, or forward again. A command that took virtual time is never split: a moment within
@@ -325,63 +325,70 @@ impl Timeline {
         // The first checkpoint is the beginning: nothing is before it.
         let Some(point) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
         self.restore(point);
-        let later = self.set_aside(|given| given.at <= at && given.outcome.is_some_and(|(end, _)| at < end));
-        self.run_to(later.first().map_or(at, |given| given.at));
+        let later = self.split_off_commands(|entry| entry.at <= at && entry.outcome.is_some_and(|(end, _)| at < end));
+        self.run_to(later.first().map_or(at, |entry| entry.at));
         self.commands.extend(later);
     }
 
     /// Goes to the state after so many steps, or to the start of the command that this step belongs to.
     pub fn go_to_step(&mut self, step: u64) {
         if step >= self.steps {
-            return self.walk_to(step);
+            return self.advance_to_step(step);
         }
         let reached = self.checkpoints.partition_point(|point| point.steps <= step);
         let Some(point) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
         self.restore(point);
-        let later = self.set_aside(|given| given.step <= step && step < given.end_step);
-        self.walk_to(later.first().map_or(step, |given| given.step));
+        let later = self.split_off_commands(|entry| entry.step <= step && step < entry.end_step);
+        self.advance_to_step(later.first().map_or(step, |entry| entry.step));
         self.commands.extend(later);
     }
 
     /// Removes and returns the first command that fits and all later ones.
-    fn set_aside(&mut self, fits: impl Fn(&Given) -> bool) -> Vec<Given> {
-        let place = self.commands.iter().position(fits).unwrap_or(self.commands.len());
-        self.commands.split_off(place)
+    fn split_off_commands(&mut self, fits: impl Fn(&CommandEntry) -> bool) -> Vec<CommandEntry> {
+        let index = self.commands.iter().position(fits).unwrap_or(self.commands.len());
+        self.commands.split_off(index)
     }
 
     /// Continues to a step, or beyond it if a command takes more steps.
-    fn walk_to(&mut self, step: u64) {
-        while self.steps < step && (self.repeat_commands(None).is_some() || self.advance().is_some()) {}
+    fn advance_to_step(&mut self, step: u64) {
+        while self.steps < step && (self.replay_commands(None).is_some() || self.advance().is_some()) {}
     }
 
     /// Answers a question in a copy of the run, so that neither time nor history changes here. The copy has the
     /// observer, which knows how a broker has ended.
-    pub fn answer(&self, question: Command) -> Reply {
-        Timeline { watch: self.watch.clone(), ..Timeline::new(self.run.clone().without_plan()) }.command(question)
+    pub fn query(&self, query: Command) -> Reply {
+        Timeline { observer: self.observer.clone(), ..Timeline::new(self.run.clone().without_plan()) }.execute(query)
     }
 
     /// Executes a command now. In the past it starts a new branch and discards what came after. A question changes
     /// nothing, and is not part of the history.
-    pub fn command(&mut self, command: Command) -> Reply {
-        let looks = matches!(command, Command::Status | Command::Pipelines { .. } | Command::Expect { .. });
-        if looks || command == Command::Broker(BrokerCommand::List) {
-            return execute::carry_out(self, &command);
+    pub fn execute(&mut self, command: Command) -> Reply {
+        let is_read_only = matches!(command, Command::Status | Command::Pipelines { .. } | Command::Expect { .. });
+        if is_read_only || command == Command::Broker(BrokerCommand::List) {
+            return execute::execute(self, &command);
         }
-        let command = match pin(command.clone(), |who| execute::resolve(self.world(), who)) {
-            Ok(command) => command,
-            Err(_) if execute::awaits_election(self.world(), &command) => command,
-            Err(reason) => return Reply::failed(reason),
-        };
-        self.keep_checkpoint();
+        let command =
+            match resolve_selector(command.clone(), |selector| execute::resolve_brokers(self.world(), selector)) {
+                Ok(command) => command,
+                Err(_) if execute::awaits_election(self.world(), &command) => command,
+                Err(reason) => return Reply::failed(reason),
+            };
+        self.checkpoint_if_due();
         self.fork();
-        self.commands.push(Given { step: self.steps, at: self.now(), command, outcome: None, end_step: self.steps });
-        self.repeat_commands(None).expect("a command was just given")
+        self.commands.push(CommandEntry {
+            step: self.steps,
+            at: self.now(),
+            command,
+            outcome: None,
+            end_step: self.steps,
+        });
+        self.replay_commands(None).expect("a command was just given")
     }
 
     /// Discards what came after this moment, and starts a new branch. Returns false if nothing did.
     pub fn fork(&mut self) -> bool {
-        let has_wall = self.wall.take().is_some();
-        let forgets = self.is_in_the_past() || self.next_command < self.commands.len() || has_wall;
+        let has_failed_assertion = self.failed_assertion.take().is_some();
+        let forgets = self.is_in_the_past() || self.next_command < self.commands.len() || has_failed_assertion;
         self.commands.truncate(self.next_command);
         // Time also passes between two steps, and commands are given there.
         let (steps, next_command, now) = (self.steps, self.next_command, self.now());
@@ -390,22 +397,22 @@ impl Timeline {
         if forgets {
             self.branch += 1;
             (self.furthest, self.furthest_step) = (now, steps);
-            self.broken.take_if(|broken| broken.step > steps);
+            self.violation.take_if(|broken| broken.step > steps);
         }
         forgets
     }
 
     /// Processes the next event, also for commands that wait.
     pub(in crate::cluster::hosts::sim) fn advance(&mut self) -> Option<StepOutcome> {
-        if let Some((_, violation)) = self.wall.clone().filter(|_| self.is_at_wall()) {
-            self.note(self.steps + 1, violation);
+        if let Some((_, violation)) = self.failed_assertion.clone().filter(|_| self.is_at_failed_assertion()) {
+            self.record_violation(self.steps + 1, violation);
             return None;
         }
-        self.keep_checkpoint();
+        self.checkpoint_if_due();
         let outcome = match caught(|| self.run.step()) {
             Ok(outcome) => outcome,
             Err(panic) => {
-                self.wall = Some((self.steps, run::assertion(&*panic)));
+                self.failed_assertion = Some((self.steps, run::panic_violation(&*panic)));
                 // Repeats the steps up to here, and notes the assertion.
                 self.restore_last();
                 while self.step().is_some() {}
@@ -415,18 +422,18 @@ impl Timeline {
         if !matches!(outcome, Ok(None)) {
             self.steps += 1;
         }
-        self.note_furthest();
+        self.update_furthest();
         let outcome = outcome.unwrap_or_else(|violation| {
-            self.note(self.steps, violation);
+            self.record_violation(self.steps, violation);
             Some(StepOutcome::default())
         });
-        self.look();
+        self.update_observer();
         outcome
     }
 
-    fn look(&mut self) {
-        if let Some(watch) = &mut self.watch {
-            watch.look(&mut self.run.world);
+    fn update_observer(&mut self) {
+        if let Some(watch) = &mut self.observer {
+            watch.update(&mut self.run.world);
         }
     }
 
@@ -438,17 +445,17 @@ impl Timeline {
     }
 
     /// Removes a command that has failed an assertion of the engine, and restores the state before it.
-    fn take_back(&mut self, given: usize, panic: &(dyn Any + Send)) -> Reply {
-        let Given { step, at, .. } = self.commands[given];
-        self.commands.truncate(given);
+    fn roll_back_command(&mut self, entry: usize, panic: &(dyn Any + Send)) -> Reply {
+        let CommandEntry { step, at, .. } = self.commands[entry];
+        self.commands.truncate(entry);
         self.restore_last();
         self.is_in_command = false;
-        self.walk_to(step);
-        self.repeat_commands(None);
-        self.run.world.pass(at.max(self.now()));
-        let violation = run::assertion(panic);
+        self.advance_to_step(step);
+        self.replay_commands(None);
+        self.run.world.advance_to(at.max(self.now()));
+        let violation = run::panic_violation(panic);
         let reason = violation.to_string();
-        self.note(self.steps, violation);
+        self.record_violation(self.steps, violation);
         Reply::failed(reason)
     }
 
@@ -457,7 +464,7 @@ impl Timeline {
             steps: self.steps,
             next_command: self.next_command,
             run: self.run,
-            watch: self.watch,
+            observer: self.observer,
             undo: self.undo,
         } = point;
     }
@@ -468,59 +475,59 @@ impl Timeline {
     }
 
     /// The run, for a command to change it.
-    pub(in crate::cluster::hosts::sim) fn run_mut(&mut self) -> &mut Run {
+    pub(in crate::cluster::hosts::sim) fn run_mut(&mut self) -> &mut SimRun {
         &mut self.run
     }
 
     /// Executes the commands that were given at this point, up to a moment.
-    fn repeat_commands(&mut self, until: Option<Instant>) -> Option<Reply> {
+    fn replay_commands(&mut self, until: Option<Instant>) -> Option<Reply> {
         let mut reply = None;
-        while let Some(Given { step, at, command, .. }) = self.commands.get(self.next_command).cloned()
+        while let Some(CommandEntry { step, at, command, .. }) = self.commands.get(self.next_command).cloned()
             && step <= self.steps
             && until.is_none_or(|until| at <= until)
         {
             self.next_command += 1;
             // Time had passed between the last step and the command.
-            self.run.world.pass(at.max(self.now()));
+            self.run.world.advance_to(at.max(self.now()));
             let (now, line) = (self.now(), command.to_string());
-            self.run.world.trace.line(now, format_args!("command {line}"));
+            self.run.world.trace.add_line(now, format_args!("command {line}"));
             self.is_in_command = true;
-            self.run.checkers.is_commanded = true;
-            let given = self.next_command - 1;
-            let pinned = execute::pinned(self, &command);
+            self.run.checkers.is_interactive = true;
+            let entry = self.next_command - 1;
+            let pinned = execute::pin_brokers(self, &command);
             let (command, done) = match pinned {
-                Ok(pinned) => match caught(|| execute::carry_out(self, &pinned)) {
+                Ok(pinned) => match caught(|| execute::execute(self, &pinned)) {
                     Ok(done) => (pinned, done),
-                    Err(panic) => return Some(self.take_back(given, &*panic)),
+                    Err(panic) => return Some(self.roll_back_command(entry, &*panic)),
                 },
                 Err(reason) => (command, Reply::failed(reason)),
             };
             let outcome = Some((self.now(), done.is_done()));
-            if let Some(given) = self.commands.get_mut(given) {
-                (given.outcome, given.command, given.end_step) = (outcome, command.clone(), self.steps);
+            if let Some(entry) = self.commands.get_mut(entry) {
+                (entry.outcome, entry.command, entry.end_step) = (outcome, command.clone(), self.steps);
             }
             reply = Some(done);
             self.is_in_command = false;
             let undo = command.undo().filter(|_| !matches!(command, Command::Undo | Command::Resume { .. }));
             if reply.as_ref().is_some_and(Reply::is_done) {
-                self.undo.retain(|undo| !command.settles(undo));
+                self.undo.retain(|undo| !command.completes_undo(undo));
                 self.undo.extend(undo);
             }
-            self.look();
+            self.update_observer();
         }
         reply
     }
 
-    fn note(&mut self, step: u64, violation: Violation) {
-        if let Some(watch) = &mut self.watch {
-            watch.broken(&violation);
+    fn record_violation(&mut self, step: u64, violation: Violation) {
+        if let Some(watch) = &mut self.observer {
+            watch.on_violation(&violation);
         }
-        let broken = Broken { step, at: self.now(), violation };
-        self.broken.get_or_insert(broken);
+        let broken = TimedViolation { step, at: self.now(), violation };
+        self.violation.get_or_insert(broken);
     }
 
     /// Adds a checkpoint if it is due, never within a command.
-    fn keep_checkpoint(&mut self) {
+    fn checkpoint_if_due(&mut self) {
         let is_due = |last: &Checkpoint| {
             self.steps > last.steps && self.now() >= last.run.world.now.plus_millis(CHECKPOINT_EVERY_MS)
         };
@@ -529,15 +536,15 @@ impl Timeline {
                 steps: self.steps,
                 next_command: self.next_command,
                 run: self.run.clone(),
-                watch: self.watch.clone(),
+                observer: self.observer.clone(),
                 undo: self.undo.clone(),
             });
-            self.thin_out();
+            self.thin_checkpoints();
         }
     }
 
     /// Removes the checkpoint whose neighbours are closest together, relative to its age.
-    fn thin_out(&mut self) {
+    fn thin_checkpoints(&mut self) {
         if self.checkpoints.len() <= CHECKPOINTS_MAX {
             return;
         }
@@ -555,20 +562,20 @@ impl Timeline {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::hosts::sim::run::Options;
+    use crate::cluster::hosts::sim::run::SimOptions;
     use crate::common::language::parse_line;
 
     fn at(ms: u64) -> Instant {
         Instant::from_millis(ms)
     }
 
-    fn say(timeline: &mut Timeline, line: &str) -> Reply {
-        timeline.command(parse_line(line).expect("a command"))
+    fn execute_line(timeline: &mut Timeline, line: &str) -> Reply {
+        timeline.execute(parse_line(line).expect("a command"))
     }
 
     #[test]
     fn a_rewound_run_comes_to_the_same_state_again() {
-        let mut timeline = Timeline::new(Run::new(Options::of(5), None));
+        let mut timeline = Timeline::new(SimRun::new(SimOptions::for_seed(5), None));
         timeline.go_to(at(4_000));
         let (steps, hash) = (timeline.steps(), timeline.world().trace.hash());
         timeline.go_to(at(9_000));
@@ -580,34 +587,34 @@ mod tests {
         assert_eq!((timeline.steps(), timeline.world().trace.hash()), (steps, hash));
         timeline.go_to(at(9_000));
         assert!(!timeline.is_in_the_past());
-        assert_eq!((timeline.branch(), timeline.broken()), (0, None));
+        assert_eq!((timeline.branch(), timeline.violation()), (0, None));
     }
 
     #[test]
     fn a_command_that_fails_an_assertion_leaves_the_world_as_it_was() {
-        let mut timeline = Timeline::new(Run::open(3, 3));
+        let mut timeline = Timeline::new(SimRun::interactive(3, 3));
         timeline.run_to(at(1_500));
-        assert!(say(&mut timeline, "kill 3").is_done());
+        assert!(execute_line(&mut timeline, "kill 3").is_done());
         timeline.run_to(at(2_700));
         let before = (timeline.steps(), timeline.now(), timeline.world().trace.hash());
         let command = parse_line("start 3").expect("a command");
         let (step, at) = (timeline.steps, timeline.now());
-        timeline.commands.push(Given { step, at, command, outcome: None, end_step: step });
+        timeline.commands.push(CommandEntry { step, at, command, outcome: None, end_step: step });
         timeline.next_command += 1;
         // What a panic may leave behind.
         timeline.run.world.nodes.clear();
-        assert!(!timeline.take_back(1, &"a broker has an end").is_done());
+        assert!(!timeline.roll_back_command(1, &"a broker has an end").is_done());
         assert_eq!((timeline.steps(), timeline.now(), timeline.world().trace.hash()), before);
-        assert_eq!(timeline.broken().expect("it is noted").violation.rule, run::ASSERTION);
-        assert!(say(&mut timeline, "start 3").is_done());
+        assert_eq!(timeline.violation().expect("it is noted").violation.rule, run::ASSERTION_RULE);
+        assert!(execute_line(&mut timeline, "start 3").is_done());
     }
 
     #[test]
-    fn whoever_goes_back_into_a_command_comes_to_where_it_was_given() {
-        let mut timeline = Timeline::new(Run::open(3, 3));
+    fn rewinding_into_a_command_goes_to_its_start() {
+        let mut timeline = Timeline::new(SimRun::interactive(3, 3));
         timeline.run_to(at(2_000));
-        let given = timeline.steps();
-        assert!(!say(&mut timeline, "wait alive = 9 --within 3s").is_done());
+        let entry = timeline.steps();
+        assert!(!execute_line(&mut timeline, "wait alive = 9 --within 3s").is_done());
         let end = timeline.now();
         assert!(end > at(4_900), "{end}");
         let done = (timeline.steps(), timeline.world().trace.hash());
@@ -616,34 +623,34 @@ mod tests {
             |timeline: &mut Timeline| timeline.go_to_step(timeline.steps() - 1),
         ] {
             go_back(&mut timeline);
-            assert_eq!((timeline.steps(), timeline.now() <= at(2_000), timeline.commands().len()), (given, true, 1));
+            assert_eq!((timeline.steps(), timeline.now() <= at(2_000), timeline.commands().len()), (entry, true, 1));
             timeline.go_to(at(1_500));
             assert_eq!(timeline.now(), at(1_500));
             timeline.go_to(end);
             assert_eq!((timeline.steps(), timeline.world().trace.hash()), done);
         }
         timeline.go_to(at(3_000));
-        assert!(timeline.answer(parse_line("topic list").expect("a question")).is_done());
+        assert!(timeline.query(parse_line("topic list").expect("a question")).is_done());
         assert!(timeline.is_in_the_past() && timeline.branch() == 0, "a question changes nothing");
     }
 
     #[test]
     fn a_command_in_the_past_begins_a_branch_and_is_repeated_with_it() {
-        let mut timeline = Timeline::new(Run::open(3, 3));
+        let mut timeline = Timeline::new(SimRun::interactive(3, 3));
         timeline.run_to(at(2_000));
-        assert!(say(&mut timeline, "topic create orders --partitions 2 --replicas 3").is_done());
+        assert!(execute_line(&mut timeline, "topic create orders --partitions 2 --replicas 3").is_done());
         timeline.run_to(at(6_000));
-        assert!(say(&mut timeline, "expect leader orders-0 != none").is_done());
+        assert!(execute_line(&mut timeline, "expect leader orders-0 != none").is_done());
         timeline.go_to(at(1_500));
-        assert!(!say(&mut timeline, "expect leader orders-0 != none").is_done());
+        assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_done());
         assert_eq!((timeline.branch(), timeline.commands().len()), (0, 1));
-        assert!(say(&mut timeline, "kill 3").is_done());
+        assert!(execute_line(&mut timeline, "kill 3").is_done());
         assert_eq!((timeline.branch(), timeline.commands().len()), (1, 1));
         timeline.run_to(at(6_000));
-        assert!(!say(&mut timeline, "expect leader orders-0 != none").is_done());
-        assert!(say(&mut timeline, "kill 2").is_done());
+        assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_done());
+        assert!(execute_line(&mut timeline, "kill 2").is_done());
         timeline.run_to(at(7_000));
-        assert!(say(&mut timeline, "expect alive = 1").is_done());
+        assert!(execute_line(&mut timeline, "expect alive = 1").is_done());
         let hash = timeline.world().trace.hash();
         timeline.go_to(at(5_000));
         timeline.run_to(at(7_000));

@@ -4,7 +4,7 @@ use crate::engine::observe::EventKind;
 use crate::protocol::peer::{PeerBody, PeerMessage};
 
 /// Seeds set neither quotas nor ACLs: only commands cause this.
-const LIMITED: &str = "clients limited";
+const CLIENTS_LIMITED: &str = "clients limited";
 
 /// A message between brokers as traces name it.
 pub(super) fn message_name(message: &PeerMessage) -> &'static str {
@@ -46,11 +46,11 @@ pub(super) fn event_name(kind: &EventKind) -> &'static str {
         EventKind::Group(_) => "group events",
         EventKind::ClientThrottled { .. }
         | EventKind::AuthenticationFailed { .. }
-        | EventKind::AuthorizationFailed { .. } => LIMITED,
+        | EventKind::AuthorizationFailed { .. } => CLIENTS_LIMITED,
         EventKind::StorageFailed { .. } => "storage failures",
         EventKind::StoreDamaged { .. } => "damaged stores",
         EventKind::LogDamaged { .. } | EventKind::LeadsWithLoss { .. } => "damaged logs",
         EventKind::LogDirChanged { .. } => "moves between log directories",
-        EventKind::LogWhole { .. } => "logs whole again",
+        EventKind::LogRepaired { .. } => "logs whole again",
     }
 }

@@ -8,7 +8,7 @@ use crate::sorted::SortedMap;
 
 /// One direction between two brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Link {
+pub struct NetworkLink {
     /// Messages are lost without an error.
     pub is_cut: bool,
     /// The least delay, in microseconds.
@@ -21,27 +21,27 @@ pub struct Link {
     last_arrival: Instant,
 }
 
-impl Default for Link {
-    fn default() -> Link {
-        Link { is_cut: false, delay_us_min: 50, delay_us_max: 500, tail_one_in: 50, last_arrival: Instant::ZERO }
+impl Default for NetworkLink {
+    fn default() -> NetworkLink {
+        NetworkLink { is_cut: false, delay_us_min: 50, delay_us_max: 500, tail_one_in: 50, last_arrival: Instant::ZERO }
     }
 }
 
 /// All links. Unused ones have the default values.
 #[derive(Debug, Clone, Default)]
-pub struct Network {
-    links: SortedMap<(BrokerId, BrokerId), Link>,
+pub struct SimNetwork {
+    links: SortedMap<(BrokerId, BrokerId), NetworkLink>,
 }
 
-impl Network {
+impl SimNetwork {
     /// A direction, to change it.
-    pub fn link(&mut self, from: BrokerId, to: BrokerId) -> &mut Link {
+    pub fn link_mut(&mut self, from: BrokerId, to: BrokerId) -> &mut NetworkLink {
         self.links.entry((from, to)).or_default()
     }
 
     /// When a message that is sent now arrives; `None` if it is lost.
     pub fn send(&mut self, from: BrokerId, to: BrokerId, now: Instant, rng: &mut Prng) -> Option<Instant> {
-        let link = self.link(from, to);
+        let link = self.link_mut(from, to);
         let mut delay_us = rng.range(link.delay_us_min, link.delay_us_max);
         if link.tail_one_in > 0 && rng.chance(1, link.tail_one_in) {
             delay_us *= 10;
@@ -56,8 +56,8 @@ impl Network {
 
     /// Cuts or restores both directions.
     pub fn set_cut(&mut self, a: BrokerId, b: BrokerId, is_cut: bool) {
-        self.link(a, b).is_cut = is_cut;
-        self.link(b, a).is_cut = is_cut;
+        self.link_mut(a, b).is_cut = is_cut;
+        self.link_mut(b, a).is_cut = is_cut;
     }
 
     /// Whether messages from one to another are lost.
@@ -66,9 +66,9 @@ impl Network {
     }
 
     /// Every direction with a fault.
-    pub fn faulty(&self) -> impl Iterator<Item = ((BrokerId, BrokerId), &Link)> {
-        let like_new = Link::default();
-        let is_faulty = move |link: &Link| link.is_cut || link.delay_us_max != like_new.delay_us_max;
+    pub fn faulty_links(&self) -> impl Iterator<Item = ((BrokerId, BrokerId), &NetworkLink)> {
+        let like_new = NetworkLink::default();
+        let is_faulty = move |link: &NetworkLink| link.is_cut || link.delay_us_max != like_new.delay_us_max;
         self.links.iter().filter(move |(_, link)| is_faulty(link)).map(|(ends, link)| (*ends, link))
     }
 
@@ -81,7 +81,7 @@ impl Network {
     pub fn heal(&mut self) {
         for link in self.links.values_mut() {
             let last_arrival = link.last_arrival;
-            *link = Link { last_arrival, ..Link::default() };
+            *link = NetworkLink { last_arrival, ..NetworkLink::default() };
         }
     }
 }

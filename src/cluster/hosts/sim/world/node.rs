@@ -2,13 +2,13 @@
 //!
 //! Not here: its behaviour and its faults (`world`).
 
-use super::{Happening, wall};
-use crate::cluster::hosts::sim::world::clock::Clock;
-use crate::cluster::hosts::sim::world::disk::Disk;
+use super::{SimEvent, wall_time};
+use crate::cluster::hosts::sim::world::clock::DriftingClock;
+use crate::cluster::hosts::sim::world::disk::SimDisk;
 use crate::engine::broker::Broker;
 use crate::engine::config::{BrokerConfig, ClusterConfig};
 use crate::engine::controller::image::MetadataImage;
-use crate::engine::io::{Ctx, Effect, Input, RequestToken, Sequences};
+use crate::engine::io::{Ctx, Effect, Input, RequestToken, SequenceCounters};
 use crate::engine::prng::Prng;
 use crate::engine::time::{Instant, WallTime};
 use crate::protocol::codec::{Request, RequestHeader, Response};
@@ -19,7 +19,7 @@ use std::time::Duration;
 
 /// What a broker's process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Power {
+pub enum PowerState {
     /// It runs.
     On,
     /// It is stopped (SIGSTOP), and does not know it.
@@ -30,44 +30,44 @@ pub enum Power {
 
 /// A broker with what belongs to it.
 #[derive(Debug, Clone)]
-pub struct Node {
+pub struct SimNode {
     /// Its configuration.
     pub config: BrokerConfig,
     /// Whether it runs.
-    pub power: Power,
+    pub power: PowerState,
     /// The state machine, while it has a process.
     pub broker: Option<Broker>,
     /// The metadata that its last process had applied, used while no broker runs.
     pub last_image: Option<Arc<MetadataImage>>,
-    pub disk: Disk,
+    pub disk: SimDisk,
     /// Counts its starts: events for an earlier start do not reach it.
-    pub life: u32,
+    pub incarnation: u32,
     /// When it started last.
     pub(super) started_at: Instant,
     /// How many of its last runs were short, in a row.
-    pub(super) short_lives: u32,
+    pub(super) short_runs: u32,
     /// How often it may have lost writes: it may lack records in ISRs that it joined before.
     pub power_losses: u32,
     /// Whether it lost records since it last served clients: until it registers again, ISRs contain it without them.
     pub has_lost_records: bool,
     /// When it was killed together with all others, if every replica had all records then.
-    pub died_whole_at: Option<Instant>,
+    pub died_healthy_at: Option<Instant>,
     /// How much longer than usual each write takes: a slow disk.
     pub write_delay: Duration,
     /// How far its wall clock is ahead, in milliseconds.
     pub skew_ms: i64,
     /// Its clock: it may run faster or slower than the simulation's.
-    pub(super) clock: Clock,
+    pub(super) clock: DriftingClock,
     pub(super) rng: Prng,
-    pub(super) seqs: Sequences,
+    pub(super) seqs: SequenceCounters,
     pub(super) planned_wake: Option<Instant>,
     /// When the disk has finished its writes: a later write is never safe before an earlier one.
     pub(super) disk_busy_until: Instant,
-    pub(super) missed: Vec<(Instant, Happening)>,
+    pub(super) deferred: Vec<(Instant, SimEvent)>,
 }
 
 /// What a broker of a simulated cluster starts with.
-pub(super) fn config_of(
+pub(super) fn broker_config(
     broker: BrokerId,
     directory: DirectoryId,
     incarnation: uuid::Uuid,
@@ -79,30 +79,30 @@ pub(super) fn config_of(
     BrokerConfig { broker, directory, incarnation, host, port, rack: None, initial_voters, cluster }
 }
 
-impl Node {
-    pub(super) fn new(config: BrokerConfig, rng: Prng) -> Node {
-        let mut disk = Disk::new();
+impl SimNode {
+    pub(super) fn new(config: BrokerConfig, rng: Prng) -> SimNode {
+        let mut disk = SimDisk::new();
         disk.set_dirs(config.cluster.log_dirs);
-        Node {
+        SimNode {
             config,
-            power: Power::Off,
+            power: PowerState::Off,
             broker: None,
             last_image: None,
             disk,
-            life: 0,
+            incarnation: 0,
             started_at: Instant::ZERO,
-            short_lives: 0,
+            short_runs: 0,
             power_losses: 0,
             has_lost_records: false,
-            died_whole_at: None,
+            died_healthy_at: None,
             write_delay: Duration::ZERO,
             skew_ms: 0,
-            clock: Clock::default(),
+            clock: DriftingClock::default(),
             rng,
-            seqs: Sequences::default(),
+            seqs: SequenceCounters::default(),
             planned_wake: None,
             disk_busy_until: Instant::ZERO,
-            missed: Vec::new(),
+            deferred: Vec::new(),
         }
     }
 
@@ -123,12 +123,12 @@ impl Node {
 
     /// The responses of its broker to a client without ACLs, if it had an authorizer. A copy responds, so neither state
     /// nor random numbers change.
-    pub fn answers_to_a_stranger(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
+    pub fn responses_without_acls(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
         let mut copy = self.clone();
         let Some(mut broker) = copy.broker.take().map(Broker::with_authorizer) else { return Vec::new() };
         let mut out = Vec::new();
         for (number, (version, request)) in (0..).zip(requests) {
-            let (local, wall) = (copy.clock.local(now), copy.wall(now));
+            let (local, wall) = (copy.clock.local_time(now), copy.wall_time(now));
             let id = self.config.broker;
             let cx = Ctx::new(id, local, wall, None, &mut copy.rng, &mut copy.disk, &mut copy.seqs, &mut out);
             let api = request.api();
@@ -137,15 +137,15 @@ impl Node {
             let (token, connection) = (RequestToken(u64::MAX - 1 - number), ConnectionId(u64::MAX));
             broker.step(cx, Input::Request { token, connection, header, request });
         }
-        let answer = |effect| match effect {
+        let response_of = |effect| match effect {
             Effect::Respond { token, response } if token.0 > u64::MAX / 2 => Some(response),
             _ => None,
         };
-        out.into_iter().filter_map(answer).collect()
+        out.into_iter().filter_map(response_of).collect()
     }
 
     /// What its wall clock shows.
-    pub(super) fn wall(&self, now: Instant) -> WallTime {
-        WallTime(wall(now).0 + self.skew_ms)
+    pub(super) fn wall_time(&self, now: Instant) -> WallTime {
+        WallTime(wall_time(now).0 + self.skew_ms)
     }
 }

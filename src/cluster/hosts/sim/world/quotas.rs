@@ -4,21 +4,21 @@
 //! Not here: which client has to wait, and for how long (`engine/quota`).
 
 use super::clients::ADMIN_CONNECTION;
-use super::{Happening, StepOutcome, World};
+use super::{SimEvent, StepOutcome, World};
 use crate::engine::io::Input;
 use crate::engine::quota::SIMULATED_NS;
-use crate::engine::quota::connections::Connections;
+use crate::engine::quota::connections::ConnectionQuotas;
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, ConnectionId};
 use crate::sorted::{LargeMap, SortedMap};
 use std::net::Ipv4Addr;
 
-/// See the module.
+/// The muted connections of a simulated cluster, and the connection rates of its brokers.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Muted {
+pub(super) struct QuotaState {
     until: LargeMap<ConnectionId, Instant>,
     /// All clients have the same address.
-    opened: SortedMap<BrokerId, Connections>,
+    opened: SortedMap<BrokerId, ConnectionQuotas>,
 }
 
 impl World {
@@ -41,17 +41,22 @@ impl World {
     }
 
     /// A client has closed its connection: its broker notices it after all earlier requests.
-    pub(super) fn disconnected(&mut self, broker: BrokerId, life: u32, connection: ConnectionId) -> StepOutcome {
+    pub(super) fn on_disconnected(
+        &mut self,
+        broker: BrokerId,
+        incarnation: u32,
+        connection: ConnectionId,
+    ) -> StepOutcome {
         if let Some(until) = self.muted_until(connection) {
-            self.plan(until, Happening::Disconnected { broker, life, connection });
+            self.schedule(until, SimEvent::Disconnected { broker, incarnation, connection });
             return StepOutcome::default();
         }
-        self.traffic.closed(connection);
-        self.input(broker, life, Input::ConnectionClosed(connection), "a client is gone")
+        self.traffic.on_closed(connection);
+        self.step_broker(broker, incarnation, Input::ConnectionClosed(connection), "a client is gone")
     }
 
     /// Opens a client's connection. Returns after how long it is closed, in milliseconds; `None` if it is served.
-    pub(super) fn held(&mut self, id: BrokerId) -> Option<u64> {
+    pub(super) fn connection_throttle_ms(&mut self, id: BrokerId) -> Option<u64> {
         let broker = self.nodes.get(&id)?.broker.as_ref()?;
         let (quotas, windows) = (&broker.image().quotas, broker.config().cluster.clients.quota);
         if quotas.is_empty() {
@@ -62,11 +67,11 @@ impl World {
     }
 
     /// A broker has executed a request.
-    pub(super) fn note_time(&mut self, id: BrokerId, connection: ConnectionId) {
+    pub(super) fn record_request_time(&mut self, id: BrokerId, connection: ConnectionId) {
         let Some(node) = self.nodes.get_mut(&id) else { return };
-        let now = node.clock.local(self.now);
-        if let Some(broker) = node.broker.as_mut().filter(|broker| broker.times_requests()) {
-            broker.request_took(now, connection, SIMULATED_NS);
+        let now = node.clock.local_time(self.now);
+        if let Some(broker) = node.broker.as_mut().filter(|broker| broker.needs_request_times()) {
+            broker.record_request_time(now, connection, SIMULATED_NS);
         }
     }
 }

@@ -16,7 +16,7 @@ fn run_until_all_serve(world: &mut World) -> Instant {
 }
 
 #[test]
-fn a_broker_whose_first_words_are_lost_asks_the_next_controller_at_once() {
+fn a_broker_whose_first_registration_is_lost_tries_the_next_controller_at_once() {
     for seed in 0..20 {
         let mut world = World::new(seed, 3, Timing::Lab);
         let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();

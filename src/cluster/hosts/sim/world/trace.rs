@@ -12,33 +12,33 @@ use std::fmt::{self, Write as _};
 use std::io::Write as _;
 
 /// How many lines a report shows.
-const KEPT_LINES: usize = 40;
+const LAST_LINES: usize = 40;
 /// Odd and without a pattern: each bit of a line reaches many of the hash.
 const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
 
-/// See the module.
+/// The hash of all trace lines of a run, and its last lines.
 #[derive(Debug, Clone)]
-pub struct Trace {
+pub struct SimTrace {
     hash: u64,
     count: u64,
     last: VecDeque<String>,
     /// Whether each line is printed too.
     pub is_printed: bool,
     /// Lines were printed, and their reader has closed the pipe.
-    pub is_unread: bool,
+    pub is_pipe_closed: bool,
 }
 
-impl Default for Trace {
-    fn default() -> Trace {
-        let last = VecDeque::with_capacity(KEPT_LINES);
-        Trace { hash: 0xCBF2_9CE4_8422_2325, count: 0, last, is_printed: false, is_unread: false }
+impl Default for SimTrace {
+    fn default() -> SimTrace {
+        let last = VecDeque::with_capacity(LAST_LINES);
+        SimTrace { hash: 0xCBF2_9CE4_8422_2325, count: 0, last, is_printed: false, is_pipe_closed: false }
     }
 }
 
-impl Trace {
+impl SimTrace {
     /// Adds a line.
-    pub fn line(&mut self, now: Instant, what: fmt::Arguments) {
-        let oldest = if self.last.len() == KEPT_LINES { self.last.pop_front() } else { None };
+    pub fn add_line(&mut self, now: Instant, what: fmt::Arguments) {
+        let oldest = if self.last.len() == LAST_LINES { self.last.pop_front() } else { None };
         let mut line = oldest.unwrap_or_default();
         line.clear();
         write!(line, "{now} {what}").expect("a string takes what is written");
@@ -47,8 +47,8 @@ impl Trace {
             word[..bytes.len()].copy_from_slice(bytes);
             self.hash = (self.hash.rotate_left(5) ^ u64::from_le_bytes(word)).wrapping_mul(MULTIPLIER);
         }
-        if self.is_printed && !self.is_unread {
-            self.is_unread = writeln!(escape::stdout(), "{line}").is_err();
+        if self.is_printed && !self.is_pipe_closed {
+            self.is_pipe_closed = writeln!(escape::stdout(), "{line}").is_err();
         }
         self.count += 1;
         self.last.push_back(line);
@@ -58,16 +58,19 @@ impl Trace {
     pub fn event(&mut self, now: Instant, broker: BrokerId, kind: &EventKind) {
         // Most events are one of the first two, which are written without an allocation.
         match kind {
-            EventKind::Appended { partition, leader_epoch, first, last, crc, .. } => self.line(
+            EventKind::Appended { partition, leader_epoch, first, last, crc, .. } => self.add_line(
                 now,
                 format_args!("{broker}   appended {partition} {first} to {last} in epoch {leader_epoch}, CRC {crc}"),
             ),
             EventKind::HighWatermark { partition, leader_epoch, offset } => {
-                self.line(now, format_args!("{broker}   high_watermark {partition} {offset} in epoch {leader_epoch}"));
+                self.add_line(
+                    now,
+                    format_args!("{broker}   high_watermark {partition} {offset} in epoch {leader_epoch}"),
+                );
             }
             kind => {
                 let (name, fields) = event_json::describe(kind, &|_| None);
-                self.line(now, format_args!("{broker}   {name} {fields}"));
+                self.add_line(now, format_args!("{broker}   {name} {fields}"));
             }
         }
     }
@@ -83,7 +86,7 @@ impl Trace {
     }
 
     /// The last lines.
-    pub fn last(&self) -> impl Iterator<Item = &str> {
+    pub fn last_lines(&self) -> impl Iterator<Item = &str> {
         self.last.iter().map(String::as_str)
     }
 }

@@ -4,10 +4,10 @@
 //!
 //! Not here: applications (`picture/pipelines`).
 
-use super::{World, wall};
-use crate::common::picture::observation::Moment;
-use crate::common::picture::observation::flows::Flows;
-use crate::common::picture::tally::Tally;
+use super::{World, wall_time};
+use crate::common::picture::client_counters::ClientCounters;
+use crate::common::picture::observation::ClockReading;
+use crate::common::picture::observation::client_traffic::ClientTraffic;
 use crate::common::picture::view::ClockMode;
 use crate::engine::io::RequestToken;
 use crate::engine::time::Instant;
@@ -15,25 +15,25 @@ use crate::protocol::codec::{Request, RequestHeader, Response};
 use crate::protocol::ids::{BrokerId, ConnectionId};
 
 /// How often the counts are combined, in virtual milliseconds.
-const EVERY_MS: u64 = 100;
+const AGGREGATE_INTERVAL_MS: u64 = 100;
 
-/// See the module.
+/// Counts what the clients of a simulated cluster write and read.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Traffic {
-    tally: Tally,
-    flows: Flows,
+pub(super) struct TrafficCounter {
+    tally: ClientCounters,
+    flows: ClientTraffic,
     next: Instant,
 }
 
-impl Traffic {
-    fn put_together(&mut self, now: Instant) {
-        let moment = Moment { at_ms: now.as_millis(), wall_ms: wall(now).0, clock: ClockMode::default() };
-        self.flows.hear(&self.tally.take(now), |_| None, &moment);
-        self.next = now.plus_millis(EVERY_MS);
+impl TrafficCounter {
+    fn aggregate(&mut self, now: Instant) {
+        let moment = ClockReading { at_ms: now.as_millis(), wall_ms: wall_time(now).0, clock: ClockMode::default() };
+        self.flows.apply_counts(&self.tally.take_reports(now), |_| None, &moment);
+        self.next = now.plus_millis(AGGREGATE_INTERVAL_MS);
     }
 
     /// A connection was closed.
-    pub(super) fn closed(&mut self, connection: ConnectionId) {
+    pub(super) fn on_closed(&mut self, connection: ConnectionId) {
         self.tally.closed(connection);
     }
 }
@@ -43,32 +43,32 @@ impl World {
     pub(super) fn count_request(
         &mut self,
         broker: BrokerId,
-        asked: (ConnectionId, RequestToken),
+        key: (ConnectionId, RequestToken),
         header: &RequestHeader,
         request: &Request,
     ) {
         let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
-        self.traffic.tally.asked(asked, header, request, broker.image(), self.now);
+        self.traffic.tally.on_request(key, header, request, broker.image(), self.now);
         if self.now >= self.traffic.next {
-            self.traffic.put_together(self.now);
+            self.traffic.aggregate(self.now);
         }
     }
 
     /// A broker responds to it; `None` without a response.
-    pub(super) fn count_answer(
+    pub(super) fn count_response(
         &mut self,
         broker: BrokerId,
-        asked: (ConnectionId, RequestToken),
+        key: (ConnectionId, RequestToken),
         response: Option<&Response>,
     ) {
         let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
-        self.traffic.tally.answered(asked, response, broker.image(), self.now);
+        self.traffic.tally.on_response(key, response, broker.image(), self.now);
     }
 
     /// What clients write and read.
-    pub fn flows(&self) -> Flows {
+    pub fn flows(&self) -> ClientTraffic {
         let mut traffic = self.traffic.clone();
-        traffic.put_together(self.now);
+        traffic.aggregate(self.now);
         traffic.flows
     }
 }

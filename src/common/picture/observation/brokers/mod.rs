@@ -3,6 +3,6 @@
 //! Not here: their replicas (`partitions`), and the groups that they coordinate (`clients`).
 
 pub(super) mod broker;
-pub(super) mod damage;
-pub(super) mod office;
+pub(super) mod controller;
+pub(super) mod disk_loss;
 pub(super) mod quorum;

@@ -7,30 +7,30 @@
 //! Not here: the texts for metadata records (`record_words`), and the explanation (`why_quorum`).
 
 use super::super::Observer;
-use super::super::record_words::{Names, words};
-use super::broker::Broker;
+use super::super::metadata_text::{TopicNames, describe_record};
+use super::broker::ObservedBroker;
 use crate::common::picture::view::{
-    Ballot, BrokerState, Contest, FaultKind, MetadataLine, NextWake, QuorumMessage, QuorumReplica, QuorumStanding,
-    QuorumView, Reach, Term, Vote, VoteNote,
+    Ballot, BrokerState, ElectionStatus, FaultKind, LeaderTerm, MetadataLine, NextWake, QuorumMessage, QuorumReach,
+    QuorumReplica, QuorumState, QuorumView, VoteRecord, VoteState,
 };
 use crate::engine::observe::{BrokerSnapshot, EventId, QuorumRole, QuorumSnapshot};
-use crate::engine::quorum::{QuorumRequest, RecentRecord, VoteAnswer, VoteRefusal};
+use crate::engine::quorum::{PendingQuorumRequest, RecentRecord, VoteDecision, VoteRejection};
 use crate::protocol::ids::BrokerId;
 use crate::sorted::{LargeMap, Sorting};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-use super::super::why::grouped;
+use super::super::explain::group_digits;
 
 /// How many metadata records are kept as text.
 const RECORDS_MAX: usize = 64;
 /// How many terms are kept.
 const TERMS_MAX: usize = 64;
 /// The maximum number of votes in a view.
-const ANSWERS_MAX: usize = 32;
+const VOTES_MAX: usize = 32;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct Line {
+struct MetadataEntry {
     epoch: i32,
     at_ms: u64,
     /// Shared, because each new record copies the list.
@@ -39,36 +39,37 @@ struct Line {
     is_final: bool,
 }
 
-/// The data that is kept beyond the last snapshots.
+/// The metadata records, terms and voters that are retained beyond the last snapshots.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in super::super) struct Memory {
+pub(in super::super) struct QuorumHistory {
     #[serde(with = "super::super::once")]
-    records: Arc<LargeMap<i64, Line>>,
+    records: Arc<LargeMap<i64, MetadataEntry>>,
     #[serde(with = "super::super::once")]
-    terms: Arc<Vec<Term>>,
+    terms: Arc<Vec<LeaderTerm>>,
     /// The event of the last election.
     pub(in super::super) elected: Option<EventId>,
     /// The last reported voters.
     voters: Vec<BrokerId>,
 }
 
-impl Memory {
+impl QuorumHistory {
     /// Its approximate size in memory, without the data that it shares with another.
-    pub(in super::super) fn bytes_beyond(&self, other: &Memory) -> usize {
+    pub(in super::super) fn unshared_bytes(&self, other: &QuorumHistory) -> usize {
         let records = if Arc::ptr_eq(&self.records, &other.records) { 0 } else { self.records.len() * 160 };
-        let terms = if Arc::ptr_eq(&self.terms, &other.terms) { 0 } else { self.terms.capacity() * size_of::<Term>() };
+        let terms =
+            if Arc::ptr_eq(&self.terms, &other.terms) { 0 } else { self.terms.capacity() * size_of::<LeaderTerm>() };
         records + terms
     }
 
     /// Stores the voters. Returns whether they have changed.
-    pub(in super::super) fn hear_voters(&mut self, voters: &[BrokerId]) -> bool {
+    pub(in super::super) fn update_voters(&mut self, voters: &[BrokerId]) -> bool {
         let are_others = self.voters != voters;
         self.voters = voters.to_vec();
         are_others
     }
 
     /// Takes in the metadata records that a broker reports.
-    fn hear_records(&mut self, at_ms: u64, quorum: &QuorumSnapshot, applied: i64, names: Names<'_>) {
+    fn apply_records(&mut self, at_ms: u64, quorum: &QuorumSnapshot, applied: i64, names: TopicNames<'_>) {
         let is_known = |one: &RecentRecord| {
             let known = self.records.get(&one.offset);
             known.is_some_and(|known| known.epoch >= one.epoch && (known.is_final || one.offset >= applied))
@@ -76,21 +77,26 @@ impl Memory {
         let is_old = |one: &RecentRecord| {
             self.records.len() >= RECORDS_MAX && self.records.keys().next().is_some_and(|first| one.offset < *first)
         };
-        if quorum.recent.iter().all(|one| is_known(one) || is_old(one)) {
+        if quorum.recent_records.iter().all(|one| is_known(one) || is_old(one)) {
             return;
         }
         let records = Arc::make_mut(&mut self.records);
-        for one in &quorum.recent {
+        for one in &quorum.recent_records {
             let is_final = one.offset < applied;
             match records.get_mut(&one.offset) {
                 Some(known) if known.epoch > one.epoch => {}
                 Some(known) if known.epoch == one.epoch => {
                     if is_final && !known.is_final {
-                        (known.text, known.is_final) = (words(&one.record, names).into(), true);
+                        (known.text, known.is_final) = (describe_record(&one.record, names).into(), true);
                     }
                 }
                 _ => {
-                    let line = Line { epoch: one.epoch, at_ms, text: words(&one.record, names).into(), is_final };
+                    let line = MetadataEntry {
+                        epoch: one.epoch,
+                        at_ms,
+                        text: describe_record(&one.record, names).into(),
+                        is_final,
+                    };
                     records.insert(one.offset, line);
                 }
             }
@@ -100,24 +106,24 @@ impl Memory {
         }
     }
 
-    fn leads(&mut self, leader: BrokerId, epoch: i32, at_ms: u64) {
-        let place = self.terms.partition_point(|term| term.epoch < epoch);
-        if self.terms.get(place).is_some_and(|term| term.epoch == epoch) {
+    fn start_term(&mut self, leader: BrokerId, epoch: i32, at_ms: u64) {
+        let index = self.terms.partition_point(|term| term.epoch < epoch);
+        if self.terms.get(index).is_some_and(|term| term.epoch == epoch) {
             return;
         }
         let terms = Arc::make_mut(&mut self.terms);
-        for term in &mut terms[..place] {
+        for term in &mut terms[..index] {
             term.until_ms = Some(term.until_ms.unwrap_or(at_ms).min(at_ms));
         }
-        let until_ms = terms.get(place).map(|next| next.from_ms);
-        terms.insert(place, Term { epoch, leader, from_ms: at_ms, until_ms });
+        let until_ms = terms.get(index).map(|next| next.from_ms);
+        terms.insert(index, LeaderTerm { epoch, leader, from_ms: at_ms, until_ms });
         if terms.len() > TERMS_MAX {
             terms.remove(0);
         }
     }
 
     /// A broker no longer leads.
-    pub(in super::super) fn ended(&mut self, leader: BrokerId, at_ms: u64) {
+    pub(in super::super) fn end_term(&mut self, leader: BrokerId, at_ms: u64) {
         let last = self.terms.iter().rposition(|term| term.leader == leader);
         if let Some(last) = last.filter(|last| self.terms[*last].until_ms.is_none()) {
             Arc::make_mut(&mut self.terms)[last].until_ms = Some(at_ms);
@@ -125,7 +131,7 @@ impl Memory {
     }
 
     /// Handles the event that a broker has a new role.
-    pub(in super::super) fn turned(
+    pub(in super::super) fn on_role_change(
         &mut self,
         event: EventId,
         at_ms: u64,
@@ -135,9 +141,9 @@ impl Memory {
     ) {
         if to == QuorumRole::Leader {
             self.elected = Some(event);
-            self.leads(event.broker, epoch, at_ms);
+            self.start_term(event.broker, epoch, at_ms);
         } else if from == QuorumRole::Leader {
-            self.ended(event.broker, at_ms);
+            self.end_term(event.broker, at_ms);
         }
     }
 
@@ -147,48 +153,48 @@ impl Memory {
 }
 
 /// Whether a broker's process takes part in the quorum.
-fn runs(broker: &Broker) -> bool {
-    broker.state.answers() || (broker.state == BrokerState::Starting && broker.host_state == BrokerState::Running)
+fn is_participating(broker: &ObservedBroker) -> bool {
+    broker.state.is_responsive() || (broker.state == BrokerState::Starting && broker.host_state == BrokerState::Running)
 }
 
-fn standing(role: QuorumRole) -> QuorumStanding {
+fn to_standing(role: QuorumRole) -> QuorumState {
     match role {
-        QuorumRole::Unattached => QuorumStanding::Unattached,
-        QuorumRole::Prospective => QuorumStanding::Prospective,
-        QuorumRole::Candidate => QuorumStanding::Candidate,
-        QuorumRole::Follower => QuorumStanding::Follower,
-        QuorumRole::Observer => QuorumStanding::Observer,
-        QuorumRole::Leader => QuorumStanding::Leader,
-        QuorumRole::Resigned => QuorumStanding::Resigned,
+        QuorumRole::Unattached => QuorumState::Unattached,
+        QuorumRole::Prospective => QuorumState::Prospective,
+        QuorumRole::Candidate => QuorumState::Candidate,
+        QuorumRole::Follower => QuorumState::Follower,
+        QuorumRole::Observer => QuorumState::Observer,
+        QuorumRole::Leader => QuorumState::Leader,
+        QuorumRole::Resigned => QuorumState::Resigned,
     }
 }
 
 /// The epoch of an election: a pre-vote is about the next one.
-fn contested(epoch: i32, is_pre_vote: bool) -> i32 {
+fn election_epoch(epoch: i32, is_pre_vote: bool) -> i32 {
     epoch + i32::from(is_pre_vote)
 }
 
-fn refusal_words(refusal: VoteRefusal, candidate: BrokerId, voter: BrokerId) -> String {
-    match refusal {
-        VoteRefusal::OtherDirectory => "its disk is another one now".to_owned(),
-        VoteRefusal::NotAVoter => format!("{candidate} is no voter"),
-        VoteRefusal::InDoubt => "its disk has lost something".to_owned(),
-        VoteRefusal::StaleEpoch { epoch } => format!("it is in epoch {epoch} already"),
-        VoteRefusal::LogBehind { theirs, ours } if theirs.0 == ours.0 => {
-            format!("its log is longer: {} against {}", grouped(ours.1), grouped(theirs.1))
+fn describe_vote_rejection(rejection: VoteRejection, candidate: BrokerId, voter: BrokerId) -> String {
+    match rejection {
+        VoteRejection::OtherDirectory => "its disk is another one now".to_owned(),
+        VoteRejection::NotAVoter => format!("{candidate} is no voter"),
+        VoteRejection::Recovering => "its disk has lost something".to_owned(),
+        VoteRejection::StaleEpoch { epoch } => format!("it is in epoch {epoch} already"),
+        VoteRejection::LogBehind { theirs, ours } if theirs.0 == ours.0 => {
+            format!("its log is longer: {} against {}", group_digits(ours.1), group_digits(theirs.1))
         }
-        VoteRefusal::LogBehind { theirs, ours } => {
+        VoteRejection::LogBehind { theirs, ours } => {
             format!("its log is newer: epoch {} against {}", ours.0, theirs.0)
         }
-        VoteRefusal::VotedFor(other) if other == voter => "it chose itself".to_owned(),
-        VoteRefusal::VotedFor(other) => format!("it chose {other}"),
-        VoteRefusal::HasLeader(leader) if leader == voter => "it leads itself".to_owned(),
-        VoteRefusal::HasLeader(leader) => format!("it hears leader {leader}"),
+        VoteRejection::VotedFor(other) if other == voter => "it chose itself".to_owned(),
+        VoteRejection::VotedFor(other) => format!("it chose {other}"),
+        VoteRejection::HasLeader(leader) if leader == voter => "it leads itself".to_owned(),
+        VoteRejection::HasLeader(leader) => format!("it hears leader {leader}"),
     }
 }
 
 /// The offset where a log diverges from the leader's.
-fn parts_at(log: &QuorumReplica, leader: &QuorumReplica) -> Option<i64> {
+fn divergence_offset(log: &QuorumReplica, leader: &QuorumReplica) -> Option<i64> {
     let from = log.log_start.max(leader.log_start);
     let until = log.log_end.min(leader.log_end);
     let firsts = log.epochs.iter().chain(&leader.epochs).map(|(_, first)| *first);
@@ -204,19 +210,19 @@ fn parts_at(log: &QuorumReplica, leader: &QuorumReplica) -> Option<i64> {
 
 impl Observer {
     /// Takes in what a broker reports of the quorum. Called before its metadata is adopted.
-    pub(in super::super) fn hear_of_quorum(&mut self, snapshot: &BrokerSnapshot) {
+    pub(in super::super) fn apply_quorum_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         let (quorum, at_ms) = (&snapshot.quorum, snapshot.at.as_millis());
-        let names = Names { images: [&snapshot.image, &self.image], beside: &quorum.recent };
-        self.quorum.hear_records(at_ms, quorum, snapshot.image.end_offset, names);
+        let names = TopicNames { images: [&snapshot.image, &self.image], records: &quorum.recent_records };
+        self.quorum.apply_records(at_ms, quorum, snapshot.image.end_offset, names);
         for (id, ends_at) in &snapshot.sessions {
             if let Some(broker) = self.brokers.get_mut(id) {
                 broker.session_ends_ms = Some(ends_at.as_millis());
             }
         }
         if quorum.role == QuorumRole::Leader {
-            self.quorum.leads(snapshot.broker, quorum.epoch, at_ms);
+            self.quorum.start_term(snapshot.broker, quorum.epoch, at_ms);
         } else {
-            self.quorum.ended(snapshot.broker, at_ms);
+            self.quorum.end_term(snapshot.broker, at_ms);
         }
     }
 
@@ -226,37 +232,37 @@ impl Observer {
     }
 
     /// How many voters a broker can reach, itself included if it votes.
-    fn hears(&self, one: BrokerId, voters: &[BrokerId]) -> usize {
-        let is_heard = |other: &&BrokerId| {
-            **other == one || (self.brokers.get(other).is_some_and(runs) && !self.is_cut(one, **other))
+    fn reachable_voters(&self, one: BrokerId, voters: &[BrokerId]) -> usize {
+        let is_reachable = |other: &&BrokerId| {
+            **other == one || (self.brokers.get(other).is_some_and(is_participating) && !self.is_cut(one, **other))
         };
-        voters.iter().filter(is_heard).count()
+        voters.iter().filter(is_reachable).count()
     }
 
-    fn reach(&self, broker: &Broker, voters: &[BrokerId]) -> Reach {
+    fn quorum_reach(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReach {
         // An observer needs the leader alone: it does not vote.
         let leader = self.controller.filter(|_| !voters.contains(&broker.id));
         let needed = leader.as_ref().map_or(voters, std::slice::from_ref);
         match &broker.state {
-            BrokerState::Suspended => Reach::Frozen,
-            _ if !runs(broker) => Reach::Down,
-            _ if self.hears(broker.id, needed) > needed.len() / 2 => Reach::Majority,
-            _ => Reach::Few,
+            BrokerState::Suspended => QuorumReach::Suspended,
+            _ if !is_participating(broker) => QuorumReach::Down,
+            _ if self.reachable_voters(broker.id, needed) > needed.len() / 2 => QuorumReach::Majority,
+            _ => QuorumReach::Minority,
         }
     }
 
-    fn replica(&self, broker: &Broker, voters: &[BrokerId]) -> QuorumReplica {
+    fn quorum_replica(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReplica {
         let cut_from = voters.iter().filter(|voter| **voter != broker.id && self.is_cut(broker.id, **voter));
         let replica = QuorumReplica {
             cut_from: cut_from.copied().collect(),
-            ..QuorumReplica::unheard(broker.id, voters.contains(&broker.id), self.reach(broker, voters))
+            ..QuorumReplica::unreported(broker.id, voters.contains(&broker.id), self.quorum_reach(broker, voters))
         };
         let Some(known) = &broker.quorum else { return replica };
-        let leader = self.controller.and_then(|leader| self.known(leader));
+        let leader = self.controller.and_then(|leader| self.quorum_snapshot(leader));
         let fetched = leader.and_then(|leader| leader.followers.iter().find(|(id, ..)| *id == broker.id));
-        let timer = known.timer.filter(|_| runs(broker));
+        let timer = known.timer.filter(|_| is_participating(broker));
         QuorumReplica {
-            standing: standing(known.role),
+            state: to_standing(known.role),
             epoch: known.epoch,
             leader: known.leader,
             voted_for: known.voted_for,
@@ -266,7 +272,7 @@ impl Observer {
             epochs: known.epochs.clone(),
             snapshot_end: known.snapshot_end,
             failed_elections: known.failed_elections,
-            timer: timer.map(|timer| NextWake { at_ms: timer.at.as_millis(), why: timer.why.to_owned() }),
+            timer: timer.map(|timer| NextWake { at_ms: timer.at.as_millis(), why: timer.reason.to_owned() }),
             fetched_ms: fetched.map(|(_, _, at)| at.as_millis()),
             ..replica
         }
@@ -276,11 +282,11 @@ impl Observer {
     pub(in super::super) fn quorum_view(&self) -> QuorumView {
         let voters = self.voters();
         let mut replicas: Vec<QuorumReplica> =
-            self.brokers.values().map(|broker| self.replica(broker, &voters)).collect();
+            self.brokers.values().map(|broker| self.quorum_replica(broker, &voters)).collect();
         replicas.order_by_key(|replica| (!replica.is_voter, replica.broker));
         if let Some(leader) = replicas.iter().find(|replica| Some(replica.broker) == self.controller).cloned() {
-            for replica in replicas.iter_mut().filter(|replica| replica.standing != QuorumStanding::Unknown) {
-                replica.cut_at = parts_at(replica, &leader).filter(|_| replica.broker != leader.broker);
+            for replica in replicas.iter_mut().filter(|replica| replica.state != QuorumState::Unknown) {
+                replica.cut_at = divergence_offset(replica, &leader).filter(|_| replica.broker != leader.broker);
                 let shared = replica.cut_at.unwrap_or(replica.log_end);
                 replica.behind = u64::try_from(leader.log_end - shared).ok();
             }
@@ -291,7 +297,7 @@ impl Observer {
             needed: voters.len() / 2 + 1,
             committed,
             ballots: self.ballots(&voters),
-            answers: self.vote_notes(),
+            votes: self.vote_notes(),
             messages: self.quorum_messages(),
             terms: self.quorum.terms.to_vec(),
             records: self.metadata_lines(&replicas, committed),
@@ -299,46 +305,48 @@ impl Observer {
         }
     }
 
-    fn known(&self, broker: BrokerId) -> Option<&QuorumSnapshot> {
+    fn quorum_snapshot(&self, broker: BrokerId) -> Option<&QuorumSnapshot> {
         self.brokers.get(&broker)?.quorum.as_deref()
     }
 
     fn quorum_epoch(&self, voters: &[BrokerId]) -> i32 {
-        voters.iter().filter_map(|voter| self.known(*voter)).map(|known| known.epoch).max().unwrap_or(0)
+        voters.iter().filter_map(|voter| self.quorum_snapshot(*voter)).map(|known| known.epoch).max().unwrap_or(0)
     }
 
     fn metadata_lines(&self, replicas: &[QuorumReplica], committed: i64) -> Vec<MetadataLine> {
         // Uncommitted records of a former leader that are in no log any more are left out.
-        let is_held =
-            |(offset, line): &(&i64, &Line)| replicas.iter().any(|log| log.epoch_at(**offset) == Some(line.epoch));
-        let told = |(offset, line): (&i64, &Line)| MetadataLine {
+        let is_held = |(offset, line): &(&i64, &MetadataEntry)| {
+            replicas.iter().any(|log| log.epoch_at(**offset) == Some(line.epoch))
+        };
+        let to_view = |(offset, line): (&i64, &MetadataEntry)| MetadataLine {
             offset: *offset,
             epoch: line.epoch,
             at_ms: line.at_ms,
             text: line.text.to_string(),
             is_committed: *offset < committed,
         };
-        self.quorum.records.iter().rev().filter(|line| *line.0 < committed || is_held(line)).map(told).collect()
+        self.quorum.records.iter().rev().filter(|line| *line.0 < committed || is_held(line)).map(to_view).collect()
     }
 
     /// The present candidates, by epoch and votes.
-    fn nominees(&self, voters: &[BrokerId]) -> Vec<(&Broker, &QuorumSnapshot)> {
-        let known = voters.iter().filter_map(|voter| self.brokers.get(voter)).filter(|broker| runs(broker));
-        let mut nominees: Vec<(&Broker, &QuorumSnapshot)> = known
+    fn candidates(&self, voters: &[BrokerId]) -> Vec<(&ObservedBroker, &QuorumSnapshot)> {
+        let known = voters.iter().filter_map(|voter| self.brokers.get(voter)).filter(|broker| is_participating(broker));
+        let mut candidates: Vec<(&ObservedBroker, &QuorumSnapshot)> = known
             .filter_map(|broker| Some((broker, broker.quorum.as_deref()?)))
             .filter(|(_, known)| matches!(known.role, QuorumRole::Candidate | QuorumRole::Prospective))
             .collect();
-        nominees.order_by_key(|(broker, known)| std::cmp::Reverse((known.epoch, known.votes_granted.len(), broker.id)));
-        nominees
+        candidates
+            .order_by_key(|(broker, known)| std::cmp::Reverse((known.epoch, known.votes_granted.len(), broker.id)));
+        candidates
     }
 
     pub(in super::super) fn ballots(&self, voters: &[BrokerId]) -> Vec<Ballot> {
-        let standing = self.nominees(voters);
-        if !standing.is_empty() {
-            return standing.into_iter().map(|(broker, known)| self.open_ballot(broker.id, known, voters)).collect();
+        let candidates = self.candidates(voters);
+        if !candidates.is_empty() {
+            return candidates.into_iter().map(|(broker, known)| self.open_ballot(broker.id, known, voters)).collect();
         }
         let epoch = self.quorum_epoch(voters);
-        let votes = self.tally(voters, epoch);
+        let votes = self.count_votes(voters, epoch);
         let ballot = |candidate: BrokerId| Ballot {
             candidate,
             epoch,
@@ -352,24 +360,24 @@ impl Observer {
     fn open_ballot(&self, candidate: BrokerId, known: &QuorumSnapshot, voters: &[BrokerId]) -> Ballot {
         let is_pre_vote = known.role == QuorumRole::Prospective;
         let vote = |voter: BrokerId| {
-            let is_asked = known.requests.iter().any(|(to, request)| {
-                *to == voter && matches!(request, QuorumRequest::Vote { epoch, .. } if *epoch == known.epoch)
+            let is_requested = known.requests.iter().any(|(to, request)| {
+                *to == voter && matches!(request, PendingQuorumRequest::Vote { epoch, .. } if *epoch == known.epoch)
             });
             if known.votes_granted.contains(&voter) {
-                Vote::Granted
+                VoteState::Granted
             } else if known.votes_refused.contains(&voter) {
-                Vote::Refused(self.reason(candidate, voter, known.epoch, is_pre_vote))
-            } else if let Some(why) = self.silence(candidate, voter) {
-                Vote::Silent(why)
-            } else if is_asked {
-                Vote::Asked
+                VoteState::Refused(self.rejection_reason(candidate, voter, known.epoch, is_pre_vote))
+            } else if let Some(why) = self.unreachable_reason(candidate, voter) {
+                VoteState::Silent(why)
+            } else if is_requested {
+                VoteState::Requested
             } else {
-                Vote::Open
+                VoteState::Unknown
             }
         };
         Ballot {
             candidate,
-            epoch: contested(known.epoch, is_pre_vote),
+            epoch: election_epoch(known.epoch, is_pre_vote),
             is_pre_vote,
             is_won: false,
             votes: voters.iter().map(|voter| (*voter, vote(*voter))).collect(),
@@ -377,30 +385,31 @@ impl Observer {
     }
 
     /// Why no response will arrive.
-    fn silence(&self, from: BrokerId, to: BrokerId) -> Option<&'static str> {
+    fn unreachable_reason(&self, from: BrokerId, to: BrokerId) -> Option<&'static str> {
         let broker = self.brokers.get(&to)?;
         match &broker.state {
             BrokerState::Suspended => Some("suspended"),
-            _ if !runs(broker) => Some("down"),
+            _ if !is_participating(broker) => Some("down"),
             _ if from != to && self.is_cut(from, to) => Some("link is cut"),
             _ => None,
         }
     }
 
     /// Why a voter refused, as it reports itself.
-    fn reason(&self, candidate: BrokerId, voter: BrokerId, epoch: i32, is_pre_vote: bool) -> String {
-        let is_it = |answer: &&VoteAnswer| {
-            (answer.candidate, answer.epoch, answer.is_pre_vote) == (candidate, epoch, is_pre_vote)
+    fn rejection_reason(&self, candidate: BrokerId, voter: BrokerId, epoch: i32, is_pre_vote: bool) -> String {
+        let is_it = |response: &&VoteDecision| {
+            (response.candidate, response.epoch, response.is_pre_vote) == (candidate, epoch, is_pre_vote)
         };
-        let answer = self.known(voter).and_then(|known| known.answers.iter().rev().find(is_it));
-        let refusal = answer.and_then(|answer| answer.refusal);
-        refusal.map_or_else(|| "refused".to_owned(), |refusal| refusal_words(refusal, candidate, voter))
+        let response = self.quorum_snapshot(voter).and_then(|known| known.vote_decisions.iter().rev().find(is_it));
+        let rejection = response.and_then(|response| response.rejection);
+        rejection.map_or_else(|| "refused".to_owned(), |rejection| describe_vote_rejection(rejection, candidate, voter))
     }
 
     /// The votes of an epoch, most first.
-    fn tally(&self, voters: &[BrokerId], epoch: i32) -> Vec<(BrokerId, usize)> {
+    fn count_votes(&self, voters: &[BrokerId], epoch: i32) -> Vec<(BrokerId, usize)> {
         let mut votes: LargeMap<BrokerId, usize> = LargeMap::new();
-        for known in voters.iter().filter_map(|voter| self.known(*voter)).filter(|known| known.epoch == epoch) {
+        for known in voters.iter().filter_map(|voter| self.quorum_snapshot(*voter)).filter(|known| known.epoch == epoch)
+        {
             if let Some(candidate) = known.voted_for {
                 *votes.entry(candidate).or_default() += 1;
             }
@@ -410,52 +419,55 @@ impl Observer {
         votes
     }
 
-    fn past_vote(&self, voter: BrokerId, candidate: BrokerId, epoch: i32) -> Vote {
-        let known = self.known(voter).filter(|known| known.epoch == epoch);
+    fn past_vote(&self, voter: BrokerId, candidate: BrokerId, epoch: i32) -> VoteState {
+        let known = self.quorum_snapshot(voter).filter(|known| known.epoch == epoch);
         match known.map(|known| known.voted_for) {
-            Some(Some(other)) if other == candidate => Vote::Granted,
-            Some(Some(other)) if other == voter => Vote::Refused("it chose itself".to_owned()),
-            Some(Some(other)) => Vote::Refused(format!("it chose {other}")),
+            Some(Some(other)) if other == candidate => VoteState::Granted,
+            Some(Some(other)) if other == voter => VoteState::Refused("it chose itself".to_owned()),
+            Some(Some(other)) => VoteState::Refused(format!("it chose {other}")),
             // It follows without a vote.
-            Some(None) => Vote::Open,
-            None => self.silence(candidate, voter).map_or(Vote::Open, Vote::Silent),
+            Some(None) => VoteState::Unknown,
+            None => self.unreachable_reason(candidate, voter).map_or(VoteState::Unknown, VoteState::Silent),
         }
     }
 
-    fn vote_notes(&self) -> Vec<VoteNote> {
-        let told = |voter: BrokerId, answer: &VoteAnswer| VoteNote {
-            at_ms: answer.at.as_millis(),
-            epoch: contested(answer.epoch, answer.is_pre_vote),
-            candidate: answer.candidate,
+    fn vote_notes(&self) -> Vec<VoteRecord> {
+        let to_view = |voter: BrokerId, response: &VoteDecision| VoteRecord {
+            at_ms: response.at.as_millis(),
+            epoch: election_epoch(response.epoch, response.is_pre_vote),
+            candidate: response.candidate,
             voter,
-            is_pre_vote: answer.is_pre_vote,
-            refusal: answer.refusal.map(|refusal| refusal_words(refusal, answer.candidate, voter)),
+            is_pre_vote: response.is_pre_vote,
+            rejection: response
+                .rejection
+                .map(|rejection| describe_vote_rejection(rejection, response.candidate, voter)),
         };
         let known = self.brokers.values().filter_map(|broker| Some((broker.id, broker.quorum.as_ref()?)));
-        let mut notes: Vec<VoteNote> =
-            known.flat_map(|(voter, known)| known.answers.iter().map(move |answer| told(voter, answer))).collect();
+        let mut notes: Vec<VoteRecord> = known
+            .flat_map(|(voter, known)| known.vote_decisions.iter().map(move |response| to_view(voter, response)))
+            .collect();
         notes.order_by_key(|note| (std::cmp::Reverse(note.at_ms), note.voter));
-        notes.truncate(ANSWERS_MAX);
+        notes.truncate(VOTES_MAX);
         notes
     }
 
     fn quorum_messages(&self) -> Vec<QuorumMessage> {
         let mut messages = Vec::new();
-        for broker in self.brokers.values().filter(|broker| runs(broker)) {
+        for broker in self.brokers.values().filter(|broker| is_participating(broker)) {
             let Some(known) = &broker.quorum else { continue };
             for (to, request) in &known.requests {
                 let (name, detail) = match request {
-                    QuorumRequest::Vote { epoch, is_pre_vote } => {
+                    PendingQuorumRequest::Vote { epoch, is_pre_vote } => {
                         let name = if *is_pre_vote { "PreVote" } else { "Vote" };
-                        let epoch = contested(*epoch, *is_pre_vote);
-                        (name, format!("epoch {epoch}, log end {}", grouped(known.log_end)))
+                        let epoch = election_epoch(*epoch, *is_pre_vote);
+                        (name, format!("epoch {epoch}, log end {}", group_digits(known.log_end)))
                     }
-                    QuorumRequest::Begin => ("BeginEpoch", format!("leads epoch {}", known.epoch)),
-                    QuorumRequest::End => ("EndEpoch", format!("leads epoch {} no more", known.epoch)),
-                    QuorumRequest::Fetch { offset } => ("Fetch", format!("from {}", grouped(*offset))),
-                    QuorumRequest::Snapshot => ("Snapshot", "its log begins too late".to_owned()),
+                    PendingQuorumRequest::Begin => ("BeginEpoch", format!("leads epoch {}", known.epoch)),
+                    PendingQuorumRequest::End => ("EndEpoch", format!("leads epoch {} no more", known.epoch)),
+                    PendingQuorumRequest::Fetch { offset } => ("Fetch", format!("from {}", group_digits(*offset))),
+                    PendingQuorumRequest::Snapshot => ("Snapshot", "its log begins too late".to_owned()),
                 };
-                let lost = self.silence(broker.id, *to);
+                let lost = self.unreachable_reason(broker.id, *to);
                 messages.push((request, QuorumMessage { from: broker.id, to: *to, name, detail, lost }));
             }
         }
@@ -467,48 +479,57 @@ impl Observer {
     }
 
     /// Why the quorum cannot decide now; `None` while it can.
-    pub(in super::super) fn contest(&self) -> Option<Contest> {
-        if self.is_outside {
+    pub(in super::super) fn election_status(&self) -> Option<ElectionStatus> {
+        if self.is_attached {
             // An attached cluster does not report votes, nor which brokers reach each other.
             return None;
         }
         let voters = self.voters();
         let needed = voters.len() / 2 + 1;
         let controller = self.controller.and_then(|leader| self.brokers.get(&leader));
-        let cut_off = controller.filter(|broker| self.hears(broker.id, &voters) < needed);
+        let cut_off = controller.filter(|broker| self.reachable_voters(broker.id, &voters) < needed);
         if voters.is_empty() || (controller.is_some() && cut_off.is_none()) {
             return None;
         }
-        let up: Vec<&Broker> =
-            voters.iter().filter_map(|voter| self.brokers.get(voter)).filter(|broker| runs(broker)).collect();
-        let reachable = up.iter().map(|broker| self.hears(broker.id, &voters)).max().unwrap_or(0);
-        let nominees = self.nominees(&voters);
+        let up: Vec<&ObservedBroker> = voters
+            .iter()
+            .filter_map(|voter| self.brokers.get(voter))
+            .filter(|broker| is_participating(broker))
+            .collect();
+        let reachable = up.iter().map(|broker| self.reachable_voters(broker.id, &voters)).max().unwrap_or(0);
+        let candidates = self.candidates(&voters);
         let epoch = self.quorum_epoch(&voters);
-        let timer = |broker: &Broker| broker.quorum.as_ref()?.timer.map(|timer| timer.at.as_millis());
+        let timer = |broker: &ObservedBroker| broker.quorum.as_ref()?.timer.map(|timer| timer.at.as_millis());
         let others = up.iter().filter(|broker| cut_off.is_none_or(|leader| leader.id != broker.id));
         let next = others.filter_map(|broker| Some((timer(broker)?, broker.id))).min();
-        Some(Contest {
-            epoch: nominees
-                .first()
-                .map_or(epoch, |(_, known)| contested(known.epoch, known.role == QuorumRole::Prospective).max(epoch)),
+        Some(ElectionStatus {
+            epoch: candidates.first().map_or(epoch, |(_, known)| {
+                election_epoch(known.epoch, known.role == QuorumRole::Prospective).max(epoch)
+            }),
             voters: voters.len(),
             needed,
             up: up.len(),
             reachable,
             cut_off: cut_off.map(|leader| (leader.id, timer(leader))),
-            standing: nominees
+            candidates: candidates
                 .iter()
                 .map(|(broker, known)| (broker.id, known.votes_granted.len(), known.role == QuorumRole::Prospective))
                 .collect(),
-            split: self.split(&voters, epoch, needed, &up),
+            split: self.split_vote(&voters, epoch, needed, &up),
             next: next.map(|(at_ms, broker)| (broker, at_ms)),
         })
     }
 
     /// The votes of an epoch, if no candidate can win any more.
-    fn split(&self, voters: &[BrokerId], epoch: i32, needed: usize, up: &[&Broker]) -> Option<Vec<(BrokerId, usize)>> {
-        let tally = self.tally(voters, epoch);
-        let has_voted = |broker: &&&Broker| {
+    fn split_vote(
+        &self,
+        voters: &[BrokerId],
+        epoch: i32,
+        needed: usize,
+        up: &[&ObservedBroker],
+    ) -> Option<Vec<(BrokerId, usize)>> {
+        let tally = self.count_votes(voters, epoch);
+        let has_voted = |broker: &&&ObservedBroker| {
             broker.quorum.as_ref().is_some_and(|known| known.epoch == epoch && known.voted_for.is_some())
         };
         let undecided = up.len() - up.iter().filter(has_voted).count();

@@ -2,9 +2,9 @@
 //!
 //! Not here: how clients become applications (`picture/pipelines`).
 
-pub(super) mod coordinated;
-pub mod flows;
+pub mod client_traffic;
+pub(super) mod coordinators;
+mod follower_fetch;
 pub mod groups;
-mod nearest;
 pub(super) mod pipelines;
 pub mod shares;

@@ -3,9 +3,9 @@
 //! Not here: how clients become applications (`picture/pipelines`).
 
 use super::super::Observer;
-use super::flows::{Flows, Process};
-use crate::common::picture::pipelines::{Sight, draw};
-use crate::common::picture::tally::Account;
+use super::client_traffic::{ClientTraffic, LocalProcess};
+use crate::common::picture::client_counters::ConnectionReport;
+use crate::common::picture::pipelines::{GraphInput, build_pipelines};
 use crate::common::picture::view::Pipelines;
 use crate::protocol::ids::ConnectionId;
 
@@ -14,25 +14,29 @@ const RATES_MS: u64 = 1_000;
 
 impl Observer {
     /// Takes in the brokers' counts of their clients since the last call. `process_of` finds the process of a connection.
-    pub fn hear_of_clients(&mut self, accounts: &[Account], process_of: impl Fn(ConnectionId) -> Option<Process>) {
-        self.flows.hear(accounts, process_of, &self.moment);
+    pub fn apply_client_counts(
+        &mut self,
+        connections: &[ConnectionReport],
+        process_of: impl Fn(ConnectionId) -> Option<LocalProcess>,
+    ) {
+        self.flows.apply_counts(connections, process_of, &self.moment);
     }
 
     /// Replaces the counts of clients by those of another observer.
-    pub fn set_flows(&mut self, flows: Flows) {
+    pub fn set_client_traffic(&mut self, flows: ClientTraffic) {
         self.flows = flows;
     }
 
     /// Whether clients have been counted for long enough to know their rates.
-    pub fn knows_rates(&self) -> bool {
-        self.flows.since_ms().is_some_and(|since_ms| since_ms + RATES_MS <= self.moment.at_ms)
+    pub fn has_client_rates(&self) -> bool {
+        self.flows.counted_since_ms().is_some_and(|since_ms| since_ms + RATES_MS <= self.moment.at_ms)
     }
 
     /// The applications and their topics, with this many samples in each history.
     pub fn pipelines(&self, samples: usize) -> Pipelines {
-        let groups = self.groups.sights(&self.ends());
+        let groups = self.groups.pipeline_inputs(&self.group_context());
         let topic = |name: &str| self.partitions.topic_flow(name, samples);
-        draw(&Sight {
+        build_pipelines(&GraphInput {
             moment: self.moment,
             flows: &self.flows,
             image: &self.image,

@@ -5,19 +5,19 @@
 //!
 //! Not here: single partitions (`partitions`) and settings (`engine::controller`).
 
-use super::super::meter::Samples;
-use super::super::shared::SharedMap;
-use super::partition::Counted;
-use super::ranking::Ranking;
+use super::super::meter::SampleRing;
+use super::super::shared_map::SharedMap;
+use super::partition::PartitionContribution;
+use super::ranked_set::RankedSet;
 use crate::common::picture::view::{
-    PartitionSeverity, PipedTopic, PlacementRequest, PlacementView, SetBy, TopicDetail, TopicRow, TopicSetting,
-    TopicSort, TopicSums, TopicsRequest, TopicsView,
+    PartitionSeverity, PipelineTopic, PlacementRequest, PlacementView, SettingSource, TopicDetail, TopicRow,
+    TopicSetting, TopicSort, TopicSums, TopicsRequest, TopicsView,
 };
 use crate::engine::config::ClusterConfig;
+use crate::engine::controller::config_entries;
 use crate::engine::controller::configs::{self, ConfigSource};
-use crate::engine::controller::describe;
 use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::placement::Placer;
+use crate::engine::controller::placement::ReplicaPlacer;
 use crate::engine::controller::record::ConfigResource;
 use crate::engine::prng::Prng;
 use crate::sorted::{SortedMap, Sorting};
@@ -36,7 +36,7 @@ pub(in super::super) fn is_internal(topic: &str) -> bool {
 
 /// Sums over the partitions of a topic.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct Topic {
+struct TopicCounters {
     partitions: u32,
     no_leader: u32,
     stalled: u32,
@@ -45,14 +45,14 @@ struct Topic {
     moving: u32,
     records_per_s: u64,
     bytes: u64,
-    rates: Samples<u64>,
+    rates: SampleRing<u64>,
     /// It was written to since it became known.
     is_sampled: bool,
 }
 
-impl Default for Topic {
-    fn default() -> Topic {
-        Topic {
+impl Default for TopicCounters {
+    fn default() -> TopicCounters {
+        TopicCounters {
             partitions: 0,
             no_leader: 0,
             stalled: 0,
@@ -61,13 +61,13 @@ impl Default for Topic {
             moving: 0,
             records_per_s: 0,
             bytes: 0,
-            rates: Samples::new(RATE_EVERY_MS, RATES),
+            rates: SampleRing::new(RATE_EVERY_MS, RATES),
             is_sampled: false,
         }
     }
 }
 
-impl Topic {
+impl TopicCounters {
     fn severity(&self) -> PartitionSeverity {
         if self.no_leader > 0 {
             PartitionSeverity::NoLeader
@@ -82,7 +82,7 @@ impl Topic {
 }
 
 /// The order of the rows: by size if requested, then the worst first, internal topics last, then by name.
-type Key = (u64, PartitionSeverity, bool, Arc<str>);
+type TopicRowKey = (u64, PartitionSeverity, bool, Arc<str>);
 
 /// The rows that match a filter, in order.
 #[derive(Debug, Clone, Default)]
@@ -90,7 +90,7 @@ struct Listing {
     internal: bool,
     filter: String,
     sort: TopicSort,
-    rows: Ranking<Key>,
+    rows: RankedSet<TopicRowKey>,
     /// It comes from a file, which has no rows.
     is_unsorted: bool,
 }
@@ -100,7 +100,7 @@ impl Listing {
         Listing { is_unsorted: true, ..Listing::default() }
     }
 
-    fn key(&self, name: &Arc<str>, topic: &Topic) -> Key {
+    fn key(&self, name: &Arc<str>, topic: &TopicCounters) -> TopicRowKey {
         let name = Arc::clone(name);
         match self.sort {
             TopicSort::WorstFirst => (0, topic.severity(), is_internal(&name), name),
@@ -109,22 +109,22 @@ impl Listing {
         }
     }
 
-    fn passes(&self, name: &str) -> bool {
+    fn matches_filter(&self, name: &str) -> bool {
         if is_internal(name) && !self.internal {
             return false;
         }
-        let (is_inverted, wanted) = match self.filter.strip_prefix('!') {
-            Some(wanted) => (true, wanted),
+        let (is_inverted, pattern) = match self.filter.strip_prefix('!') {
+            Some(pattern) => (true, pattern),
             None => (false, self.filter.as_str()),
         };
-        wanted.is_empty() || name.to_lowercase().contains(&wanted.to_lowercase()) != is_inverted
+        pattern.is_empty() || name.to_lowercase().contains(&pattern.to_lowercase()) != is_inverted
     }
 }
 
-/// See the module.
+/// All topics of a cluster, with the sums of their partitions and their order in the console.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in super::super) struct Topics {
-    known: SharedMap<Arc<str>, Topic>,
+pub(in super::super) struct ObservedTopics {
+    known: SharedMap<Arc<str>, TopicCounters>,
     own: TopicSums,
     internal: TopicSums,
     #[serde(skip, default = "Listing::unsorted")]
@@ -135,12 +135,12 @@ pub(in super::super) struct Topics {
     pub(in super::super) rows_touched: usize,
 }
 
-impl Topics {
+impl ObservedTopics {
     /// Adds a partition to the sums of its topic, or removes it.
-    pub(in super::super) fn count(&mut self, name: &Arc<str>, counted: &Counted, add: bool) {
+    pub(in super::super) fn update(&mut self, name: &Arc<str>, counted: &PartitionContribution, add: bool) {
         let is_new = self.known.get(name).is_none();
         if is_new {
-            self.known.insert(Arc::clone(name), Topic::default());
+            self.known.insert(Arc::clone(name), TopicCounters::default());
         }
         let topic = self.known.get_mut(name).expect("it was put in");
         let before = self.listing.key(name, topic);
@@ -167,25 +167,25 @@ impl Topics {
         topic.is_sampled |= topic.records_per_s > 0;
         sums.topics += u32::from(is_new);
         let after = self.listing.key(name, topic);
-        if (is_new || before != after) && self.listing.passes(name) {
+        if (is_new || before != after) && self.listing.matches_filter(name) {
             self.listing.rows.remove(&before);
             self.listing.rows.insert(after);
         }
     }
 
     /// The rate of writes to a topic, and its state.
-    pub(in super::super) fn flow(&self, name: &str, samples: usize) -> Option<PipedTopic> {
+    pub(in super::super) fn topic_flow(&self, name: &str, samples: usize) -> Option<PipelineTopic> {
         let topic = self.known.get(name)?;
-        Some(PipedTopic {
+        Some(PipelineTopic {
             records_per_s: topic.records_per_s,
             severity: topic.severity(),
             history: topic.rates.newest(samples.clamp(1, RATES)),
-            ..PipedTopic::default()
+            ..PipelineTopic::default()
         })
     }
 
     /// Removes a topic that has no partition any more.
-    pub(in super::super) fn forget_if_empty(&mut self, name: &Arc<str>) {
+    pub(in super::super) fn remove_if_empty(&mut self, name: &Arc<str>) {
         if self.known.get(name).is_some_and(|topic| topic.partitions == 0)
             && let Some(topic) = self.known.remove(name)
         {
@@ -211,34 +211,35 @@ impl Topics {
     }
 
     /// Their size in memory, without the data that they share with others.
-    pub(in super::super) fn bytes_beyond(&self, other: &Topics) -> usize {
-        let known = self.known.bytes_beyond(&other.known, |topic| size_of::<Topic>() + topic.rates.bytes());
-        known + self.listing.rows.bytes_beyond(&other.listing.rows)
+    pub(in super::super) fn unshared_bytes(&self, other: &ObservedTopics) -> usize {
+        let known =
+            self.known.unshared_bytes(&other.known, |topic| size_of::<TopicCounters>() + topic.rates.memory_bytes());
+        known + self.listing.rows.unshared_bytes(&other.listing.rows)
     }
 
     /// The requested topics.
     pub(in super::super) fn view(
         &mut self,
-        want: &TopicsRequest,
+        request: &TopicsRequest,
         image: &MetadataImage,
         cluster: &ClusterConfig,
     ) -> TopicsView {
         let Listing { internal, filter, sort, is_unsorted, .. } = &self.listing;
-        if *is_unsorted || (want.internal, &want.filter, want.sort) != (*internal, filter, *sort) {
-            self.list_anew(want);
+        if *is_unsorted || (request.internal, &request.filter, request.sort) != (*internal, filter, *sort) {
+            self.rebuild_listing(request);
         }
         let rows = &self.listing.rows;
-        let selected = want.selected.as_ref().filter(|name| self.listing.passes(name));
+        let selected = request.selected.as_ref().filter(|name| self.listing.matches_filter(name));
         let selected =
             selected.and_then(|name| self.known.get(name).map(|topic| rows.rank(&self.listing.key(name, topic))));
         let selected_index = selected.unwrap_or(0);
-        let row = |key: &Key| self.row(&key.3, want, image, cluster);
-        let detail = rows.from(selected_index).next().and_then(row);
-        let window: Vec<TopicRow> = rows.from(want.first_row).take(want.row_count).filter_map(row).collect();
+        let row = |key: &TopicRowKey| self.row(&key.3, request, image, cluster);
+        let detail = rows.iter_from(selected_index).next().and_then(row);
+        let window: Vec<TopicRow> = rows.iter_from(request.first_row).take(request.row_count).filter_map(row).collect();
         self.rows_touched += window.len() + 1;
         TopicsView {
             rows: window,
-            first_row: want.first_row,
+            first_row: request.first_row,
             total: rows.len(),
             own: TopicSums { bytes: self.own.bytes.or(Some(0)), ..self.own },
             internal: TopicSums { bytes: self.internal.bytes.or(Some(0)), ..self.internal },
@@ -247,11 +248,11 @@ impl Topics {
         }
     }
 
-    fn list_anew(&mut self, want: &TopicsRequest) {
-        let (internal, filter, sort) = (want.internal, want.filter.clone(), want.sort);
+    fn rebuild_listing(&mut self, request: &TopicsRequest) {
+        let (internal, filter, sort) = (request.internal, request.filter.clone(), request.sort);
         let listing = Listing { internal, filter, sort, ..Listing::default() };
         self.rows_touched += self.known.len();
-        let passing = self.known.iter().filter(|(name, _)| listing.passes(name));
+        let passing = self.known.iter().filter(|(name, _)| listing.matches_filter(name));
         let rows = passing.map(|(name, topic)| listing.key(name, topic)).collect();
         self.listing = Listing { rows, ..listing };
     }
@@ -259,7 +260,7 @@ impl Topics {
     fn row(
         &self,
         name: &Arc<str>,
-        want: &TopicsRequest,
+        request: &TopicsRequest,
         image: &MetadataImage,
         cluster: &ClusterConfig,
     ) -> Option<TopicRow> {
@@ -281,11 +282,11 @@ impl Topics {
             under_replicated: topic.under_replicated,
             moving: topic.moving,
             records_per_s: topic.records_per_s,
-            rate_history: topic.rates.newest(want.spark_samples),
+            rate_history: topic.rates.newest(request.spark_samples),
             bytes: Some(topic.bytes),
             cleanup: cleanup.join(","),
             changed: own.map_or(0, |own| u32::try_from(own.len()).unwrap_or(u32::MAX)),
-            tells_settings: true,
+            has_settings: true,
         })
     }
 }
@@ -293,14 +294,14 @@ impl Topics {
 fn settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<TopicSetting> {
     let none = SortedMap::new();
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned())).unwrap_or(&none);
-    let entries = describe::topic_entries(image, cluster, None, own);
-    let setting = |entry: describe::ConfigEntry| {
+    let entries = config_entries::topic_entries(image, cluster, None, own);
+    let setting = |entry: config_entries::ConfigEntry| {
         let def = entry.def?;
         let set_by = match entry.source {
-            ConfigSource::Topic | ConfigSource::Group | ConfigSource::ClientMetrics => SetBy::Topic,
-            ConfigSource::Broker | ConfigSource::Cluster => SetBy::Brokers,
-            ConfigSource::Static => SetBy::Start,
-            ConfigSource::Default => SetBy::Default,
+            ConfigSource::Topic | ConfigSource::Group | ConfigSource::ClientMetrics => SettingSource::Topic,
+            ConfigSource::Broker | ConfigSource::Cluster => SettingSource::Brokers,
+            ConfigSource::Static => SettingSource::Start,
+            ConfigSource::Default => SettingSource::Default,
         };
         Some(TopicSetting { name: def.name, value: entry.value, set_by, default: def.default, doc: def.doc })
     };
@@ -310,16 +311,16 @@ fn settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<
 }
 
 /// The planned replicas of new partitions: an example, because the controller chooses the first broker at random.
-pub(in super::super) fn placement(want: &PlacementRequest, image: &MetadataImage) -> PlacementView {
-    let replicas = usize::try_from(want.replicas).unwrap_or(usize::MAX);
-    let mut rng = Prng::new(u64::from(want.replicas));
-    let mut placer = Placer::new(image, &mut rng);
-    match placer.check(replicas) {
+pub(in super::super) fn preview_placement(request: &PlacementRequest, image: &MetadataImage) -> PlacementView {
+    let replicas = usize::try_from(request.replicas).unwrap_or(usize::MAX);
+    let mut rng = Prng::new(u64::from(request.replicas));
+    let mut placer = ReplicaPlacer::new(image, &mut rng);
+    match placer.validate_replication_factor(replicas) {
         Ok(()) => PlacementView {
-            of: want.clone(),
-            rows: (0..want.partitions).map(|_| placer.place(replicas)).collect(),
+            request: request.clone(),
+            rows: (0..request.partitions).map(|_| placer.place(replicas)).collect(),
             problem: String::new(),
         },
-        Err(problem) => PlacementView { of: want.clone(), rows: Vec::new(), problem },
+        Err(problem) => PlacementView { request: request.clone(), rows: Vec::new(), problem },
     }
 }

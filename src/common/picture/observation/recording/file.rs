@@ -16,10 +16,10 @@
 //!
 //! Not here: when a state is recorded (`recorder`), and what it contains (`past`).
 
-use super::super::once::{reading, writing};
+use super::super::once::{with_read_table, with_write_table};
 use super::super::{Observer, recorder::Recorder};
-use super::pack::Packer;
-use super::unpack::{Fault, Unpacker};
+use super::pack::MsgpackSerializer;
+use super::unpack::{MsgpackDeserializer, MsgpackError};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Write};
@@ -27,7 +27,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// The first bytes of every recording.
-const MARK: [u8; 7] = *b"\x89KREC\r\n";
+const MAGIC: [u8; 7] = *b"\x89KREC\r\n";
 /// The part of it that survives a transfer as text.
 const NAME: &[u8] = b"KREC";
 /// The newest version of the format, which is written.
@@ -42,29 +42,30 @@ const LEVEL: i32 = 3;
 /// The recorded states of a cluster: see [`Recorder::recording`].
 #[derive(Debug)]
 pub struct Recording {
-    pub(in super::super) pictures: Vec<Arc<Observer>>,
+    pub(in super::super) frames: Vec<Arc<Observer>>,
     pub(in super::super) present: Observer,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Head {
+struct FileHeader {
     /// The version of the program that wrote it.
     program: String,
-    pictures: usize,
+    #[serde(rename = "pictures")]
+    frames: usize,
 }
 
 /// Why a file cannot be shown.
 #[derive(Debug, thiserror::Error)]
-pub enum Unreadable {
+pub enum RecordingError {
     /// It is another kind of file.
     #[error("it is no recording of kafkarium: `ctl keep FILE` and `GET /recording` make one")]
-    Foreign,
+    NotARecording,
     /// Its format is newer than this program.
     #[error("it was written by a newer kafkarium: it has format {0}, and this one reads up to {newest}", newest = VERSION)]
-    Newer(u8),
+    NewerFormat(u8),
     /// Its end is missing.
     #[error("it was cut short: its end is missing")]
-    Short,
+    Truncated,
     /// It is larger than the maximum.
     #[error("it is larger than any recording")]
     TooLarge,
@@ -82,32 +83,32 @@ impl Recording {
     /// # Errors
     /// If the present state alone is too large.
     pub fn to_bytes(&self) -> Result<Vec<u8>, String> {
-        let mut pictures = &self.pictures[..];
+        let mut frames = &self.frames[..];
         loop {
-            match self.pack(pictures) {
+            match self.pack(frames) {
                 Ok(bytes) if bytes.len() <= SIZE_MAX => return Ok(bytes),
-                Err(error) if pictures.is_empty() => return Err(format!("the recording cannot be written: {error}")),
-                Ok(_) if pictures.is_empty() => return Err("the cluster is too large for a recording".to_owned()),
+                Err(error) if frames.is_empty() => return Err(format!("the recording cannot be written: {error}")),
+                Ok(_) if frames.is_empty() => return Err("the cluster is too large for a recording".to_owned()),
                 // Only the newer half. It has much in common with the other, so that it may take two or three attempts.
-                _ => pictures = &pictures[pictures.len().div_ceil(2)..],
+                _ => frames = &frames[frames.len().div_ceil(2)..],
             }
         }
     }
 
-    fn pack(&self, pictures: &[Arc<Observer>]) -> io::Result<Vec<u8>> {
-        let mut file = MARK.to_vec();
+    fn pack(&self, frames: &[Arc<Observer>]) -> io::Result<Vec<u8>> {
+        let mut file = MAGIC.to_vec();
         file.push(VERSION);
         let mut packer = zstd::Encoder::new(file, LEVEL)?;
         packer.include_checksum(true)?;
-        let mut content = BufWriter::new(Limited { to: packer, left: CONTENT_MAX });
-        let head = Head { program: env!("CARGO_PKG_VERSION").to_owned(), pictures: pictures.len() };
-        let mut to = Packer::new(&mut content);
-        let written = writing(|| {
+        let mut content = BufWriter::new(LimitedWriter { to: packer, left: CONTENT_MAX });
+        let head = FileHeader { program: env!("CARGO_PKG_VERSION").to_owned(), frames: frames.len() };
+        let mut to = MsgpackSerializer::new(&mut content);
+        let written = with_write_table(|| {
             head.serialize(&mut to)?;
-            pictures.iter().try_for_each(|picture| picture.serialize(&mut to))?;
+            frames.iter().try_for_each(|frame| frame.serialize(&mut to))?;
             self.present.serialize(&mut to)
         });
-        written.map_err(|fault: Fault| io::Error::other(fault))?;
+        written.map_err(|cause: MsgpackError| io::Error::other(cause))?;
         content.into_inner().map_err(io::IntoInnerError::into_error)?.to.finish()
     }
 
@@ -115,59 +116,59 @@ impl Recording {
     ///
     /// # Errors
     /// Why the file cannot be shown.
-    pub fn read(file: impl Read) -> Result<Recording, Unreadable> {
+    pub fn read(file: impl Read) -> Result<Recording, RecordingError> {
         let mut bytes = Vec::new();
         file.take(SIZE_MAX as u64 + 1).read_to_end(&mut bytes)?;
-        let Some((mark, rest)) = bytes.split_at_checked(MARK.len()) else {
-            let is_begun = !bytes.is_empty() && MARK.starts_with(&bytes);
-            return Err(if is_begun { Unreadable::Short } else { Unreadable::Foreign });
+        let Some((mark, rest)) = bytes.split_at_checked(MAGIC.len()) else {
+            let is_prefix = !bytes.is_empty() && MAGIC.starts_with(&bytes);
+            return Err(if is_prefix { RecordingError::Truncated } else { RecordingError::NotARecording });
         };
-        if mark != MARK {
+        if mark != MAGIC {
             let was_text = bytes.windows(NAME.len()).take(4).any(|part| part == NAME);
-            let damaged = || Unreadable::Damaged("it was sent as text on its way here".to_owned());
-            return Err(if was_text { damaged() } else { Unreadable::Foreign });
+            let damaged = || RecordingError::Damaged("it was sent as text on its way here".to_owned());
+            return Err(if was_text { damaged() } else { RecordingError::NotARecording });
         }
         match rest.split_first() {
-            None => Err(Unreadable::Short),
-            Some((version, _)) if !(1..=VERSION).contains(version) => Err(Unreadable::Newer(*version)),
-            Some(_) if bytes.len() > SIZE_MAX => Err(Unreadable::TooLarge),
+            None => Err(RecordingError::Truncated),
+            Some((version, _)) if !(1..=VERSION).contains(version) => Err(RecordingError::NewerFormat(*version)),
+            Some(_) if bytes.len() > SIZE_MAX => Err(RecordingError::TooLarge),
             Some((_, packed)) => unpack(packed),
         }
     }
 
     /// The recorded states and the present one, for viewing.
     pub fn open(self) -> (Recorder, Observer) {
-        (Recorder::of(self.pictures), self.present)
+        (Recorder::from_frames(self.frames), self.present)
     }
 }
 
-fn unpack(packed: &[u8]) -> Result<Recording, Unreadable> {
+fn unpack(packed: &[u8]) -> Result<Recording, RecordingError> {
     let unpacker = zstd::Decoder::with_buffer(packed)?.single_frame();
     let mut content = BufReader::new(unpacker.take(CONTENT_MAX));
-    let mut from = Unpacker::new(&mut content);
-    let read = reading(|| {
-        let head = Head::deserialize(&mut from)?;
-        let pictures = (0..head.pictures).map(|_| Observer::deserialize(&mut from).map(Arc::new));
-        let pictures = pictures.collect::<Result<Vec<_>, _>>()?;
-        Ok(Recording { pictures, present: Observer::deserialize(&mut from)? })
+    let mut from = MsgpackDeserializer::new(&mut content);
+    let read = with_read_table(|| {
+        let head = FileHeader::deserialize(&mut from)?;
+        let frames = (0..head.frames).map(|_| Observer::deserialize(&mut from).map(Arc::new));
+        let frames = frames.collect::<Result<Vec<_>, _>>()?;
+        Ok(Recording { frames, present: Observer::deserialize(&mut from)? })
     });
-    let recording = read.map_err(|fault: Fault| match fault {
-        Fault::Io(error) => broken(&error),
-        Fault::Content(why) => Unreadable::Damaged(why),
+    let recording = read.map_err(|cause: MsgpackError| match cause {
+        MsgpackError::Io(error) => to_recording_error(&error),
+        MsgpackError::Content(why) => RecordingError::Damaged(why),
     })?;
     // The checksum comes at the end.
-    let more = io::copy(&mut content, &mut io::sink()).map_err(|error| broken(&error))?;
+    let more = io::copy(&mut content, &mut io::sink()).map_err(|error| to_recording_error(&error))?;
     let follows = content.into_inner().into_inner().finish();
     if more > 0 || !follows.is_empty() {
-        return Err(Unreadable::Damaged("there is more in it than there should be".to_owned()));
+        return Err(RecordingError::Damaged("there is more in it than there should be".to_owned()));
     }
     Ok(recording)
 }
 
-fn broken(error: &io::Error) -> Unreadable {
+fn to_recording_error(error: &io::Error) -> RecordingError {
     match error.kind() {
-        ErrorKind::UnexpectedEof => Unreadable::Short,
-        _ => Unreadable::Damaged(error.to_string()),
+        ErrorKind::UnexpectedEof => RecordingError::Truncated,
+        _ => RecordingError::Damaged(error.to_string()),
     }
 }
 
@@ -175,7 +176,7 @@ fn broken(error: &io::Error) -> Unreadable {
 ///
 /// # Errors
 /// In words: the file exists already, or cannot be written.
-pub fn keep(path: &Path, recording: &[u8]) -> Result<String, String> {
+pub fn write_new_file(path: &Path, recording: &[u8]) -> Result<String, String> {
     let shown = path.display();
     let written = File::create_new(path).and_then(|mut file| file.write_all(recording));
     match written {
@@ -186,12 +187,12 @@ pub fn keep(path: &Path, recording: &[u8]) -> Result<String, String> {
 }
 
 /// Accepts at most `left` more bytes.
-struct Limited<W> {
+struct LimitedWriter<W> {
     to: W,
     left: u64,
 }
 
-impl<W: Write> Write for Limited<W> {
+impl<W: Write> Write for LimitedWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if bytes.len() as u64 > self.left {
             return Err(io::Error::new(ErrorKind::StorageFull, "there is too much of it"));

@@ -2,7 +2,7 @@
 //!
 //! Invariant: everything has its shortest form, so equal values are equal bytes.
 
-use super::unpack::Fault;
+use super::unpack::MsgpackError;
 use serde::ser::{
     Error, Serialize, SerializeMap, SerializeSeq, SerializeStruct, SerializeStructVariant, SerializeTuple,
     SerializeTupleStruct, SerializeTupleVariant, Serializer,
@@ -10,31 +10,31 @@ use serde::ser::{
 use std::fmt::Display;
 use std::io::Write;
 
-impl Error for Fault {
-    fn custom<T: Display>(message: T) -> Fault {
-        Fault::Content(message.to_string())
+impl Error for MsgpackError {
+    fn custom<T: Display>(message: T) -> MsgpackError {
+        MsgpackError::Content(message.to_string())
     }
 }
 
-type Result<T = ()> = std::result::Result<T, Fault>;
+type Result<T = ()> = std::result::Result<T, MsgpackError>;
 
-/// See the module.
-pub(in super::super) struct Packer<'w> {
+/// A serde serializer that writes MessagePack.
+pub(in super::super) struct MsgpackSerializer<'w> {
     to: &'w mut dyn Write,
 }
 
 /// The first bytes of what has a length: the first with the length in it, below a limit, and those that one, two and
 /// four bytes with the length follow. Zero: there is no such form.
-struct Heads(u8, u8, [u8; 3]);
+struct LengthMarkers(u8, u8, [u8; 3]);
 
-const TEXT: Heads = Heads(0xa0, 32, [0xd9, 0xda, 0xdb]);
-const BYTES: Heads = Heads(0, 0, [0xc4, 0xc5, 0xc6]);
-const LIST: Heads = Heads(0x90, 16, [0, 0xdc, 0xdd]);
-const MAP: Heads = Heads(0x80, 16, [0, 0xde, 0xdf]);
+const TEXT: LengthMarkers = LengthMarkers(0xa0, 32, [0xd9, 0xda, 0xdb]);
+const BYTES: LengthMarkers = LengthMarkers(0, 0, [0xc4, 0xc5, 0xc6]);
+const LIST: LengthMarkers = LengthMarkers(0x90, 16, [0, 0xdc, 0xdd]);
+const MAP: LengthMarkers = LengthMarkers(0x80, 16, [0, 0xde, 0xdf]);
 
-impl<'w> Packer<'w> {
-    pub(in super::super) fn new(to: &'w mut dyn Write) -> Packer<'w> {
-        Packer { to }
+impl<'w> MsgpackSerializer<'w> {
+    pub(in super::super) fn new(to: &'w mut dyn Write) -> MsgpackSerializer<'w> {
+        MsgpackSerializer { to }
     }
 
     fn put(&mut self, head: u8, rest: &[u8]) -> Result {
@@ -42,22 +42,22 @@ impl<'w> Packer<'w> {
         Ok(self.to.write_all(rest)?)
     }
 
-    fn head(&mut self, Heads(short, limit, long): &Heads, length: usize) -> Result {
+    fn head(&mut self, LengthMarkers(short, limit, long): &LengthMarkers, length: usize) -> Result {
         match (u8::try_from(length), u16::try_from(length), u32::try_from(length)) {
             (Ok(length), ..) if length < *limit => self.put(short | length, &[]),
             (Ok(length), ..) if long[0] != 0 => self.put(long[0], &[length]),
             (_, Ok(length), _) => self.put(long[1], &length.to_be_bytes()),
             (.., Ok(length)) => self.put(long[2], &length.to_be_bytes()),
-            _ => Err(Fault::Content("it is longer than 4 GB".to_owned())),
+            _ => Err(MsgpackError::Content("it is longer than 4 GB".to_owned())),
         }
     }
 
     /// A list or a map of `length` items.
-    fn items(&mut self, heads: &'static Heads, length: Option<usize>) -> Result<Items<'_, 'w>> {
+    fn items(&mut self, heads: &'static LengthMarkers, length: Option<usize>) -> Result<CompoundSerializer<'_, 'w>> {
         if let Some(length) = length {
             self.head(heads, length)?;
         }
-        Ok(Items { to: self, heads, held: length.is_none().then(Vec::new), count: 0 })
+        Ok(CompoundSerializer { to: self, heads, held: length.is_none().then(Vec::new), count: 0 })
     }
 
     /// A variant with content: a map with one pair.
@@ -68,20 +68,20 @@ impl<'w> Packer<'w> {
 }
 
 /// Writes the items of a list, or the pairs of a map.
-pub(in super::super) struct Items<'a, 'w> {
-    to: &'a mut Packer<'w>,
-    heads: &'static Heads,
+pub(in super::super) struct CompoundSerializer<'a, 'w> {
+    to: &'a mut MsgpackSerializer<'w>,
+    heads: &'static LengthMarkers,
     /// Items whose number is not known before the last one.
     held: Option<Vec<u8>>,
     count: usize,
 }
 
-impl Items<'_, '_> {
+impl CompoundSerializer<'_, '_> {
     fn add<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
         self.count += 1;
         match &mut self.held {
             None => value.serialize(&mut *self.to),
-            Some(held) => value.serialize(&mut Packer::new(held)),
+            Some(held) => value.serialize(&mut MsgpackSerializer::new(held)),
         }
     }
 
@@ -96,9 +96,9 @@ impl Items<'_, '_> {
 
 macro_rules! of_items {
     ($($of:ident $add:ident)*) => {$(
-        impl $of for Items<'_, '_> {
+        impl $of for CompoundSerializer<'_, '_> {
             type Ok = ();
-            type Error = Fault;
+            type Error = MsgpackError;
 
             fn $add<T: Serialize + ?Sized>(&mut self, value: &T) -> Result {
                 self.add(value)
@@ -113,9 +113,9 @@ macro_rules! of_items {
 
 macro_rules! of_fields {
     ($($of:ident)*) => {$(
-        impl $of for Items<'_, '_> {
+        impl $of for CompoundSerializer<'_, '_> {
             type Ok = ();
-            type Error = Fault;
+            type Error = MsgpackError;
 
             fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result {
                 self.to.serialize_str(name)?;
@@ -133,9 +133,9 @@ of_items!(SerializeSeq serialize_element SerializeTuple serialize_element);
 of_items!(SerializeTupleStruct serialize_field SerializeTupleVariant serialize_field);
 of_fields!(SerializeStruct SerializeStructVariant);
 
-impl SerializeMap for Items<'_, '_> {
+impl SerializeMap for CompoundSerializer<'_, '_> {
     type Ok = ();
-    type Error = Fault;
+    type Error = MsgpackError;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result {
         self.add(key)
@@ -158,16 +158,16 @@ macro_rules! numbers {
     )*};
 }
 
-impl<'a, 'w> Serializer for &'a mut Packer<'w> {
+impl<'a, 'w> Serializer for &'a mut MsgpackSerializer<'w> {
     type Ok = ();
-    type Error = Fault;
-    type SerializeSeq = Items<'a, 'w>;
-    type SerializeTuple = Items<'a, 'w>;
-    type SerializeTupleStruct = Items<'a, 'w>;
-    type SerializeTupleVariant = Items<'a, 'w>;
-    type SerializeMap = Items<'a, 'w>;
-    type SerializeStruct = Items<'a, 'w>;
-    type SerializeStructVariant = Items<'a, 'w>;
+    type Error = MsgpackError;
+    type SerializeSeq = CompoundSerializer<'a, 'w>;
+    type SerializeTuple = CompoundSerializer<'a, 'w>;
+    type SerializeTupleStruct = CompoundSerializer<'a, 'w>;
+    type SerializeTupleVariant = CompoundSerializer<'a, 'w>;
+    type SerializeMap = CompoundSerializer<'a, 'w>;
+    type SerializeStruct = CompoundSerializer<'a, 'w>;
+    type SerializeStructVariant = CompoundSerializer<'a, 'w>;
 
     numbers! {
         serialize_i8 i8 => serialize_i64
@@ -263,15 +263,15 @@ impl<'a, 'w> Serializer for &'a mut Packer<'w> {
         value.serialize(self)
     }
 
-    fn serialize_seq(self, length: Option<usize>) -> Result<Items<'a, 'w>> {
+    fn serialize_seq(self, length: Option<usize>) -> Result<CompoundSerializer<'a, 'w>> {
         self.items(&LIST, length)
     }
 
-    fn serialize_tuple(self, length: usize) -> Result<Items<'a, 'w>> {
+    fn serialize_tuple(self, length: usize) -> Result<CompoundSerializer<'a, 'w>> {
         self.items(&LIST, Some(length))
     }
 
-    fn serialize_tuple_struct(self, _: &'static str, length: usize) -> Result<Items<'a, 'w>> {
+    fn serialize_tuple_struct(self, _: &'static str, length: usize) -> Result<CompoundSerializer<'a, 'w>> {
         self.items(&LIST, Some(length))
     }
 
@@ -281,16 +281,16 @@ impl<'a, 'w> Serializer for &'a mut Packer<'w> {
         _: u32,
         variant: &'static str,
         length: usize,
-    ) -> Result<Items<'a, 'w>> {
+    ) -> Result<CompoundSerializer<'a, 'w>> {
         self.variant(variant)?;
         self.items(&LIST, Some(length))
     }
 
-    fn serialize_map(self, length: Option<usize>) -> Result<Items<'a, 'w>> {
+    fn serialize_map(self, length: Option<usize>) -> Result<CompoundSerializer<'a, 'w>> {
         self.items(&MAP, length)
     }
 
-    fn serialize_struct(self, _: &'static str, length: usize) -> Result<Items<'a, 'w>> {
+    fn serialize_struct(self, _: &'static str, length: usize) -> Result<CompoundSerializer<'a, 'w>> {
         self.items(&MAP, Some(length))
     }
 
@@ -300,7 +300,7 @@ impl<'a, 'w> Serializer for &'a mut Packer<'w> {
         _: u32,
         variant: &'static str,
         length: usize,
-    ) -> Result<Items<'a, 'w>> {
+    ) -> Result<CompoundSerializer<'a, 'w>> {
         self.variant(variant)?;
         self.items(&MAP, Some(length))
     }
@@ -315,7 +315,7 @@ impl<'a, 'w> Serializer for &'a mut Packer<'w> {
 #[cfg(test)]
 pub(in super::super) fn packed<T: Serialize>(value: &T) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    value.serialize(&mut Packer::new(&mut bytes))?;
+    value.serialize(&mut MsgpackSerializer::new(&mut bytes))?;
     Ok(bytes)
 }
 

@@ -6,9 +6,11 @@
 //!
 //! Not here: which states are kept, and for how long (`recorder`).
 
-use super::super::{Moment, Observer, STRIP_EVERY_MS, groups::Groups, meter::Samples};
-use crate::common::picture::rules::Rules;
-use crate::common::picture::view::{Attached, Capabilities, ClockMode, ClusterView, HostFacts, Timeline, ViewRequest};
+use super::super::{ClockReading, Observer, STRIP_EVERY_MS, groups::ObservedGroups, meter::SampleRing};
+use crate::common::picture::rules::RuleChecker;
+use crate::common::picture::view::{
+    AttachedStatus, Capabilities, ClockMode, ClusterView, HostInfo, Timeline, ViewRequest,
+};
 use crate::engine::controller::image::{MetadataImage, TopicImage};
 use crate::sorted::{LargeMap, SortedMap};
 use std::sync::Arc;
@@ -17,24 +19,24 @@ use std::sync::Arc;
 const ENTRY_BYTES: usize = 64;
 const STATE_BYTES: usize = 240;
 /// The minimum capacity of a small map.
-const ROOM: usize = 11;
+const MAP_CAPACITY_MIN: usize = 11;
 
 impl Observer {
-    /// A copy without what the present lends ([`Observer::recall`]), and without what only later reports need.
-    pub fn frozen(&self) -> Observer {
+    /// A copy without what the present lends ([`Observer::view_past`]), and without what only later reports need.
+    pub fn clone_for_recording(&self) -> Observer {
         Observer {
             setup: Arc::clone(&self.setup),
-            is_outside: self.is_outside,
+            is_attached: self.is_attached,
             moment: self.moment,
             brokers: self.brokers.clone(),
-            lives: self.lives.clone(),
+            liveness: self.liveness.clone(),
             image: Arc::clone(&self.image),
             image_from: self.image_from,
-            partitions: self.partitions.frozen(),
+            partitions: self.partitions.clone_for_recording(),
             coordinated: self.coordinated.clone(),
-            facts: self.facts.standing(),
-            stalls: Samples::new(STRIP_EVERY_MS, 1),
-            bytes_in: Samples::new(STRIP_EVERY_MS, 1),
+            events: self.events.ongoing_only(),
+            stalls: SampleRing::new(STRIP_EVERY_MS, 1),
+            bytes_in: SampleRing::new(STRIP_EVERY_MS, 1),
             faults: self.faults.clone(),
             links: self.links.clone(),
             ledger: self.ledger.clone(),
@@ -43,14 +45,14 @@ impl Observer {
             settings: self.settings.clone(),
             unknown_since_ms: self.unknown_since_ms,
             // Rules are not checked there.
-            rules: Rules::default(),
+            rules: RuleChecker::default(),
             broken: self.broken.clone(),
             controller: self.controller,
             no_controller_since_ms: self.no_controller_since_ms,
             controller_lost: self.controller_lost,
             ahead: LargeMap::new(),
             deleted_topics: Vec::new(),
-            groups: self.groups.frozen(),
+            groups: self.groups.clone_for_recording(),
             flows: self.flows.clone(),
             quorum: self.quorum.clone(),
             xray: self.xray.clone(),
@@ -58,9 +60,9 @@ impl Observer {
             revision: self.revision,
             progress: self.progress,
             shown: self.shown,
-            wanted: ViewRequest::default(),
-            offsets_told: None,
-            turns: SortedMap::new(),
+            last_request: ViewRequest::default(),
+            offsets_reported_at: None,
+            partition_cursors: SortedMap::new(),
             rounds: SortedMap::new(),
         }
     }
@@ -72,8 +74,8 @@ impl Observer {
         (self.notice, self.http) = (None, None);
     }
 
-    pub fn host_facts(&self) -> HostFacts {
-        HostFacts {
+    pub fn host_info(&self) -> HostInfo {
+        HostInfo {
             name: self.setup.name.clone(),
             bootstrap_servers: self.setup.bootstrap_servers.clone(),
             http: self.http.clone(),
@@ -83,7 +85,7 @@ impl Observer {
             quit_loses: self.setup.quit_loses.clone(),
             world: None,
             // The host of an attached cluster adds the details.
-            attached: self.is_outside.then(Attached::default),
+            attached: self.is_attached.then(AttachedStatus::default),
         }
     }
 
@@ -91,63 +93,65 @@ impl Observer {
     pub(in super::super) fn blank(&self) -> Observer {
         let setup = Arc::unwrap_or_clone(Arc::clone(&self.setup));
         let blank = Observer::new(setup);
-        Observer { groups: Groups::default(), ..blank }
+        Observer { groups: ObservedGroups::default(), ..blank }
     }
 
     /// The events in the requested window before a time.
-    pub(in super::super) fn timeline(&self, end_ms: u64, want: &ViewRequest) -> Timeline {
+    pub(in super::super) fn timeline(&self, end_ms: u64, request: &ViewRequest) -> Timeline {
         let most = |samples: &[u32]| samples.iter().copied().max().unwrap_or(0);
         let mean = |samples: &[u64]| samples.iter().sum::<u64>() / (samples.len() as u64).max(1);
-        let (window_ms, columns) = (want.window_ms, want.strip_samples);
+        let (window_ms, columns) = (request.window_ms, request.strip_samples);
         Timeline {
             end_ms,
             stalls: self.stalls.columns_until(end_ms, window_ms, columns, most),
             bytes_in: self.bytes_in.columns_until(end_ms, window_ms, columns, mean),
-            ..self.facts.timeline(end_ms, window_ms)
+            ..self.events.timeline(end_ms, window_ms)
         }
     }
 
     /// A view of a past state.
-    pub(in super::super) fn recall(&mut self, past: &mut Observer, want: &ViewRequest) -> ClusterView {
+    pub(in super::super) fn view_past(&mut self, past: &mut Observer, request: &ViewRequest) -> ClusterView {
         // The present counts as shown although it is not: it is drawn when the user returns to it.
-        self.shown = (self.revision + self.facts.revision, self.progress);
+        self.shown = (self.revision + self.events.revision, self.progress);
         let behind_ms = self.moment.at_ms.saturating_sub(past.moment.at_ms);
-        past.moment = Moment { clock: ClockMode::Rewound { behind_ms }, ..past.moment };
-        self.swap_journal(past);
-        let view = past.view(want);
-        self.swap_journal(past);
+        past.moment = ClockReading { clock: ClockMode::Rewound { behind_ms }, ..past.moment };
+        self.swap_event_history(past);
+        let view = past.view(request);
+        self.swap_event_history(past);
         view
     }
 
-    fn swap_journal(&mut self, past: &mut Observer) {
-        self.facts.swap_ring(&mut past.facts);
+    fn swap_event_history(&mut self, past: &mut Observer) {
+        self.events.swap_ring(&mut past.events);
         std::mem::swap(&mut self.stalls, &mut past.stalls);
         std::mem::swap(&mut self.bytes_in, &mut past.bytes_in);
     }
 
     /// Its approximate size in memory, without the data that it shares with another. The sizes of strings and small maps are estimates.
-    pub(in super::super) fn bytes_beyond(&self, other: &Observer) -> usize {
+    pub(in super::super) fn unshared_bytes(&self, other: &Observer) -> usize {
         let brokers: usize =
-            self.brokers.values().map(|broker| broker.bytes_beyond(other.brokers.get(&broker.id))).sum();
+            self.brokers.values().map(|broker| broker.unshared_bytes(other.brokers.get(&broker.id))).sum();
         let brokers = brokers
-            + (self.brokers.len().next_multiple_of(ROOM) - self.brokers.len()) * size_of::<super::super::Broker>();
-        let links = self.links.len().next_multiple_of(ROOM) * size_of::<super::super::outlook::LinkSeen>();
-        let small = (self.lives.len() + self.faults.len() * 4) * ENTRY_BYTES + links;
+            + (self.brokers.len().next_multiple_of(MAP_CAPACITY_MIN) - self.brokers.len())
+                * size_of::<super::super::ObservedBroker>();
+        let links =
+            self.links.len().next_multiple_of(MAP_CAPACITY_MIN) * size_of::<super::super::impact::ObservedLink>();
+        let small = (self.liveness.len() + self.faults.len() * 4) * ENTRY_BYTES + links;
         size_of::<Observer>()
             + brokers
             + small
-            + self.partitions.bytes_beyond(&other.partitions)
-            + self.coordinated.bytes_beyond(&other.coordinated)
-            + self.facts.standing_bytes_beyond(&other.facts)
-            + self.groups.bytes_beyond(&other.groups)
-            + self.flows.bytes_beyond(&other.flows)
-            + self.quorum.bytes_beyond(&other.quorum)
-            + self.xray.bytes_beyond(&other.xray)
-            + image_bytes_beyond(&self.image, &other.image)
+            + self.partitions.unshared_bytes(&other.partitions)
+            + self.coordinated.unshared_bytes(&other.coordinated)
+            + self.events.ongoing_unshared_bytes(&other.events)
+            + self.groups.unshared_bytes(&other.groups)
+            + self.flows.unshared_bytes(&other.flows)
+            + self.quorum.unshared_bytes(&other.quorum)
+            + self.xray.unshared_bytes(&other.xray)
+            + image_unshared_bytes(&self.image, &other.image)
     }
 }
 
-fn image_bytes_beyond(image: &Arc<MetadataImage>, other: &Arc<MetadataImage>) -> usize {
+fn image_unshared_bytes(image: &Arc<MetadataImage>, other: &Arc<MetadataImage>) -> usize {
     if Arc::ptr_eq(image, other) {
         return 0;
     }

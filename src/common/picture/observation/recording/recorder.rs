@@ -9,56 +9,56 @@
 
 use super::super::Observer;
 use super::file::Recording;
-use crate::common::picture::view::{ClusterView, Recorded, ViewRequest};
+use crate::common::picture::view::{ClusterView, RecordedRange, ViewRequest};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// How often a state is recorded, in milliseconds of cluster time.
-pub const EVERY_MS: u64 = 250;
+pub const FRAME_INTERVAL_MS: u64 = 250;
 
 /// After this time fewer states are kept, in milliseconds.
-pub const YOUNG_MS: u64 = 60_000;
+pub const FULL_DETAIL_MS: u64 = 60_000;
 /// ... one this often, in milliseconds, besides those that first show a fact.
-pub const OLD_EVERY_MS: u64 = 1_000;
+pub const OLD_FRAME_INTERVAL_MS: u64 = 1_000;
 
 /// The limits of a recording.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
+pub struct RecordingLimits {
     /// The maximum time that it covers, in milliseconds.
     pub span_ms: u64,
-    pub pictures: usize,
+    pub frames: usize,
     pub bytes: usize,
 }
 
 /// Ten minutes in less than 150 MiB.
-pub const LIMITS: Limits = Limits { span_ms: 600_000, pictures: 4_800, bytes: 112 << 20 };
+pub const LIMITS: RecordingLimits = RecordingLimits { span_ms: 600_000, frames: 4_800, bytes: 112 << 20 };
 
 /// A recorded state.
 #[derive(Debug)]
-struct Picture {
+struct Frame {
     at_ms: u64,
     /// The newest fact that it shows.
-    last_fact: u64,
+    last_event_id: u64,
     /// It shows a fact that the one before does not.
-    is_first_of_fact: bool,
+    is_first_after_event: bool,
     /// Its size in memory, without the data that it shares with the one before.
     bytes: usize,
     /// Shared with the writer of a file.
     observer: Arc<Observer>,
 }
 
-/// See the module.
+/// Records the observed state of a live cluster several times a second, within limits of time and memory.
 #[derive(Debug)]
 pub struct Recorder {
-    limits: Limits,
-    pictures: VecDeque<Picture>,
+    limits: RecordingLimits,
+    frames: VecDeque<Frame>,
     bytes: usize,
     /// The index up to which the older half has been thinned.
     thinned: usize,
     /// The time up to which states were dropped because of their age.
     aged_ms: u64,
     /// The last viewed state, as it was left, so that scrolling in it sorts the rows only once.
-    looked_at: Option<(u64, Observer)>,
+    last_viewed: Option<(u64, Observer)>,
 }
 
 impl Default for Recorder {
@@ -69,35 +69,35 @@ impl Default for Recorder {
 
 impl Recorder {
     /// An empty recorder.
-    pub fn new(limits: Limits) -> Recorder {
-        Recorder { limits, pictures: VecDeque::new(), bytes: 0, thinned: 0, aged_ms: 0, looked_at: None }
+    pub fn new(limits: RecordingLimits) -> Recorder {
+        Recorder { limits, frames: VecDeque::new(), bytes: 0, thinned: 0, aged_ms: 0, last_viewed: None }
     }
 
     /// A recorder with the states of a file. It records nothing more.
-    pub fn of(pictures: Vec<Arc<Observer>>) -> Recorder {
+    pub fn from_frames(frames: Vec<Arc<Observer>>) -> Recorder {
         let mut recorder = Recorder::default();
-        for observer in pictures {
-            let (at_ms, last_fact) = (observer.moment().at_ms, observer.facts.last_id());
-            let is_first_of_fact = recorder.pictures.back().is_none_or(|before| last_fact > before.last_fact);
-            recorder.pictures.push_back(Picture { at_ms, last_fact, is_first_of_fact, bytes: 0, observer });
+        for observer in frames {
+            let (at_ms, last_event_id) = (observer.moment().at_ms, observer.events.last_id());
+            let is_first_after_event = recorder.frames.back().is_none_or(|before| last_event_id > before.last_event_id);
+            recorder.frames.push_back(Frame { at_ms, last_event_id, is_first_after_event, bytes: 0, observer });
         }
         recorder
     }
 
     /// All recorded states and the present one. Costs a pointer per state.
     pub fn recording(&self, live: &Observer) -> Recording {
-        let pictures = self.pictures.iter().map(|picture| Arc::clone(&picture.observer)).collect();
-        Recording { pictures, present: live.clone() }
+        let frames = self.frames.iter().map(|frame| Arc::clone(&frame.observer)).collect();
+        Recording { frames, present: live.clone() }
     }
 
     /// How many states are kept.
     pub fn len(&self) -> usize {
-        self.pictures.len()
+        self.frames.len()
     }
 
     /// Whether no state is recorded yet.
     pub fn is_empty(&self) -> bool {
-        self.pictures.is_empty()
+        self.frames.is_empty()
     }
 
     /// Their approximate size in memory.
@@ -107,82 +107,82 @@ impl Recorder {
 
     /// Records a state, if one is due. Called after every round of snapshots.
     pub fn record(&mut self, live: &Observer) {
-        let (at_ms, last_fact) = (live.moment().at_ms, live.facts.last_id());
-        if let Some(newest) = self.pictures.back() {
-            let is_news = last_fact > newest.last_fact;
+        let (at_ms, last_event_id) = (live.moment().at_ms, live.events.last_id());
+        if let Some(newest) = self.frames.back() {
+            let has_new_event = last_event_id > newest.last_event_id;
             // Facts can arrive while the cluster is paused.
-            if at_ms < newest.at_ms || !is_news && at_ms < newest.at_ms + EVERY_MS {
+            if at_ms < newest.at_ms || !has_new_event && at_ms < newest.at_ms + FRAME_INTERVAL_MS {
                 return;
             }
             if at_ms == newest.at_ms {
                 self.pop_back();
             }
         }
-        let before = self.pictures.back();
-        let is_first_of_fact = before.is_none_or(|before| last_fact > before.last_fact);
-        let observer = Arc::new(live.frozen());
+        let before = self.frames.back();
+        let is_first_after_event = before.is_none_or(|before| last_event_id > before.last_event_id);
+        let observer = Arc::new(live.clone_for_recording());
         let bytes = match before {
-            Some(before) => observer.bytes_beyond(&before.observer),
-            None => observer.bytes_beyond(&observer.blank()),
+            Some(before) => observer.unshared_bytes(&before.observer),
+            None => observer.unshared_bytes(&observer.blank()),
         };
         self.bytes += bytes;
-        self.pictures.push_back(Picture { at_ms, last_fact, is_first_of_fact, bytes, observer });
-        while self.pictures.front().is_some_and(|oldest| oldest.at_ms + self.limits.span_ms < at_ms) {
+        self.frames.push_back(Frame { at_ms, last_event_id, is_first_after_event, bytes, observer });
+        while self.frames.front().is_some_and(|oldest| oldest.at_ms + self.limits.span_ms < at_ms) {
             self.remove(0);
             self.thinned = self.thinned.saturating_sub(1);
         }
-        self.age(at_ms);
-        while self.pictures.len() > self.limits.pictures || self.bytes > self.limits.bytes {
+        self.thin_aged(at_ms);
+        while self.frames.len() > self.limits.frames || self.bytes > self.limits.bytes {
             self.thin();
         }
     }
 
     /// Drops states that can be spared from those that have become old since the last call.
-    fn age(&mut self, now_ms: u64) {
+    fn thin_aged(&mut self, now_ms: u64) {
         loop {
-            let index = self.pictures.partition_point(|picture| picture.at_ms <= self.aged_ms);
-            let Some(picture) = self.pictures.get(index).filter(|picture| picture.at_ms + YOUNG_MS < now_ms) else {
+            let index = self.frames.partition_point(|frame| frame.at_ms <= self.aged_ms);
+            let Some(frame) = self.frames.get(index).filter(|frame| frame.at_ms + FULL_DETAIL_MS < now_ms) else {
                 return;
             };
-            self.aged_ms = picture.at_ms;
-            let before = index.checked_sub(1).and_then(|index| self.pictures.get(index));
-            let is_spare = before.is_some_and(|before| picture.at_ms < before.at_ms + OLD_EVERY_MS);
-            if is_spare && !picture.is_first_of_fact {
+            self.aged_ms = frame.at_ms;
+            let before = index.checked_sub(1).and_then(|index| self.frames.get(index));
+            let is_spare = before.is_some_and(|before| frame.at_ms < before.at_ms + OLD_FRAME_INTERVAL_MS);
+            if is_spare && !frame.is_first_after_event {
                 self.remove(index);
             }
         }
     }
 
     fn pop_back(&mut self) {
-        self.bytes -= self.pictures.pop_back().map_or(0, |picture| picture.bytes);
+        self.bytes -= self.frames.pop_back().map_or(0, |frame| frame.bytes);
     }
 
     /// Removes a state. What it shared with the next one now counts as the next one's.
     fn remove(&mut self, index: usize) {
-        let Some(gone) = self.pictures.remove(index) else { return };
-        self.bytes -= gone.bytes;
-        let before = index.checked_sub(1).and_then(|index| self.pictures.get(index));
-        let Some(next) = self.pictures.get(index) else { return };
+        let Some(removed) = self.frames.remove(index) else { return };
+        self.bytes -= removed.bytes;
+        let before = index.checked_sub(1).and_then(|index| self.frames.get(index));
+        let Some(next) = self.frames.get(index) else { return };
         let bytes = match before {
-            Some(before) => next.observer.bytes_beyond(&before.observer),
-            None => next.observer.bytes_beyond(&next.observer.blank()),
+            Some(before) => next.observer.unshared_bytes(&before.observer),
+            None => next.observer.unshared_bytes(&next.observer.blank()),
         };
-        let next = &mut self.pictures[index];
+        let next = &mut self.frames[index];
         self.bytes = self.bytes - next.bytes + bytes;
         next.bytes = bytes;
-        next.is_first_of_fact |= gone.is_first_of_fact;
+        next.is_first_after_event |= removed.is_first_after_event;
     }
 
     /// Removes one state: every other one of the older half, in turn. If none can be spared, it removes the oldest.
     fn thin(&mut self) {
-        if self.pictures.len() <= 1 {
+        if self.frames.len() <= 1 {
             // A single state is too large: nothing is recorded then.
-            self.pictures.clear();
+            self.frames.clear();
             self.bytes = 0;
             return;
         }
-        let old = self.pictures.len() / 2;
-        let spare = |from: usize| (from..old).find(|index| !self.pictures[*index].is_first_of_fact);
+        let old = self.frames.len() / 2;
+        let spare = |from: usize| (from..old).find(|index| !self.frames[*index].is_first_after_event);
         // The states before this index are thinned already. After the end of the older half it restarts.
         let index = spare(self.thinned.max(1)).or_else(|| spare(1));
         self.remove(index.unwrap_or(0));
@@ -191,46 +191,49 @@ impl Recorder {
     }
 
     /// A view of the cluster at a time: the last state recorded by then, or the first if that is later. `None` without states.
-    pub fn recall(&mut self, live: &mut Observer, want: &ViewRequest, at_ms: u64) -> Option<ClusterView> {
-        let index = self.pictures.partition_point(|picture| picture.at_ms <= at_ms).saturating_sub(1);
-        let picture = self.pictures.get(index)?;
-        let recorded = self.around(Some(index));
-        let mut past = match self.looked_at.take() {
-            Some((at_ms, past)) if at_ms == picture.at_ms => past,
-            _ => Observer::clone(&picture.observer),
+    pub fn view_at(&mut self, live: &mut Observer, request: &ViewRequest, at_ms: u64) -> Option<ClusterView> {
+        let index = self.frames.partition_point(|frame| frame.at_ms <= at_ms).saturating_sub(1);
+        let frame = self.frames.get(index)?;
+        let recorded = self.range_around(Some(index));
+        let mut past = match self.last_viewed.take() {
+            Some((at_ms, past)) if at_ms == frame.at_ms => past,
+            _ => Observer::clone(&frame.observer),
         };
-        let mut view = live.recall(&mut past, want);
+        let mut view = live.view_past(&mut past, request);
         view.recorded = recorded;
-        self.looked_at = Some((picture.at_ms, past));
+        self.last_viewed = Some((frame.at_ms, past));
         Some(view)
     }
 
     /// The recorded range, seen from the present.
-    pub fn until_now(&mut self) -> Option<Recorded> {
-        self.looked_at = None;
-        self.around(None)
+    pub fn range_until_now(&mut self) -> Option<RecordedRange> {
+        self.last_viewed = None;
+        self.range_around(None)
     }
 
     /// The recorded range around a state, or around the present.
-    fn around(&self, index: Option<usize>) -> Option<Recorded> {
-        let (first, last) = (self.pictures.front()?, self.pictures.back()?);
-        let at = |index: usize| self.pictures.get(index).map(|picture| picture.at_ms);
-        let place = index.unwrap_or(self.pictures.len());
-        let before = place.checked_sub(1).and_then(|index| self.pictures.get(index));
-        let shows = |fact: u64| {
-            let shown = self.pictures.partition_point(|picture| picture.last_fact < fact);
-            Some((fact, at(shown)?))
+    fn range_around(&self, index: Option<usize>) -> Option<RecordedRange> {
+        let (first, last) = (self.frames.front()?, self.frames.back()?);
+        let at = |index: usize| self.frames.get(index).map(|frame| frame.at_ms);
+        let position = index.unwrap_or(self.frames.len());
+        let before = position.checked_sub(1).and_then(|index| self.frames.get(index));
+        let shows = |event_id: u64| {
+            let shown = self.frames.partition_point(|frame| frame.last_event_id < event_id);
+            Some((event_id, at(shown)?))
         };
-        let newest_known = index.map_or(u64::MAX, |index| self.pictures[index].last_fact);
-        let later = self.pictures.partition_point(|picture| picture.last_fact <= newest_known);
-        Some(Recorded {
+        let newest_known = index.map_or(u64::MAX, |index| self.frames[index].last_event_id);
+        let later = self.frames.partition_point(|frame| frame.last_event_id <= newest_known);
+        Some(RecordedRange {
             first_ms: first.at_ms,
             last_ms: last.at_ms,
             previous_ms: before.map(|before| before.at_ms),
             next_ms: index.and_then(|index| at(index + 1)),
             // Facts before the start of the recording are not in it.
-            event_before: before.map(|before| before.last_fact).filter(|fact| *fact > first.last_fact).and_then(shows),
-            event_after: self.pictures.get(later).map(|picture| (picture.last_fact, picture.at_ms)),
+            event_before: before
+                .map(|before| before.last_event_id)
+                .filter(|event_id| *event_id > first.last_event_id)
+                .and_then(shows),
+            event_after: self.frames.get(later).map(|frame| (frame.last_event_id, frame.at_ms)),
         })
     }
 }

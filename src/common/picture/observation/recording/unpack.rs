@@ -18,7 +18,7 @@ const ONE_PAIR: u8 = 0x81;
 
 /// Why a value cannot be read.
 #[derive(Debug, thiserror::Error)]
-pub(in super::super) enum Fault {
+pub(in super::super) enum MsgpackError {
     /// The file ends too early, or cannot be read at all.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -27,16 +27,16 @@ pub(in super::super) enum Fault {
     Content(String),
 }
 
-impl de::Error for Fault {
-    fn custom<T: Display>(message: T) -> Fault {
-        Fault::Content(message.to_string())
+impl de::Error for MsgpackError {
+    fn custom<T: Display>(message: T) -> MsgpackError {
+        MsgpackError::Content(message.to_string())
     }
 }
 
-type Result<T> = std::result::Result<T, Fault>;
+type Result<T> = std::result::Result<T, MsgpackError>;
 
-/// See the module.
-pub(in super::super) struct Unpacker<'r> {
+/// A serde deserializer that reads MessagePack.
+pub(in super::super) struct MsgpackDeserializer<'r> {
     from: &'r mut dyn BufRead,
     /// The last text or bytes.
     buffer: Vec<u8>,
@@ -62,14 +62,14 @@ enum Token {
 }
 
 impl Token {
-    fn instead_of(&self, expected: &str) -> Fault {
-        Fault::Content(format!("{self:?} where {expected} is expected"))
+    fn unexpected(&self, expected: &str) -> MsgpackError {
+        MsgpackError::Content(format!("{self:?} where {expected} is expected"))
     }
 }
 
-impl<'r> Unpacker<'r> {
-    pub(in super::super) fn new(from: &'r mut dyn BufRead) -> Unpacker<'r> {
-        Unpacker { from, buffer: Vec::new(), depth: 0 }
+impl<'r> MsgpackDeserializer<'r> {
+    pub(in super::super) fn new(from: &'r mut dyn BufRead) -> MsgpackDeserializer<'r> {
+        MsgpackDeserializer { from, buffer: Vec::new(), depth: 0 }
     }
 
     fn token(&mut self) -> Result<Token> {
@@ -109,7 +109,7 @@ impl<'r> Unpacker<'r> {
                 self.buffered(length, if head == 0xdb { Token::Text } else { Token::Bytes })?
             }
             head @ (0xc1 | 0xc7..=0xc9 | 0xd4..=0xd8) => {
-                return Err(Fault::Content(format!("{head:#x} is never written")));
+                return Err(MsgpackError::Content(format!("{head:#x} is never written")));
             }
         })
     }
@@ -128,7 +128,7 @@ impl<'r> Unpacker<'r> {
 
     /// The last text.
     fn text(&self) -> Result<&str> {
-        str::from_utf8(&self.buffer).map_err(<Fault as de::Error>::custom)
+        str::from_utf8(&self.buffer).map_err(<MsgpackError as de::Error>::custom)
     }
 
     fn list<'de, V: Visitor<'de>>(&mut self, length: u32, visitor: V) -> Result<V::Value> {
@@ -146,12 +146,12 @@ impl<'r> Unpacker<'r> {
     }
 
     /// The items of a list or a map.
-    fn items(&mut self, length: u32) -> Result<Items<'_, 'r>> {
+    fn items(&mut self, length: u32) -> Result<CompoundAccess<'_, 'r>> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(Fault::Content("it is too deep".to_owned()));
+            return Err(MsgpackError::Content("it is too deep".to_owned()));
         }
-        Ok(Items { from: self, left: length })
+        Ok(CompoundAccess { from: self, left: length })
     }
 
     /// The first byte of the next value.
@@ -161,8 +161,8 @@ impl<'r> Unpacker<'r> {
     }
 }
 
-impl<'de> Deserializer<'de> for &mut Unpacker<'_> {
-    type Error = Fault;
+impl<'de> Deserializer<'de> for &mut MsgpackDeserializer<'_> {
+    type Error = MsgpackError;
 
     /// For numbers and texts, and for values of unknown type.
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
@@ -191,7 +191,7 @@ impl<'de> Deserializer<'de> for &mut Unpacker<'_> {
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         match self.token()? {
             Token::Map(length) => self.map(length, visitor),
-            other => Err(other.instead_of("a map")),
+            other => Err(other.unexpected("a map")),
         }
     }
 
@@ -211,14 +211,14 @@ impl<'de> Deserializer<'de> for &mut Unpacker<'_> {
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         match self.token()? {
             Token::List(length) => self.list(length, visitor),
-            other => Err(other.instead_of("a list")),
+            other => Err(other.unexpected("a list")),
         }
     }
 
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         match self.token()? {
             Token::Text => visitor.visit_str(self.text()?),
-            other => Err(other.instead_of("a name")),
+            other => Err(other.unexpected("a name")),
         }
     }
 
@@ -259,24 +259,24 @@ impl<'de> Deserializer<'de> for &mut Unpacker<'_> {
 }
 
 /// The rest of a list or a map.
-struct Items<'a, 'r> {
-    from: &'a mut Unpacker<'r>,
+struct CompoundAccess<'a, 'r> {
+    from: &'a mut MsgpackDeserializer<'r>,
     left: u32,
 }
 
-impl Items<'_, '_> {
+impl CompoundAccess<'_, '_> {
     /// Leaves the list or map, which must have no items left.
     fn end(self) -> Result<()> {
         self.from.depth -= 1;
         match self.left {
             0 => Ok(()),
-            left => Err(Fault::Content(format!("{left} more than expected"))),
+            left => Err(MsgpackError::Content(format!("{left} more than expected"))),
         }
     }
 }
 
-impl<'de> SeqAccess<'de> for &mut Items<'_, '_> {
-    type Error = Fault;
+impl<'de> SeqAccess<'de> for &mut CompoundAccess<'_, '_> {
+    type Error = MsgpackError;
 
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
         if self.left == 0 {
@@ -291,8 +291,8 @@ impl<'de> SeqAccess<'de> for &mut Items<'_, '_> {
     }
 }
 
-impl<'de> MapAccess<'de> for &mut Items<'_, '_> {
-    type Error = Fault;
+impl<'de> MapAccess<'de> for &mut CompoundAccess<'_, '_> {
+    type Error = MsgpackError;
 
     fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>> {
         SeqAccess::next_element_seed(self, seed)
@@ -308,20 +308,20 @@ impl<'de> MapAccess<'de> for &mut Items<'_, '_> {
 }
 
 struct Variant<'a, 'r> {
-    from: &'a mut Unpacker<'r>,
+    from: &'a mut MsgpackDeserializer<'r>,
     has_content: bool,
 }
 
 impl Variant<'_, '_> {
     fn expect_content(&self, is_expected: bool) -> Result<()> {
-        let fault =
+        let message =
             if is_expected { "a variant lacks its content" } else { "a variant has content that it cannot have" };
-        if self.has_content == is_expected { Ok(()) } else { Err(Fault::Content(fault.to_owned())) }
+        if self.has_content == is_expected { Ok(()) } else { Err(MsgpackError::Content(message.to_owned())) }
     }
 }
 
 impl<'de> EnumAccess<'de> for Variant<'_, '_> {
-    type Error = Fault;
+    type Error = MsgpackError;
     type Variant = Self;
 
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self)> {
@@ -331,7 +331,7 @@ impl<'de> EnumAccess<'de> for Variant<'_, '_> {
 }
 
 impl<'de> VariantAccess<'de> for Variant<'_, '_> {
-    type Error = Fault;
+    type Error = MsgpackError;
 
     fn unit_variant(self) -> Result<()> {
         self.expect_content(false)
@@ -409,7 +409,7 @@ mod tests {
     }
 
     fn unpack<T: for<'de> Deserialize<'de>>(mut bytes: &[u8]) -> Result<T> {
-        T::deserialize(&mut Unpacker::new(&mut bytes))
+        T::deserialize(&mut MsgpackDeserializer::new(&mut bytes))
     }
 
     #[test]
@@ -433,10 +433,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_short_or_says_something_else_is_refused() {
+    fn truncated_or_mismatched_input_is_rejected() {
         let bytes = packed(&everything(0)).expect("written");
         for end in (0..bytes.len()).step_by(97) {
-            assert!(matches!(unpack::<Everything>(&bytes[..end]), Err(Fault::Io(_))), "cut at {end}");
+            assert!(matches!(unpack::<Everything>(&bytes[..end]), Err(MsgpackError::Io(_))), "cut at {end}");
         }
         let refused = [
             (vec![0xDB, 0xFF, 0xFF, 0xFF, 0xFF, b'a'], "a text of 4 GiB"),

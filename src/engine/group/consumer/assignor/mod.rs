@@ -21,7 +21,7 @@ pub enum Assignor {
 }
 
 impl Assignor {
-    pub fn by_name(name: &str) -> Option<Assignor> {
+    pub fn from_name(name: &str) -> Option<Assignor> {
         [Assignor::Uniform, Assignor::Range].into_iter().find(|assignor| assignor.name() == name)
     }
 
@@ -33,20 +33,20 @@ impl Assignor {
     }
 
     /// Computes each member's target. `counts` has the number of partitions of every subscribed topic.
-    pub fn assign(self, members: &[Candidate], counts: &SortedMap<TopicId, i32>) -> SortedMap<Arc<str>, Partitions> {
+    pub fn assign(self, members: &[MemberSpec], counts: &SortedMap<TopicId, i32>) -> SortedMap<Arc<str>, Partitions> {
         match self {
-            Assignor::Range => range(members, counts),
+            Assignor::Range => assign_range(members, counts),
             Assignor::Uniform if members.windows(2).all(|pair| pair[0].topics == pair[1].topics) => {
-                uniform_among_equals(members, counts)
+                assign_uniform_homogeneous(members, counts)
             }
-            Assignor::Uniform => uniform(members, counts),
+            Assignor::Uniform => assign_uniform_heterogeneous(members, counts),
         }
     }
 }
 
 /// A member that can get partitions.
 #[derive(Debug, Clone)]
-pub struct Candidate {
+pub struct MemberSpec {
     pub member: Arc<str>,
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<Arc<str>>,
@@ -59,13 +59,13 @@ pub struct Candidate {
 type TopicIdPartition = (TopicId, i32);
 
 /// All partitions, in order.
-fn all_places(counts: &SortedMap<TopicId, i32>) -> impl Iterator<Item = TopicIdPartition> {
+fn all_partitions(counts: &SortedMap<TopicId, i32>) -> impl Iterator<Item = TopicIdPartition> {
     counts.iter().flat_map(|(topic, count)| (0..*count).map(|number| (*topic, number)))
 }
 
 /// The partitions of a member's previous target that it can keep, in order, without those that other members keep.
-fn kept(
-    candidate: &Candidate,
+fn retained_partitions(
+    candidate: &MemberSpec,
     counts: &SortedMap<TopicId, i32>,
     free: &LargeSet<TopicIdPartition>,
 ) -> Vec<TopicIdPartition> {
@@ -73,52 +73,58 @@ fn kept(
         candidate.topics.contains(topic) && counts.get(topic).is_some_and(|count| number < count)
     };
     let had = candidate.target.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
-    had.filter(|place| is_valid(place) && free.contains(place)).collect()
+    had.filter(|partition| is_valid(partition) && free.contains(partition)).collect()
 }
 
-fn gathered(given: SortedMap<Arc<str>, LargeSet<TopicIdPartition>>) -> SortedMap<Arc<str>, Partitions> {
-    let gather = |places: LargeSet<TopicIdPartition>| {
+fn group_by_topic(assigned: SortedMap<Arc<str>, LargeSet<TopicIdPartition>>) -> SortedMap<Arc<str>, Partitions> {
+    let gather = |ids: LargeSet<TopicIdPartition>| {
         let mut partitions = Partitions::new();
-        for (topic, number) in places {
+        for (topic, number) in ids {
             partitions.entry(topic).or_default().insert(number);
         }
         partitions
     };
-    given.into_iter().map(|(member, places)| (member, gather(places))).collect()
+    assigned.into_iter().map(|(member, ids)| (member, gather(ids))).collect()
 }
 
 /// For equal subscriptions: members get equally many partitions, or one more if they had most before.
-fn uniform_among_equals(members: &[Candidate], counts: &SortedMap<TopicId, i32>) -> SortedMap<Arc<str>, Partitions> {
+fn assign_uniform_homogeneous(
+    members: &[MemberSpec],
+    counts: &SortedMap<TopicId, i32>,
+) -> SortedMap<Arc<str>, Partitions> {
     let Some(first) = members.first() else { return SortedMap::new() };
     let mut free: LargeSet<TopicIdPartition> =
-        all_places(counts).filter(|(topic, _)| first.topics.contains(topic)).collect();
+        all_partitions(counts).filter(|(topic, _)| first.topics.contains(topic)).collect();
     let (least, odd) = (free.len() / members.len(), free.len() % members.len());
-    let mut having: Vec<(&Candidate, Vec<TopicIdPartition>)> = Vec::new();
+    let mut holdings: Vec<(&MemberSpec, Vec<TopicIdPartition>)> = Vec::new();
     for candidate in members {
-        let has = kept(candidate, counts, &free);
-        for place in &has {
-            free.remove(place);
+        let has = retained_partitions(candidate, counts, &free);
+        for partition in &has {
+            free.remove(partition);
         }
-        having.push((candidate, has));
+        holdings.push((candidate, has));
     }
-    having.sort_by(|(a, has_a), (b, has_b)| has_b.len().cmp(&has_a.len()).then_with(|| a.member.cmp(&b.member)));
-    let mut given: SortedMap<Arc<str>, LargeSet<TopicIdPartition>> = SortedMap::new();
-    for (rank, (candidate, has)) in having.iter_mut().enumerate() {
+    holdings.sort_by(|(a, has_a), (b, has_b)| has_b.len().cmp(&has_a.len()).then_with(|| a.member.cmp(&b.member)));
+    let mut assigned: SortedMap<Arc<str>, LargeSet<TopicIdPartition>> = SortedMap::new();
+    for (rank, (candidate, has)) in holdings.iter_mut().enumerate() {
         let quota = least + usize::from(rank < odd);
         free.extend(has.split_off(quota.min(has.len())));
-        given.insert(Arc::clone(&candidate.member), has.iter().copied().collect());
+        assigned.insert(Arc::clone(&candidate.member), has.iter().copied().collect());
     }
     let mut free = free.into_iter();
-    for (rank, (candidate, has)) in having.iter().enumerate() {
+    for (rank, (candidate, has)) in holdings.iter().enumerate() {
         let missing = least + usize::from(rank < odd) - has.len();
-        given.entry(Arc::clone(&candidate.member)).or_default().extend(free.by_ref().take(missing));
+        assigned.entry(Arc::clone(&candidate.member)).or_default().extend(free.by_ref().take(missing));
     }
-    gathered(given)
+    group_by_topic(assigned)
 }
 
 /// For different subscriptions: each partition goes to the subscriber with the fewest, and moves while that improves
 /// the balance.
-fn uniform(members: &[Candidate], counts: &SortedMap<TopicId, i32>) -> SortedMap<Arc<str>, Partitions> {
+fn assign_uniform_heterogeneous(
+    members: &[MemberSpec],
+    counts: &SortedMap<TopicId, i32>,
+) -> SortedMap<Arc<str>, Partitions> {
     let mut subscribers: LargeMap<TopicId, Vec<&Arc<str>>> = LargeMap::new();
     for candidate in members {
         for topic in &candidate.topics {
@@ -126,56 +132,56 @@ fn uniform(members: &[Candidate], counts: &SortedMap<TopicId, i32>) -> SortedMap
         }
     }
     let mut free: LargeSet<TopicIdPartition> =
-        all_places(counts).filter(|(topic, _)| subscribers.contains_key(topic)).collect();
-    let mut given: SortedMap<Arc<str>, LargeSet<TopicIdPartition>> = SortedMap::new();
+        all_partitions(counts).filter(|(topic, _)| subscribers.contains_key(topic)).collect();
+    let mut assigned: SortedMap<Arc<str>, LargeSet<TopicIdPartition>> = SortedMap::new();
     let mut owners: LargeMap<TopicIdPartition, Arc<str>> = LargeMap::new();
     for candidate in members {
-        let has = kept(candidate, counts, &free);
-        for place in &has {
-            free.remove(place);
-            owners.insert(*place, Arc::clone(&candidate.member));
+        let has = retained_partitions(candidate, counts, &free);
+        for partition in &has {
+            free.remove(partition);
+            owners.insert(*partition, Arc::clone(&candidate.member));
         }
-        given.insert(Arc::clone(&candidate.member), has.into_iter().collect());
+        assigned.insert(Arc::clone(&candidate.member), has.into_iter().collect());
     }
-    let least = |given: &SortedMap<Arc<str>, LargeSet<TopicIdPartition>>, topic: &TopicId| {
-        let load = |member: &&&Arc<str>| (given[&***member].len(), Arc::clone(member));
+    let least = |assigned: &SortedMap<Arc<str>, LargeSet<TopicIdPartition>>, topic: &TopicId| {
+        let load = |member: &&&Arc<str>| (assigned[&***member].len(), Arc::clone(member));
         subscribers[topic].iter().min_by_key(load).map(|member| Arc::clone(member)).expect("somebody subscribes")
     };
     // Starts with topics that have few subscribers, because their partitions have the least choice.
     let mut waiting: Vec<TopicIdPartition> = free.into_iter().collect();
     waiting.sort_unstable_by_key(|(topic, number)| (subscribers[topic].len(), *topic, *number));
-    for place in waiting {
-        let to = least(&given, &place.0);
-        owners.insert(place, Arc::clone(&to));
-        given.entry(to).or_default().insert(place);
+    for partition in waiting {
+        let to = least(&assigned, &partition.0);
+        owners.insert(partition, Arc::clone(&to));
+        assigned.entry(to).or_default().insert(partition);
     }
     // This ends, because each move reduces the sum of the squares of the loads.
     let mut has_moved = true;
     while has_moved {
         has_moved = false;
-        for (place, owner) in &mut owners {
-            let to = least(&given, &place.0);
-            if given[&to].len() + 1 < given[owner].len() {
-                given.entry(Arc::clone(owner)).or_default().remove(place);
-                given.entry(Arc::clone(&to)).or_default().insert(*place);
+        for (partition, owner) in &mut owners {
+            let to = least(&assigned, &partition.0);
+            if assigned[&to].len() + 1 < assigned[owner].len() {
+                assigned.entry(Arc::clone(owner)).or_default().remove(partition);
+                assigned.entry(Arc::clone(&to)).or_default().insert(*partition);
                 *owner = to;
                 has_moved = true;
             }
         }
     }
-    gathered(given)
+    group_by_topic(assigned)
 }
 
 /// Gives each subscriber of a topic a range of adjacent partitions, in the order of instance or member ids. The first
 /// ones get one more. So subscribers of the same topics get the same partition numbers in each.
-fn range(members: &[Candidate], counts: &SortedMap<TopicId, i32>) -> SortedMap<Arc<str>, Partitions> {
-    let mut sorted: Vec<&Candidate> = members.iter().collect();
+fn assign_range(members: &[MemberSpec], counts: &SortedMap<TopicId, i32>) -> SortedMap<Arc<str>, Partitions> {
+    let mut sorted: Vec<&MemberSpec> = members.iter().collect();
     // Static members come first, so that a new member id does not move partitions.
     sorted.sort_by_key(|candidate| (candidate.instance.is_none(), &candidate.instance, &candidate.member));
-    let mut given: SortedMap<Arc<str>, LargeSet<TopicIdPartition>> =
+    let mut assigned: SortedMap<Arc<str>, LargeSet<TopicIdPartition>> =
         members.iter().map(|candidate| (Arc::clone(&candidate.member), LargeSet::new())).collect();
     for (topic, count) in counts {
-        let subscribers: Vec<&&Candidate> =
+        let subscribers: Vec<&&MemberSpec> =
             sorted.iter().filter(|candidate| candidate.topics.contains(topic)).collect();
         let Ok(size) = i32::try_from(subscribers.len()) else { continue };
         if size == 0 {
@@ -184,11 +190,11 @@ fn range(members: &[Candidate], counts: &SortedMap<TopicId, i32>) -> SortedMap<A
         let mut numbers = 0..*count;
         for (candidate, rank) in subscribers.iter().zip(0_i32..) {
             let quota = count / size + i32::from(rank < count % size);
-            let places = numbers.by_ref().take(usize::try_from(quota).unwrap_or(0)).map(|number| (*topic, number));
-            given.entry(Arc::clone(&candidate.member)).or_default().extend(places);
+            let ids = numbers.by_ref().take(usize::try_from(quota).unwrap_or(0)).map(|number| (*topic, number));
+            assigned.entry(Arc::clone(&candidate.member)).or_default().extend(ids);
         }
     }
-    gathered(given)
+    group_by_topic(assigned)
 }
 
 #[cfg(test)]

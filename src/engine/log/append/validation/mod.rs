@@ -11,7 +11,7 @@ use crate::engine::config::{TimestampType, TopicConfig};
 use crate::engine::time::WallTime;
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::error::ErrorCode;
-use crate::protocol::records::{self, Compression, Outline};
+use crate::protocol::records::{self, Compression, RecordSummary};
 use std::ops::ControlFlow;
 
 /// The maximum number of records with their own error, because a small request can have millions.
@@ -21,14 +21,14 @@ const RECORD_ERRORS_MAX: usize = 1_000;
 pub(super) fn check_base_offset(header: &BatchHeader) -> Result<(), AppendError> {
     match header.base_offset {
         0 => Ok(()),
-        _ => invalid("the base offset of a client's batch has to be 0"),
+        _ => invalid_record("the base offset of a client's batch has to be 0"),
     }
 }
 
 /// The rules for all batches: as many records as offsets, at least one, and an existing codec.
 pub(super) fn check_layout(header: &BatchHeader) -> Result<(), AppendError> {
     if Compression::from_number(header.compression()).is_none() {
-        return Err(unreadable(records::RecordError::UnknownCompression(header.compression())));
+        return Err(decode_error(records::RecordError::UnknownCompression(header.compression())));
     }
     if header.record_count < 1 || i64::from(header.record_count) != i64::from(header.last_offset_delta) + 1 {
         let message =
@@ -45,16 +45,16 @@ pub(super) fn check_layout(header: &BatchHeader) -> Result<(), AppendError> {
 pub(super) fn validate(batch: &mut Batch, wall: WallTime, config: &TopicConfig) -> Result<(), AppendError> {
     let header = batch.header;
     check_header(&header, config)?;
-    let is_packed = header.compression() != Compression::None.number();
-    let max_timestamp = if is_packed && !config.validates_compressed_records && !config.cleanup_compact {
-        check_claimed_times(&header, wall, config)?;
+    let is_compressed = header.compression() != Compression::None.number();
+    let max_timestamp = if is_compressed && !config.validates_compressed_records && !config.cleanup_compact {
+        check_header_timestamps(&header, wall, config)?;
         header.max_timestamp
     } else {
-        let seen = look(batch, wall, config)?;
-        if !seen.is_numbered {
-            *batch = records::renumber(batch).map_err(unreadable)?;
+        let summary = validate_records(batch, wall, config)?;
+        if !summary.has_sequential_offsets {
+            *batch = records::renumber(batch).map_err(decode_error)?;
         }
-        seen.max_timestamp
+        summary.max_timestamp
     };
     // With LogAppendTime the leader replaces the timestamps.
     if config.message_timestamp_type == TimestampType::CreateTime {
@@ -65,13 +65,13 @@ pub(super) fn validate(batch: &mut Batch, wall: WallTime, config: &TopicConfig) 
 
 fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), AppendError> {
     if header.is_control() {
-        return invalid("clients may not write control records");
+        return invalid_record("clients may not write control records");
     }
     if header.has_producer() && header.base_sequence < 0 {
-        return invalid("an idempotent producer's batch needs a sequence number");
+        return invalid_record("an idempotent producer's batch needs a sequence number");
     }
     if header.is_transactional() && !header.has_producer() {
-        return invalid("a transactional batch needs a producer id");
+        return invalid_record("a transactional batch needs a producer id");
     }
     // Kafka accepts this timestamp type if the header has a timestamp and the topic uses CreateTime.
     let keeps_times = config.message_timestamp_type == TimestampType::CreateTime && header.max_timestamp != -1;
@@ -83,44 +83,44 @@ fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), Append
 }
 
 /// The result of a check of all records.
-struct Seen {
+struct RecordsSummary {
     /// Their largest timestamp, in milliseconds; −1 if none has one.
     max_timestamp: i64,
     /// Whether their offsets count up from 0.
-    is_numbered: bool,
+    has_sequential_offsets: bool,
 }
 
-fn look(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<Seen, AppendError> {
-    let mut seen = Seen { max_timestamp: -1, is_numbered: true };
-    let (mut place, mut errors, mut code) = (0, Vec::new(), ErrorCode::InvalidRecord);
-    records::outline(batch, |record| {
-        seen.is_numbered &= record.offset_delta == place;
-        seen.max_timestamp = seen.max_timestamp.max(record.timestamp);
+fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<RecordsSummary, AppendError> {
+    let mut summary = RecordsSummary { max_timestamp: -1, has_sequential_offsets: true };
+    let (mut index, mut errors, mut code) = (0, Vec::new(), ErrorCode::InvalidRecord);
+    records::scan_records(batch, |record| {
+        summary.has_sequential_offsets &= record.offset_delta == index;
+        summary.max_timestamp = summary.max_timestamp.max(record.timestamp);
         if let Err((error, message)) = check_record(&record, wall, config) {
             if error == ErrorCode::InvalidTimestamp {
                 code = error;
             }
-            errors.push(RecordError { batch_index: place, message });
+            errors.push(RecordError { batch_index: index, message });
         }
-        place += 1;
+        index += 1;
         if errors.len() < RECORD_ERRORS_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })
-    .map_err(unreadable)?;
+    .map_err(decode_error)?;
     match errors.first() {
-        None => Ok(seen),
+        None => Ok(summary),
         Some(first) => Err(AppendError { code, message: first.message.clone(), record_errors: errors }),
     }
 }
 
-fn check_record(record: &Outline, wall: WallTime, config: &TopicConfig) -> Result<(), (ErrorCode, String)> {
+fn check_record(record: &RecordSummary, wall: WallTime, config: &TopicConfig) -> Result<(), (ErrorCode, String)> {
     if config.cleanup_compact && !record.has_key {
         return Err((ErrorCode::InvalidRecord, "a compacted topic cannot take a record without a key".to_owned()));
     }
-    check_time(record.timestamp, wall, config).map_err(|message| (ErrorCode::InvalidTimestamp, message))
+    check_timestamp(record.timestamp, wall, config).map_err(|message| (ErrorCode::InvalidTimestamp, message))
 }
 
 /// Checks that a timestamp is close enough to the broker's time, if the topic keeps it; −1 means no timestamp.
-fn check_time(timestamp: i64, wall: WallTime, config: &TopicConfig) -> Result<(), String> {
+fn check_timestamp(timestamp: i64, wall: WallTime, config: &TopicConfig) -> Result<(), String> {
     if timestamp == -1 || config.message_timestamp_type == TimestampType::LogAppendTime {
         return Ok(());
     }
@@ -134,19 +134,19 @@ fn check_time(timestamp: i64, wall: WallTime, config: &TopicConfig) -> Result<()
 }
 
 /// Checks the header's timestamps when the records are not checked.
-fn check_claimed_times(header: &BatchHeader, wall: WallTime, config: &TopicConfig) -> Result<(), AppendError> {
+fn check_header_timestamps(header: &BatchHeader, wall: WallTime, config: &TopicConfig) -> Result<(), AppendError> {
     [header.base_timestamp, header.max_timestamp]
         .into_iter()
-        .try_for_each(|timestamp| check_time(timestamp, wall, config))
+        .try_for_each(|timestamp| check_timestamp(timestamp, wall, config))
         .map_err(|message| AppendError::new(ErrorCode::InvalidTimestamp, message))
 }
 
-fn invalid<T>(message: &str) -> Result<T, AppendError> {
+fn invalid_record<T>(message: &str) -> Result<T, AppendError> {
     Err(AppendError::new(ErrorCode::InvalidRecord, message))
 }
 
 /// The error for records that cannot be read. If a batch decompresses to too much, the code makes clients split it.
-fn unreadable(error: records::RecordError) -> AppendError {
+fn decode_error(error: records::RecordError) -> AppendError {
     let code = match error {
         records::RecordError::TooLarge(_) => ErrorCode::MessageTooLarge,
         records::RecordError::UnknownCompression(_) => ErrorCode::UnsupportedCompressionType,

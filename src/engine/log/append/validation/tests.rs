@@ -1,22 +1,22 @@
 //! Tests which batches of clients are accepted or corrected, and that no unreadable one is accepted.
 
 use super::*;
-use crate::engine::log::testing::{NOW_MS, OneLog, at_times, plain};
-use crate::engine::testing::tried;
+use crate::engine::log::testing::{NOW_MS, TestLog, batch_at_times, plain_batch};
+use crate::engine::testing::proptest_cases;
 use crate::protocol::records::{BatchBuilder, decode};
 use bytes::Bytes;
 use kafka_protocol::records::{Compression as Codec, RecordBatchDecoder};
 use proptest::prelude::*;
 
 /// A batch with a header that no builder creates, and a valid CRC.
-fn edited(batch: &Batch, edit: impl FnOnce(&mut BatchHeader)) -> Batch {
+fn edit_header(batch: &Batch, edit: impl FnOnce(&mut BatchHeader)) -> Batch {
     let mut header = batch.header;
     edit(&mut header);
-    Batch::seal(header, batch.body().clone())
+    Batch::from_parts(header, batch.body().clone())
 }
 
 /// Three different kinds of records.
-fn varied(codec: Compression) -> Batch {
+fn varied_batch(codec: Compression) -> Batch {
     let mut builder = BatchBuilder::new().producer(4, 0, 0).compression(codec);
     builder.push(NOW_MS, Some(b"key"), Some(&[7; 70]), &[("name".to_owned(), Some(Bytes::from_static(b"x")))]);
     builder.push(NOW_MS - 500, None, None, &[]);
@@ -24,57 +24,57 @@ fn varied(codec: Compression) -> Batch {
     builder.build().expect("a batch")
 }
 
-fn unvalidated() -> TopicConfig {
+fn unvalidated_config() -> TopicConfig {
     TopicConfig { validates_compressed_records: false, ..TopicConfig::default() }
 }
 
 #[test]
-fn the_header_tells_the_times_that_the_records_have() {
+fn the_header_gets_the_largest_timestamp_of_the_records() {
     for codec in Compression::ALL {
         for (times, largest) in [(vec![-1, -1], -1), (vec![NOW_MS, NOW_MS + 7, NOW_MS - 7], NOW_MS + 7), (vec![-5], -1)]
         {
             let mut builder = BatchBuilder::new().compression(codec);
             times.iter().for_each(|time| builder.push(*time, None, Some(b"v"), &[]));
-            let sent = edited(&builder.build().expect("a batch"), |header| header.max_timestamp = 0);
-            let mut one = OneLog::new();
+            let sent = edit_header(&builder.build().expect("a batch"), |header| header.max_timestamp = 0);
+            let mut one = TestLog::new();
             one.append(0, sent.clone()).expect("appended");
             let stored = &one.batches()[0];
             assert_eq!((stored.header.max_timestamp, stored.crc_is_valid()), (largest, true), "{codec:?} {times:?}");
             assert_eq!(stored.body().as_ptr(), sent.body().as_ptr(), "the records are shared");
         }
     }
-    let late = edited(&at_times(&[NOW_MS, NOW_MS + 50]), |header| header.max_timestamp = NOW_MS);
-    let mut one = OneLog::new();
+    let late = edit_header(&batch_at_times(&[NOW_MS, NOW_MS + 50]), |header| header.max_timestamp = NOW_MS);
+    let mut one = TestLog::new();
     one.append(0, late).expect("appended");
     let found = one.log.offset_for_time(&one.harness.store, NOW_MS + 1, 2).expect("readable").expect("a record");
     assert_eq!((found.offset, found.timestamp), (1, NOW_MS + 50));
 }
 
 #[test]
-fn the_leaders_time_is_the_leaders_to_give() {
-    let claims = edited(&at_times(&[NOW_MS - 5, NOW_MS - 9]), |header| header.attributes |= 0x08);
-    let mut one = OneLog::new();
+fn only_the_leader_sets_log_append_time() {
+    let claims = edit_header(&batch_at_times(&[NOW_MS - 5, NOW_MS - 9]), |header| header.attributes |= 0x08);
+    let mut one = TestLog::new();
     one.append(0, claims.clone()).expect("appended");
     let stored = &one.batches()[0];
     assert_eq!((stored.header.is_log_append_time(), stored.header.max_timestamp), (false, NOW_MS - 5));
-    let without_a_time = edited(&claims, |header| header.max_timestamp = -1);
+    let without_a_time = edit_header(&claims, |header| header.max_timestamp = -1);
     assert_eq!(one.append(0, without_a_time).expect_err("refused").code, ErrorCode::InvalidTimestamp);
     let config = TopicConfig { message_timestamp_type: TimestampType::LogAppendTime, ..TopicConfig::default() };
-    let mut stamping = OneLog::with(config);
+    let mut stamping = TestLog::with_config(config);
     assert_eq!(stamping.append(0, claims).expect_err("refused").code, ErrorCode::InvalidTimestamp);
-    stamping.append(0, at_times(&[5])).expect("what the records say does not count");
+    stamping.append(0, batch_at_times(&[5])).expect("what the records say does not count");
 }
 
 #[test]
-fn records_are_numbered_anew_where_their_producer_did_it_wrong() {
+fn records_with_wrong_offsets_are_renumbered() {
     for codec in Compression::ALL {
         // Length, attributes, time, offset, key, value, headers.
         let body = Bytes::from_static(&[12, 0, 0, 10, 1, 1, 0, 12, 0, 0, 4, 1, 1, 0]);
         let like =
             BatchBuilder::new().compression(codec).value(NOW_MS, b"").value(NOW_MS, b"").build().expect("a batch");
-        let mut one = OneLog::new();
+        let mut one = TestLog::new();
         one.fill(0, 3);
-        one.append(0, Batch::seal(like.header, codec.compress(body).expect("packs"))).expect("appended");
+        one.append(0, Batch::from_parts(like.header, codec.compress(body).expect("packs"))).expect("appended");
         let stored = &one.batches()[1];
         let offsets: Vec<i64> = decode(stored).expect("records").iter().map(|record| record.offset).collect();
         assert_eq!((offsets, stored.crc_is_valid()), (vec![3, 4], true), "{codec:?}");
@@ -82,33 +82,38 @@ fn records_are_numbered_anew_where_their_producer_did_it_wrong() {
 }
 
 #[test]
-fn a_million_faults_are_not_told_one_by_one() {
+fn the_number_of_record_errors_is_bounded() {
     let mut builder = BatchBuilder::new().compression(Compression::Zstd);
     (0..RECORD_ERRORS_MAX + 5).for_each(|_| builder.push(NOW_MS, None, None, &[]));
-    let mut one = OneLog::with(TopicConfig { cleanup_compact: true, ..TopicConfig::default() });
+    let mut one = TestLog::with_config(TopicConfig { cleanup_compact: true, ..TopicConfig::default() });
     let error = one.append(0, builder.build().expect("a batch")).expect_err("no keys");
     assert_eq!((error.code, error.record_errors.len()), (ErrorCode::InvalidRecord, RECORD_ERRORS_MAX));
 }
 
 #[test]
-fn compressed_records_are_believed_only_where_a_setting_says_so_and_no_key_is_needed() {
+fn compressed_records_are_trusted_only_if_configured_and_not_compacted() {
     for codec in &Compression::ALL[1..] {
-        let good = varied(*codec);
-        let unreadable = Batch::seal(good.header, Bytes::from_static(b"nothing of the kind"));
-        assert_eq!(OneLog::new().append(0, unreadable.clone()).expect_err("refused").code, ErrorCode::InvalidRecord);
-        OneLog::with(unvalidated()).append(0, unreadable.clone()).expect("believed");
-        let compacted = TopicConfig { cleanup_compact: true, ..unvalidated() };
-        OneLog::with(compacted).append(0, unreadable).expect_err("keys have to be looked for");
-        let bounded = TopicConfig { timestamp_before_max_ms: 1_000, ..unvalidated() };
-        let old = edited(&good, |header| header.max_timestamp = 5);
-        assert_eq!(OneLog::with(bounded).append(0, old).expect_err("refused").code, ErrorCode::InvalidTimestamp);
+        let good = varied_batch(*codec);
+        let unreadable = Batch::from_parts(good.header, Bytes::from_static(b"nothing of the kind"));
+        assert_eq!(TestLog::new().append(0, unreadable.clone()).expect_err("refused").code, ErrorCode::InvalidRecord);
+        TestLog::with_config(unvalidated_config()).append(0, unreadable.clone()).expect("believed");
+        let compacted = TopicConfig { cleanup_compact: true, ..unvalidated_config() };
+        TestLog::with_config(compacted).append(0, unreadable).expect_err("keys have to be looked for");
+        let bounded = TopicConfig { timestamp_before_max_ms: 1_000, ..unvalidated_config() };
+        let old = edit_header(&good, |header| header.max_timestamp = 5);
+        assert_eq!(
+            TestLog::with_config(bounded).append(0, old).expect_err("refused").code,
+            ErrorCode::InvalidTimestamp
+        );
     }
-    let uncompressed = Batch::seal(plain(1).header, Bytes::from_static(b"nothing of the kind"));
-    OneLog::with(unvalidated()).append(0, uncompressed).expect_err("what costs little is always looked at");
+    let uncompressed = Batch::from_parts(plain_batch(1).header, Bytes::from_static(b"nothing of the kind"));
+    TestLog::with_config(unvalidated_config())
+        .append(0, uncompressed)
+        .expect_err("what costs little is always looked at");
 }
 
 /// Whether every consumer can read a stored batch.
-fn is_readable(stored: &Batch) -> Result<(), String> {
+fn check_readable(stored: &Batch) -> Result<(), String> {
     let ours = decode(stored).map_err(|error| format!("ours: {error}"))?;
     let offsets: Vec<i64> = ours.iter().map(|record| record.offset).collect();
     let expected: Vec<i64> = (stored.header.base_offset..stored.header.next_offset()).collect();
@@ -136,12 +141,12 @@ fn is_readable(stored: &Batch) -> Result<(), String> {
 }
 
 /// A damaged batch with a valid CRC: some bytes from the attributes on have other values.
-fn damaged(codec: Compression, damage: &[(prop::sample::Index, u8)]) -> Bytes {
+fn damaged_batch(codec: Compression, damage: &[(prop::sample::Index, u8)]) -> Bytes {
     const ATTRIBUTES_AT: usize = 21;
-    let mut bytes = varied(codec).to_bytes().to_vec();
-    for (place, value) in damage {
-        let place = ATTRIBUTES_AT + place.index(bytes.len() - ATTRIBUTES_AT);
-        bytes[place] = *value;
+    let mut bytes = varied_batch(codec).to_bytes().to_vec();
+    for (position, value) in damage {
+        let position = ATTRIBUTES_AT + position.index(bytes.len() - ATTRIBUTES_AT);
+        bytes[position] = *value;
     }
     let crc = crc32c::crc32c(&bytes[ATTRIBUTES_AT..]);
     bytes[ATTRIBUTES_AT - 4..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
@@ -150,8 +155,8 @@ fn damaged(codec: Compression, damage: &[(prop::sample::Index, u8)]) -> Bytes {
 
 /// The batch in a topic's log after a client has sent this, or the error code.
 fn stored(bytes: &Bytes, config: TopicConfig) -> Result<Batch, ErrorCode> {
-    let batch = Batch::parse_alone(bytes).map_err(|error| error.code())?;
-    let mut one = OneLog::with(config);
+    let batch = Batch::parse_single(bytes).map_err(|error| error.code())?;
+    let mut one = TestLog::with_config(config);
     one.append(0, batch).map_err(|error| error.code)?;
     Ok(one.batches()[0].clone())
 }
@@ -166,29 +171,29 @@ const CODES: [ErrorCode; 6] = [
 ];
 
 proptest! {
-    #![proptest_config(tried(2_000))]
+    #![proptest_config(proptest_cases(2_000))]
 
     #[test]
     fn whatever_is_damaged_under_a_right_crc_is_refused_or_readable(
         codec in prop::sample::select(&Compression::ALL[..]),
         damage in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..4),
     ) {
-        match stored(&damaged(codec, &damage), TopicConfig::default()) {
-            Ok(batch) => prop_assert_eq!(is_readable(&batch), Ok(())),
+        match stored(&damaged_batch(codec, &damage), TopicConfig::default()) {
+            Ok(batch) => prop_assert_eq!(check_readable(&batch), Ok(())),
             Err(code) => prop_assert!(CODES.contains(&code), "{}", code.name()),
         }
     }
 }
 
 #[test]
-fn without_the_look_damage_is_taken_that_nobody_can_read() {
+fn without_validation_unreadable_batches_are_accepted() {
     // Without the check the property above fails, so it is not trivial.
     for codec in &Compression::ALL[1..] {
-        let mut bytes = varied(*codec).to_bytes().to_vec();
+        let mut bytes = varied_batch(*codec).to_bytes().to_vec();
         bytes.truncate(bytes.len() - 4);
-        let cut = Batch::seal(varied(*codec).header, Bytes::copy_from_slice(&bytes[61..])).to_bytes();
+        let cut = Batch::from_parts(varied_batch(*codec).header, Bytes::copy_from_slice(&bytes[61..])).to_bytes();
         assert!(stored(&cut, TopicConfig::default()).is_err(), "{codec:?}");
-        let believed = stored(&cut, unvalidated()).expect("taken");
-        assert!(is_readable(&believed).is_err(), "{codec:?}");
+        let trusted = stored(&cut, unvalidated_config()).expect("taken");
+        assert!(check_readable(&trusted).is_err(), "{codec:?}");
     }
 }

@@ -8,108 +8,111 @@
 
 mod once;
 
-pub use once::OnceWriter;
+pub use once::SimOneShotProducer;
 
-use crate::client::Machine;
-use crate::cluster::hosts::sim::clients::Around;
-use crate::cluster::workload::load::Load;
-use crate::cluster::workload::readers::{Following, Steady};
-use crate::cluster::workload::{OnceReader, Pace};
-use crate::common::admin::moves::MoverMachine;
+use crate::client::Client;
+use crate::cluster::hosts::sim::clients::ClientContext;
+use crate::cluster::workload::consumers::{LedgerConsumer, PacedConsumer};
+use crate::cluster::workload::load::LoadProducer;
+use crate::cluster::workload::{ClockSpeed, OneShotConsumer};
+use crate::common::admin::reassignment::ReassignmentRunner;
 use crate::engine::time::Instant;
 use std::fmt::Arguments;
 
-/// See the module.
+/// A simulated client that a command has started.
 #[derive(Debug, Clone)]
-pub enum Commanded {
+pub enum CommandClient {
     /// Writes at a rate.
-    Load(Box<Load>),
+    Load(Box<LoadProducer>),
     /// Reads some topics completely, and reports to the ledger.
-    Following(Box<Following>),
+    LedgerReader(Box<LedgerConsumer>),
     /// Is a member of a group until a command ends it.
-    Steady(Box<Steady>),
+    GroupMember(Box<PacedConsumer>),
     /// Writes some records.
-    Writer(Box<OnceWriter>),
+    Writer(Box<SimOneShotProducer>),
     /// Reads some records.
-    Reader(Box<OnceReader>),
+    Reader(Box<OneShotConsumer>),
     /// Continues moves of partitions.
-    Moving(Box<MoverMachine>),
+    Reassignment(Box<ReassignmentRunner>),
 }
 
-impl Commanded {
+impl CommandClient {
     pub fn client_id(&self) -> &str {
         match self {
-            Commanded::Load(load) => &load.client_id,
-            Commanded::Following(following) => &following.client_id,
-            Commanded::Steady(steady) => &steady.name,
-            Commanded::Writer(_) | Commanded::Reader(_) | Commanded::Moving(_) => "kafkarium",
+            CommandClient::Load(load) => &load.client_id,
+            CommandClient::LedgerReader(following) => &following.client_id,
+            CommandClient::GroupMember(steady) => &steady.name,
+            CommandClient::Writer(_) | CommandClient::Reader(_) | CommandClient::Reassignment(_) => "kafkarium",
         }
     }
 
     /// Its state machine; `None` once it is done.
-    pub(in crate::cluster::hosts::sim::clients) fn machine(&mut self, now: Instant) -> Option<&mut dyn Machine> {
+    pub(in crate::cluster::hosts::sim::clients) fn client_mut(&mut self, now: Instant) -> Option<&mut dyn Client> {
         if self.is_done(now) {
             return None;
         }
         Some(match self {
-            Commanded::Load(load) => &mut **load,
-            Commanded::Following(following) => &mut **following,
-            Commanded::Steady(steady) => &mut **steady,
-            Commanded::Writer(writer) => &mut writer.machine,
-            Commanded::Reader(reader) => &mut **reader,
-            Commanded::Moving(machine) => &mut **machine,
+            CommandClient::Load(load) => &mut **load,
+            CommandClient::LedgerReader(following) => &mut **following,
+            CommandClient::GroupMember(steady) => &mut **steady,
+            CommandClient::Writer(writer) => &mut writer.client,
+            CommandClient::Reader(reader) => &mut **reader,
+            CommandClient::Reassignment(machine) => &mut **machine,
         })
     }
 
-    /// Before its machine's turn.
-    pub(in crate::cluster::hosts::sim::clients) fn prepare(&mut self, around: &Around) {
+    /// Gives its client new work before it is polled.
+    pub(in crate::cluster::hosts::sim::clients) fn prepare(&mut self, cx: &ClientContext) {
         match self {
-            Commanded::Load(load) => {
-                let places = around.ledger.places_in(&load.topics());
-                load.write(around.now, around.wall.0, Pace::default(), places);
+            CommandClient::Load(load) => {
+                let partitions = cx.ledger.positioned_partitions(&load.topics());
+                load.send_due(cx.now, cx.wall.0, ClockSpeed::default(), partitions);
             }
-            Commanded::Writer(writer) => writer.prepare(around),
-            Commanded::Following(_) | Commanded::Steady(_) | Commanded::Reader(_) | Commanded::Moving(_) => {}
+            CommandClient::Writer(writer) => writer.prepare(cx),
+            CommandClient::LedgerReader(_)
+            | CommandClient::GroupMember(_)
+            | CommandClient::Reader(_)
+            | CommandClient::Reassignment(_) => {}
         }
     }
 
-    /// After its machine's turn; `note` takes lines for the trace.
-    pub(in crate::cluster::hosts::sim::clients) fn harvest(
+    /// Collects the results after its client was polled; `trace` takes lines for the trace.
+    pub(in crate::cluster::hosts::sim::clients) fn collect_results(
         &mut self,
-        around: &mut Around,
-        note: &mut dyn FnMut(Arguments),
+        cx: &mut ClientContext,
+        trace: &mut dyn FnMut(Arguments),
     ) {
         match self {
-            Commanded::Load(load) => load.tell(around.now, around.ledger, note),
-            Commanded::Following(following) => following.tell(around.now.as_millis(), around.ledger, note),
-            Commanded::Steady(steady) => steady.process(around.now, note),
-            Commanded::Writer(writer) => writer.harvest(around.now),
-            Commanded::Reader(reader) => reader.take_in(around.now, None),
-            Commanded::Moving(_) => {}
+            CommandClient::Load(load) => load.report_deliveries(cx.now, cx.ledger, trace),
+            CommandClient::LedgerReader(following) => following.report_records(cx.now.as_millis(), cx.ledger, trace),
+            CommandClient::GroupMember(steady) => steady.process(cx.now, trace),
+            CommandClient::Writer(writer) => writer.collect_results(cx.now),
+            CommandClient::Reader(reader) => reader.collect_records(cx.now, None),
+            CommandClient::Reassignment(_) => {}
         }
     }
 
     /// When it needs its next turn.
-    pub(in crate::cluster::hosts::sim::clients) fn next_at(&self) -> Option<Instant> {
+    pub(in crate::cluster::hosts::sim::clients) fn next_wake(&self) -> Option<Instant> {
         match self {
-            Commanded::Load(load) => Some(load.next_at()),
-            Commanded::Following(_) => None,
-            Commanded::Steady(steady) => steady.next_at(),
-            Commanded::Writer(writer) => writer.next_at(),
-            Commanded::Reader(reader) => Some(reader.next_at()),
-            Commanded::Moving(machine) => machine.next_ms().map(Instant::from_millis),
+            CommandClient::Load(load) => Some(load.next_at()),
+            CommandClient::LedgerReader(_) => None,
+            CommandClient::GroupMember(steady) => steady.next_at(),
+            CommandClient::Writer(writer) => writer.next_wake(),
+            CommandClient::Reader(reader) => Some(reader.next_at()),
+            CommandClient::Reassignment(machine) => machine.next_ms().map(Instant::from_millis),
         }
     }
 
     /// Whether it has nothing more to do.
     pub fn is_done(&self, now: Instant) -> bool {
         match self {
-            Commanded::Load(load) => load.is_done(now),
-            Commanded::Following(_) => false,
-            Commanded::Steady(steady) => steady.is_done(),
-            Commanded::Writer(writer) => writer.outcome.is_some(),
-            Commanded::Reader(reader) => reader.is_done(),
-            Commanded::Moving(machine) => machine.is_done(),
+            CommandClient::Load(load) => load.is_done(now),
+            CommandClient::LedgerReader(_) => false,
+            CommandClient::GroupMember(steady) => steady.is_done(),
+            CommandClient::Writer(writer) => writer.outcome.is_some(),
+            CommandClient::Reader(reader) => reader.is_done(),
+            CommandClient::Reassignment(machine) => machine.is_done(),
         }
     }
 }

@@ -1,22 +1,22 @@
 //! The simulated host's part of commands.
 
-use super::clients::OnWorld;
-use super::facts::{self, leader_of, newest_image, pipelines};
-use super::tail::Tail;
-use super::{Asker, PATIENCE_MS, align, pass_until, resolve};
-use crate::cluster::hosts::execute::{DiskFault, Ending, Host, Listed, Process, UNSECURED};
-use crate::cluster::hosts::sim::run::Phase;
+use super::clients::SimWorkload;
+use super::query::{self, leader_of, newest_image, pipelines};
+use super::tail::SimTail;
+use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_elections, resolve_brokers};
+use crate::cluster::hosts::execute::{BrokerInfo, DiskFault, Host, NOT_SECURED_ERROR, ProcessState, StopMode};
+use crate::cluster::hosts::sim::run::RunPhase;
 use crate::cluster::hosts::sim::run::timeline::Timeline;
 use crate::cluster::hosts::sim::world::disk::DiskFailure;
-use crate::cluster::hosts::sim::world::{Node, Power, World};
-use crate::cluster::workload::commands::Clients;
-use crate::common::admin::Ask;
-use crate::common::language::predicate::{Checked, Facts};
+use crate::cluster::hosts::sim::world::{PowerState, SimNode, World};
+use crate::cluster::workload::commands::WorkloadClients;
+use crate::common::admin::Transport;
+use crate::common::language::predicate::{ClusterQuery, PredicateResult};
 use crate::common::language::{
-    Command, Direction, DropCommand, ElectCommand, LinkCommand, Predicate, Reply, TailRecord, Who,
+    BrokerSelector, Command, DisplayRecord, DropCommand, ElectCommand, LinkCommand, MessageDirection, Predicate, Reply,
 };
-use crate::common::link::{CLIENTS, Drops, Link, LinkFaults};
-use crate::common::picture::census::Extent;
+use crate::common::link_faults::{CLIENTS, DropRule, Link, LinkFaults};
+use crate::common::picture::cluster_api::ReportScope;
 use crate::common::picture::view::{BrokerState, Pipelines, ReadRequest, TailBatch};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::PartitionState;
@@ -28,36 +28,38 @@ use crate::sorted::SortedSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-fn node_mut(timeline: &mut Timeline, id: BrokerId) -> &mut Node {
+fn node_mut(timeline: &mut Timeline, id: BrokerId) -> &mut SimNode {
     timeline.run_mut().world.nodes.get_mut(&id).expect("a broker that was resolved")
 }
 
 /// Sends what a link has held, if possible.
-fn let_go(world: &mut World, link: Link, released: Vec<PeerMessage>) {
+fn release_held(world: &mut World, link: Link, released: Vec<PeerMessage>) {
     for message in released {
         world.transmit(link.0, link.1, world.now, message);
     }
-    world.let_go(link);
+    world.release_stopped(link);
 }
 
 /// What a broker does, or how it has ended.
-fn state_of(timeline: &Timeline, id: BrokerId) -> BrokerState {
-    let state = facts::broker_state(timeline.world(), id).unwrap_or(BrokerState::Killed);
-    if state.is_dead() { timeline.ended_as(id).unwrap_or(state) } else { state }
+fn broker_state(timeline: &Timeline, id: BrokerId) -> BrokerState {
+    let state = query::broker_state(timeline.world(), id).unwrap_or(BrokerState::Killed);
+    if state.is_dead() { timeline.exit_state(id).unwrap_or(state) } else { state }
 }
 
 impl Host for Timeline {
-    fn own(&mut self, command: &Command) -> Option<Reply> {
+    fn execute_specific(&mut self, command: &Command) -> Option<Reply> {
         Some(match command {
-            Command::Message(command) => self.run_mut().world.treat(command).map_or_else(Reply::failed, Reply::done),
+            Command::Message(command) => {
+                self.run_mut().world.apply_message_command(command).map_or_else(Reply::failed, Reply::done)
+            }
             Command::Plant { bug } => {
-                self.run_mut().world.plant(bug.0);
+                self.run_mut().world.plant_mutant(bug.0);
                 Reply::done(match bug.0 {
-                    Some(mutant) => format!("Brokers that start from now on have it: {}.", mutant.story().breaks),
+                    Some(mutant) => format!("Brokers that start from now on have it: {}.", mutant.info().breaks),
                     None => "Brokers that start from now on keep to the rules.".to_owned(),
                 })
             }
-            Command::Elect(ElectCommand::Align) => align(self),
+            Command::Elect(ElectCommand::Align) => align_elections(self),
             Command::Pause
             | Command::Run { .. }
             | Command::Speed { .. }
@@ -71,12 +73,12 @@ impl Host for Timeline {
         })
     }
 
-    fn resolve(&mut self, who: &Who) -> Result<Vec<BrokerId>, String> {
-        resolve(self.world(), who)
+    fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        resolve_brokers(self.world(), selector)
     }
 
-    fn facts<T>(&mut self, _: &Extent, look: impl FnOnce(&dyn Facts) -> T) -> T {
-        look(self.world())
+    fn query_cluster<T>(&mut self, _: &ReportScope, query: impl FnOnce(&dyn ClusterQuery) -> T) -> T {
+        query(self.world())
     }
 
     fn pipelines(&mut self) -> Pipelines {
@@ -84,45 +86,45 @@ impl Host for Timeline {
     }
 
     /// Reads records without a trace in the run, and without virtual time.
-    fn records(&mut self, want: &ReadRequest, max: usize) -> Result<Vec<TailRecord>, String> {
-        let TailBatch { records, problem, .. } = Tail::new(want).poll(self.world(), max);
+    fn read_records(&mut self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+        let TailBatch { records, problem, .. } = SimTail::new(request).poll(self.world(), max);
         if records.is_empty() && !problem.is_empty() { Err(problem) } else { Ok(records) }
     }
 
-    fn wait(&mut self, predicate: &Predicate, within: Duration) -> Checked {
+    fn wait_until(&mut self, predicate: &Predicate, within: Duration) -> PredicateResult {
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX / 2_000_000);
-        pass_until(self, within_ms, |world| predicate.check(world).holds);
+        advance_until(self, within_ms, |world| predicate.check(world).holds);
         predicate.check(self.world())
     }
 
-    fn image(&mut self) -> Option<Arc<MetadataImage>> {
+    fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
         newest_image(self.world()).cloned()
     }
 
-    fn process(&mut self, id: BrokerId) -> Option<Process> {
+    fn process_state(&mut self, id: BrokerId) -> Option<ProcessState> {
         self.world().nodes.get(&id).map(|node| match node.power {
-            Power::On => Process::Runs,
-            Power::Suspended => Process::Suspended,
-            Power::Off => Process::Ended,
+            PowerState::On => ProcessState::Running,
+            PowerState::Suspended => ProcessState::Suspended,
+            PowerState::Off => ProcessState::Ended,
         })
     }
 
-    fn directory(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
+    fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
         let config = &self.world().nodes.get(&id)?.config;
         Some((config.directory, config.initial_voters.contains_key(&id)))
     }
 
-    fn list(&mut self) -> Vec<Listed> {
+    fn list_brokers(&mut self) -> Vec<BrokerInfo> {
         let world = self.world();
         let image = newest_image(world);
-        let count = |is_meant: &dyn Fn(&PartitionState) -> bool| {
+        let count = |is_counted: &dyn Fn(&PartitionState) -> bool| {
             let states = image.into_iter().flat_map(|image| image.partitions());
-            u32::try_from(states.filter(|(_, _, state)| is_meant(state)).count()).unwrap_or(u32::MAX)
+            u32::try_from(states.filter(|(_, _, state)| is_counted(state)).count()).unwrap_or(u32::MAX)
         };
-        let listed = |(id, node): (&BrokerId, &Node)| Listed {
+        let listed = |(id, node): (&BrokerId, &SimNode)| BrokerInfo {
             id: *id,
             port: node.config.port,
-            state: state_of(self, *id),
+            state: broker_state(self, *id),
             leaders: count(&|state| leader_of(world, state) == Some(*id)),
             replicas: count(&|state| state.replicas.contains(id)),
             rack: node.config.rack.clone(),
@@ -131,23 +133,23 @@ impl Host for Timeline {
     }
 
     /// A broker whose controlled shutdown takes too long is killed, as by a service manager.
-    fn end(&mut self, id: BrokerId, how: Ending) {
+    fn stop_broker(&mut self, id: BrokerId, how: StopMode) {
         let run = self.run_mut();
         match how {
-            Ending::Kill => run.world.kill(id),
-            Ending::PowerLoss => run.world.power_loss(id),
-            Ending::Stop => {
+            StopMode::Kill => run.world.kill(id),
+            StopMode::PowerLoss => run.world.power_loss(id),
+            StopMode::Stop => {
                 run.world.resume(id);
                 let outcome = run.world.stop(id);
                 run.check(&outcome);
-                if !pass_until(self, PATIENCE_MS, |world| world.nodes[&id].power == Power::Off) {
+                if !advance_until(self, COMMAND_TIMEOUT_MS, |world| world.nodes[&id].power == PowerState::Off) {
                     self.run_mut().world.kill(id);
                 }
             }
         }
     }
 
-    fn suspend(&mut self, id: BrokerId, is_suspended: bool) {
+    fn set_suspended(&mut self, id: BrokerId, is_suspended: bool) {
         let world = &mut self.run_mut().world;
         if is_suspended { world.suspend(id) } else { world.resume(id) }
     }
@@ -157,11 +159,11 @@ impl Host for Timeline {
         Ok(())
     }
 
-    fn launch(&mut self, id: BrokerId) -> Result<(), String> {
+    fn start_broker(&mut self, id: BrokerId) -> Result<(), String> {
         let run = self.run_mut();
         let outcome = run.world.start(id);
         run.check(&outcome);
-        if run.world.nodes[&id].power == Power::Off {
+        if run.world.nodes[&id].power == PowerState::Off {
             return Err(format!("broker {id} cannot read its disk"));
         }
         Ok(())
@@ -169,28 +171,30 @@ impl Host for Timeline {
 
     fn wait_serving(&mut self, id: BrokerId) -> Result<(), Reply> {
         let serves = |world: &World| world.nodes[&id].broker.as_ref().is_some_and(|broker| !broker.is_fenced());
-        if pass_until(self, PATIENCE_MS, serves) {
+        if advance_until(self, COMMAND_TIMEOUT_MS, serves) {
             return Ok(());
         }
-        let reason =
-            format!("broker {id} runs and is still fenced after {} s: is there a controller?", PATIENCE_MS / 1_000);
+        let reason = format!(
+            "broker {id} runs and is still fenced after {} s: is there a controller?",
+            COMMAND_TIMEOUT_MS / 1_000
+        );
         Err(Reply::timed_out(reason))
     }
 
-    fn add(&mut self) -> Result<BrokerId, String> {
+    fn add_broker(&mut self) -> Result<BrokerId, String> {
         let id = self.run_mut().world.add_broker();
-        self.launch(id)?;
+        self.start_broker(id)?;
         Ok(id)
     }
 
-    fn allows_removal(&self) -> Result<(), String> {
-        if self.phase() != Phase::Open {
+    fn check_removal_allowed(&self) -> Result<(), String> {
+        if self.phase() != RunPhase::Interactive {
             return Err("the brokers of a seed's run stay: its faults are meant for them".to_owned());
         }
         Ok(())
     }
 
-    fn forget(&mut self, id: BrokerId) -> Result<(), String> {
+    fn forget_broker(&mut self, id: BrokerId) -> Result<(), String> {
         self.run_mut().world.remove_broker(id);
         Ok(())
     }
@@ -198,18 +202,18 @@ impl Host for Timeline {
     fn change_links(&mut self, command: &LinkCommand) {
         let world = &mut self.run_mut().world;
         for (from, to) in command.link().directed() {
-            let released = world.links.change((from, to), |faults| command.change(faults));
+            let released = world.links.update_faults((from, to), |faults| command.apply_to(faults));
             if matches!(command, LinkCommand::Heal { .. }) && from != CLIENTS && to != CLIENTS {
-                world.network.link(from, to).is_cut = false;
+                world.network.link_mut(from, to).is_cut = false;
             }
-            let_go(world, (from, to), released);
+            release_held(world, (from, to), released);
         }
     }
 
     fn drop_next(&mut self, command: &DropCommand) {
         let DropCommand::Next { traffic, broker, count } = command;
-        let of_responses = traffic.direction == Direction::Response;
-        let drops = Drops { of_responses, api: traffic.api.to_string(), by: *broker, left: *count };
+        let of_responses = traffic.direction == MessageDirection::Response;
+        let drops = DropRule { of_responses, api: traffic.api.to_string(), sender: *broker, remaining: *count };
         self.run_mut().world.links.drop_next(drops);
     }
 
@@ -226,13 +230,13 @@ impl Host for Timeline {
     fn corrupt(&mut self, id: BrokerId, partition: Option<PartitionId>, offset: Option<i64>) -> Result<String, String> {
         let node = node_mut(self, id);
         // Damages the end of a stopped broker's journal; the next start truncates it.
-        if partition.is_none() && node.power == Power::Off && node.damage_tail().is_some() {
+        if partition.is_none() && node.power == PowerState::Off && node.damage_tail().is_some() {
             return Ok(String::new());
         }
         let disk = &mut node.disk;
         let data = disk.logs().into_iter().filter(|log| log.partition != PartitionId::METADATA);
         let largest = data.max_by_key(|log| log.end_offset - log.start_offset).map(|log| log.partition);
-        let is_damaged = partition.or(largest).is_some_and(|partition| disk.damage(partition, offset));
+        let is_damaged = partition.or(largest).is_some_and(|partition| disk.corrupt_batch(partition, offset));
         if is_damaged { Ok(String::new()) } else { Err(format!("broker {id} has no such batch")) }
     }
 
@@ -242,7 +246,7 @@ impl Host for Timeline {
 
     /// Simulated clients have no users of their own: only certificates can change.
     fn change_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
-        let expired = self.run_mut().world.expired.as_mut().ok_or(UNSECURED)?;
+        let expired = self.run_mut().world.expired_certs.as_mut().ok_or(NOT_SECURED_ERROR)?;
         match ids {
             Some(ids) if is_expired => expired.extend(ids.iter().copied()),
             Some(ids) => expired.retain(|id| !ids.contains(id)),
@@ -253,13 +257,13 @@ impl Host for Timeline {
 
     fn heal(&mut self) {
         let world = &mut self.run_mut().world;
-        world.expired.iter_mut().for_each(SortedSet::clear);
+        world.expired_certs.iter_mut().for_each(SortedSet::clear);
         world.network.heal();
-        world.links.forget_drops();
+        world.links.clear_drops();
         let faulty: Vec<_> = world.links.faulty().map(|(link, _)| link).collect();
         for (from, to) in faulty {
-            let released = world.links.change((from, to), |faults| *faults = LinkFaults::default());
-            let_go(world, (from, to), released);
+            let released = world.links.update_faults((from, to), |faults| *faults = LinkFaults::default());
+            release_held(world, (from, to), released);
         }
         let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
         for id in ids {
@@ -271,16 +275,16 @@ impl Host for Timeline {
     }
 
     /// Nothing else heals faults while a command takes time.
-    fn heals(&mut self) -> u64 {
+    fn heal_count(&mut self) -> u64 {
         0
     }
 
-    fn moment(&self) -> Instant {
+    fn cluster_time(&self) -> Instant {
         self.now()
     }
 
-    fn pass(&mut self, time: Duration, _heals: u64) -> bool {
-        pass_until(self, u64::try_from(time.as_millis()).unwrap_or(PATIENCE_MS), |_| false);
+    fn sleep(&mut self, time: Duration, _heals: u64) -> bool {
+        advance_until(self, u64::try_from(time.as_millis()).unwrap_or(COMMAND_TIMEOUT_MS), |_| false);
         true
     }
 
@@ -288,15 +292,15 @@ impl Host for Timeline {
         Ok(self.undo_stack().pop())
     }
 
-    fn forget_undo(&mut self) {
+    fn clear_undo(&mut self) {
         self.undo_stack().clear();
     }
 
-    fn clients(&mut self) -> Box<dyn Clients + '_> {
-        Box::new(OnWorld(self))
+    fn clients(&mut self) -> Box<dyn WorkloadClients + '_> {
+        Box::new(SimWorkload(self))
     }
 
-    fn asker(&mut self) -> Result<Box<dyn Ask + '_>, String> {
-        Ok(Box::new(Asker::new(self)))
+    fn transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
+        Ok(Box::new(SimTransport::new(self)))
     }
 }

@@ -7,50 +7,50 @@ use crate::client::consumer::ConsumerRecord;
 use crate::client::metadata::TopicPartition;
 use crate::cluster::hosts::sim::run::execute::newest_image;
 use crate::cluster::hosts::sim::world::World;
-use crate::cluster::workload::shown;
-use crate::common::language::Partition;
-use crate::common::language::predicate::{Facts, Measure};
-use crate::common::picture::view::{ReadRequest, TailBatch, TailFrom};
+use crate::cluster::workload::to_tail_record;
+use crate::common::language::PartitionArg;
+use crate::common::language::predicate::{ClusterQuery, PartitionMetric};
+use crate::common::picture::view::{ReadRequest, TailBatch, TailStart};
 use crate::protocol::ids::PartitionId;
 use crate::protocol::records;
 use crate::sorted::SortedMap;
 
 /// The most records that a poll reads, so that the console does not wait.
-const LOOKED_AT_MAX: u64 = 5_000;
+const SCANNED_MAX: u64 = 5_000;
 
-/// See the module.
+/// Reads the committed records of a simulated topic for the console, without affecting the run.
 #[derive(Debug, Clone)]
-pub struct Tail {
-    want: ReadRequest,
+pub struct SimTail {
+    request: ReadRequest,
     /// The next offset of each partition that was read.
     next: SortedMap<i32, i64>,
 }
 
-impl Tail {
+impl SimTail {
     /// A tail that has read nothing. The first poll determines where it starts.
-    pub fn new(want: &ReadRequest) -> Tail {
-        Tail { want: want.clone(), next: SortedMap::new() }
+    pub fn new(request: &ReadRequest) -> SimTail {
+        SimTail { request: request.clone(), next: SortedMap::new() }
     }
 
     /// Returns records that were not read yet, at most `limit`.
     pub fn poll(&mut self, world: &World, limit: usize) -> TailBatch {
         let mut batch = TailBatch::default();
         let found = newest_image(world).and_then(|image| {
-            let topic = image.topic_by_name(&self.want.topic)?;
-            Some((*image.topic_ids.get(&self.want.topic)?, topic.partitions.keys().copied().collect::<Vec<_>>()))
+            let topic = image.topic_by_name(&self.request.topic)?;
+            Some((*image.topic_ids.get(&self.request.topic)?, topic.partitions.keys().copied().collect::<Vec<_>>()))
         });
         let Some((topic, numbers)) = found else {
-            batch.problem = format!("there is no topic {}", self.want.topic);
+            batch.problem = format!("there is no topic {}", self.request.topic);
             return batch;
         };
-        let is_wanted = |number: &i32| self.want.partitions.is_empty() || self.want.partitions.contains(number);
-        let numbers: Vec<i32> = numbers.into_iter().filter(is_wanted).collect();
+        let is_selected = |number: &i32| self.request.partitions.is_empty() || self.request.partitions.contains(number);
+        let numbers: Vec<i32> = numbers.into_iter().filter(is_selected).collect();
         for number in numbers {
-            let named = Partition { topic: self.want.topic.clone(), partition: number };
-            if self.read(world, &named, PartitionId::new(topic, number), limit, &mut batch).is_none() {
+            let named = PartitionArg { topic: self.request.topic.clone(), partition: number };
+            if self.read_partition(world, &named, PartitionId::new(topic, number), limit, &mut batch).is_none() {
                 batch.problem = format!("{named} has no leader that answers");
             }
-            let end = world.measure(Measure::HighWatermark, &named, None);
+            let end = world.partition_metric(PartitionMetric::HighWatermark, &named, None);
             let ahead = end.zip(self.next.get(&number)).map_or(0, |(end, next)| end - next);
             batch.left += u64::try_from(ahead).unwrap_or(0);
         }
@@ -58,23 +58,23 @@ impl Tail {
     }
 
     /// Reads one partition; `None` if it has no leader.
-    fn read(
+    fn read_partition(
         &mut self,
         world: &World,
-        named: &Partition,
+        named: &PartitionArg,
         id: PartitionId,
         limit: usize,
         out: &mut TailBatch,
     ) -> Option<()> {
         let leader = world.leader(named).flatten()?;
-        let high_watermark = world.measure(Measure::HighWatermark, named, None)?;
+        let high_watermark = world.partition_metric(PartitionMetric::HighWatermark, named, None)?;
         let log = world.nodes.get(&leader)?.disk.log_of(id)?;
-        let next = self.next.entry(named.partition).or_insert_with(|| match self.want.from {
-            TailFrom::End => high_watermark,
-            TailFrom::Start => log.start_offset,
-            TailFrom::Last(records) => high_watermark - i64::from(records),
-            TailFrom::Offset(offset) => offset,
-            TailFrom::Time(time_ms) => {
+        let next = self.next.entry(named.partition).or_insert_with(|| match self.request.from {
+            TailStart::End => high_watermark,
+            TailStart::Start => log.start_offset,
+            TailStart::Last(records) => high_watermark - i64::from(records),
+            TailStart::Offset(offset) => offset,
+            TailStart::Time(time_ms) => {
                 let batch = log.batches.iter().find(|batch| batch.header.max_timestamp >= time_ms);
                 let records = batch.map(|batch| records::decode(batch).unwrap_or_default()).unwrap_or_default();
                 let first = records.iter().find(|record| record.timestamp >= time_ms);
@@ -82,7 +82,7 @@ impl Tail {
             }
         });
         *next = (*next).clamp(log.start_offset, high_watermark.max(log.start_offset));
-        for batch in log.from(*next) {
+        for batch in log.batches_from(*next) {
             if batch.header.next_offset() > high_watermark {
                 break;
             }
@@ -90,14 +90,15 @@ impl Tail {
                 if record.offset < *next {
                     continue;
                 }
-                if out.records.len() >= limit || out.read >= LOOKED_AT_MAX {
+                if out.records.len() >= limit || out.read >= SCANNED_MAX {
                     return Some(());
                 }
                 *next = record.offset + 1;
                 let partition = TopicPartition::new(&named.topic, named.partition);
                 out.read += 1;
-                let record = shown(&ConsumerRecord { partition, record, leader_epoch: batch.header.leader_epoch });
-                if self.want.query.matches(&record) {
+                let record =
+                    to_tail_record(&ConsumerRecord { partition, record, leader_epoch: batch.header.leader_epoch });
+                if self.request.query.matches(&record) {
                     out.records.push(record);
                 }
             }

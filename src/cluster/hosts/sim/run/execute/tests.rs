@@ -1,6 +1,6 @@
 //! Runs every command of the language in a simulated cluster, and checks reply and effect.
 
-use crate::cluster::hosts::sim::run::Run;
+use crate::cluster::hosts::sim::run::SimRun;
 use crate::cluster::hosts::sim::run::timeline::Timeline;
 use crate::common::language::parse_line;
 use crate::engine::observe::{EventKind, QuorumRole};
@@ -8,37 +8,37 @@ use std::time::Duration;
 
 /// Runs lines: `pass D` advances time, `! LINE` has to fail, and every other line has to succeed. The reply has to
 /// contain what follows `=>`, if anything does.
-fn play(seed: u64, lines: &str) {
-    play_on(3, seed, lines);
+fn run_script(seed: u64, lines: &str) {
+    run_script_on(3, seed, lines);
 }
 
-fn play_on(brokers: i32, seed: u64, lines: &str) {
-    let mut timeline = Timeline::new(Run::open(seed, brokers));
+fn run_script_on(brokers: i32, seed: u64, lines: &str) {
+    let mut timeline = Timeline::new(SimRun::interactive(seed, brokers));
     for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
         if let Some(time) = line.strip_prefix("pass ") {
             let time: Duration = humantime::parse_duration(time).expect("a duration");
             timeline.run_to(timeline.now() + time);
             continue;
         }
-        let (said, expected) = line.split_once("=>").unwrap_or((line, ""));
-        let (said, fails) = said.trim().strip_prefix("! ").map_or((said.trim(), false), |said| (said, true));
-        let reply = timeline.command(parse_line(said).unwrap_or_else(|error| panic!("{said}: {error}")));
-        assert_eq!(reply.is_done(), !fails, "{said}: {reply:?}");
-        let told = format!("{reply:?}");
-        assert!(told.contains(expected.trim()), "{said}: {told}");
+        let (input, expected) = line.split_once("=>").unwrap_or((line, ""));
+        let (input, fails) = input.trim().strip_prefix("! ").map_or((input.trim(), false), |input| (input, true));
+        let reply = timeline.execute(parse_line(input).unwrap_or_else(|error| panic!("{input}: {error}")));
+        assert_eq!(reply.is_done(), !fails, "{input}: {reply:?}");
+        let output = format!("{reply:?}");
+        assert!(output.contains(expected.trim()), "{input}: {output}");
     }
-    assert_eq!(timeline.broken(), None, "{lines}");
+    assert_eq!(timeline.violation(), None, "{lines}");
 }
 
-const BEGIN: &str = "topic create orders --partitions 1 --replicas 3 --config min.insync.replicas=2
+const SETUP: &str = "topic create orders --partitions 1 --replicas 3 --config min.insync.replicas=2
     wait isr orders-0 = 1,2,3 --within 10s\n";
 
 #[test]
 fn records_are_written_and_read_by_hand() {
-    play(
+    run_script(
         1,
         &format!(
-            "{BEGIN}
+            "{SETUP}
             produce orders --key alice --value hello => Sent 1 record to orders-0 at offset 0
             produce orders --value %n --count 20 --acks 1 => Sent 20 records
             produce orders --value loud --acks 0 --header a=b
@@ -60,10 +60,10 @@ fn records_are_written_and_read_by_hand() {
 
 #[test]
 fn a_quota_slows_its_client_and_no_other() {
-    play(
+    run_script(
         6,
         &format!(
-            "{BEGIN}
+            "{SETUP}
             topic create clicks --assignment 1:2:3
             quota set producer_byte_rate=20000 --client kafkarium-loud => producer_byte_rate = 20000
             produce clicks --rate 100/s --size 10KiB --name loud
@@ -84,23 +84,23 @@ fn a_quota_slows_its_client_and_no_other() {
 }
 
 #[test]
-fn nobody_waits_for_offsets_that_only_a_broker_without_power_knows() {
-    let mut timeline = Timeline::new(Run::open(3, 3));
+fn describe_does_not_wait_for_offsets_of_a_broker_without_power() {
+    let mut timeline = Timeline::new(SimRun::interactive(3, 3));
     let mut run = |line: &str| {
         let before_ms = timeline.now().as_millis();
-        let reply = timeline.command(parse_line(line).expect("a command"));
+        let reply = timeline.execute(parse_line(line).expect("a command"));
         assert!(reply.is_done(), "{line}: {reply:?}");
         (format!("{reply:?}"), timeline.now().as_millis() - before_ms)
     };
     run("topic create orders --assignment 2");
     run("powerloss 2");
-    let (told, took_ms) = run("topic describe orders");
-    assert!(told.contains("offsets – to –") && took_ms < 1_000, "{took_ms} ms: {told}");
+    let (output, took_ms) = run("topic describe orders");
+    assert!(output.contains("offsets – to –") && took_ms < 1_000, "{took_ms} ms: {output}");
 }
 
 #[test]
 fn a_broker_is_drained_and_a_topic_is_spread() {
-    play(
+    run_script(
         7,
         "topic create orders --partitions 8 --replicas 3
         produce orders --value x --count 40
@@ -121,7 +121,7 @@ fn a_broker_is_drained_and_a_topic_is_spread() {
 
 #[test]
 fn a_throttled_move_takes_its_time_and_leaves_nothing_behind() {
-    play(
+    run_script(
         11,
         "topic create orders --partitions 4 --replicas 2
         produce orders --size 20KB --rate 50/s --count 200
@@ -149,10 +149,10 @@ fn a_throttled_move_takes_its_time_and_leaves_nothing_behind() {
 
 #[test]
 fn a_load_keeps_its_rate_and_its_ledger() {
-    play(
+    run_script(
         2,
         &format!(
-            "{BEGIN}
+            "{SETUP}
             produce orders --rate 50/s --acks all --name shop => `produce stop shop` ends it
             ! produce orders --rate 50/s --name shop => runs already
             produce orders --rate 10/s --acks 1 --name fast
@@ -181,7 +181,7 @@ fn a_load_keeps_its_rate_and_its_ledger() {
 
 #[test]
 fn members_stay_in_groups_are_stopped_killed_paused_and_slowed() {
-    play(
+    run_script(
         9,
         "topic create orders --partitions 4 --replicas 3
         produce orders --rate 50/s
@@ -226,11 +226,11 @@ fn members_stay_in_groups_are_stopped_killed_paused_and_slowed() {
 }
 
 #[test]
-fn brokers_end_come_back_come_and_go() {
-    play(
+fn brokers_are_stopped_restarted_added_and_removed() {
+    run_script(
         3,
         &format!(
-            "{BEGIN}
+            "{SETUP}
             stop 2 => stopped
             ! stop 2 => does not run
             start 2 => up
@@ -270,11 +270,11 @@ fn brokers_end_come_back_come_and_go() {
 }
 
 #[test]
-fn links_between_brokers_and_to_clients_are_broken_and_mended() {
-    play(
+fn links_between_brokers_and_to_clients_are_broken_and_healed() {
+    run_script(
         4,
         &format!(
-            "{BEGIN}
+            "{SETUP}
             produce orders --rate 100/s --name shop
             wait acked > 20 --within 5s
             link cut 1 2,3
@@ -319,10 +319,10 @@ fn links_between_brokers_and_to_clients_are_broken_and_mended() {
 
 #[test]
 fn topics_settings_moves_and_elections_are_the_cluster_s_own() {
-    play(
+    run_script(
         5,
         &format!(
-            "{BEGIN}
+            "{SETUP}
             topic list => orders
             topic describe orders-0 => orders-0
             topic alter orders --partitions 3
@@ -381,8 +381,8 @@ fn topics_settings_moves_and_elections_are_the_cluster_s_own() {
 }
 
 #[test]
-fn what_kafka_s_contract_does_not_promise_is_lost_and_named_and_breaks_no_rule() {
-    play_on(
+fn losses_beyond_kafkas_guarantees_are_reported_and_break_no_rule() {
+    run_script_on(
         5,
         6,
         "topic create orders --assignment 3:4:5 --config min.insync.replicas=1
@@ -408,7 +408,7 @@ fn what_kafka_s_contract_does_not_promise_is_lost_and_named_and_breaks_no_rule()
         pass 3s
         expect lost > 0",
     );
-    play(
+    run_script(
         7,
         "topic create orders --partitions 1 --replicas 3
         wait isr orders-0 = 1,2,3 --within 10s
@@ -424,7 +424,7 @@ fn what_kafka_s_contract_does_not_promise_is_lost_and_named_and_breaks_no_rule()
         expect lost > 0
         heal",
     );
-    play(
+    run_script(
         8,
         "topic create orders --assignment 1:2:3
         wait isr orders-0 = 1,2,3 --within 10s
@@ -444,28 +444,28 @@ fn what_kafka_s_contract_does_not_promise_is_lost_and_named_and_breaks_no_rule()
 #[test]
 fn aligned_timers_split_the_vote() {
     let split_votes = |seed: u64, aligns: bool| {
-        let mut timeline = Timeline::new(Run::open(seed, 3));
-        let mut say = |line: &str| {
-            let reply = timeline.command(parse_line(line).expect("a command"));
+        let mut timeline = Timeline::new(SimRun::interactive(seed, 3));
+        let mut execute = |line: &str| {
+            let reply = timeline.execute(parse_line(line).expect("a command"));
             assert!(reply.is_done(), "{line}: {reply:?}");
-            timeline.run_mut().world.told.take()
+            timeline.run_mut().world.observed_events.take()
         };
-        say("wait controller != none");
-        say("kill controller");
+        execute("wait controller != none");
+        execute("kill controller");
         if aligns {
-            say("elect align");
+            execute("elect align");
         }
-        say("wait controller = none");
-        say("wait alive = 2");
-        timeline.run_mut().world.told = Some(Vec::new());
+        execute("wait controller = none");
+        execute("wait alive = 2");
+        timeline.run_mut().world.observed_events = Some(Vec::new());
         timeline.run_to(timeline.now().plus_millis(5_000));
-        let told = timeline.run_mut().world.told.take().expect("it was kept");
-        let stood = told.iter().filter_map(|event| match event.kind {
+        let events = timeline.run_mut().world.observed_events.take().expect("it was kept");
+        let candidate_epochs = events.iter().filter_map(|event| match event.kind {
             EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => Some(epoch),
             _ => None,
         });
-        let stood: Vec<i32> = stood.collect();
-        stood.windows(2).filter(|pair| pair[0] == pair[1]).count()
+        let candidate_epochs: Vec<i32> = candidate_epochs.collect();
+        candidate_epochs.windows(2).filter(|pair| pair[0] == pair[1]).count()
     };
     let seeds = 1..=10;
     let aligned = seeds.clone().filter(|seed| split_votes(*seed, true) > 0).count();

@@ -9,11 +9,11 @@
 
 mod damage;
 
-use crate::cluster::hosts::sim::world::chunks::Chunks;
-use crate::engine::io::{DIR_VALUES, LogInfo, LogRead, LogStore, ReadError, StorageOp};
+use crate::cluster::hosts::sim::world::chunked_list::ChunkedList;
+use crate::engine::io::{DIR_META_PREFIX, LogInfo, LogRead, LogStore, ReadError, StorageOp};
 use crate::engine::mutant::Mutant;
 use crate::engine::prng::Prng;
-use crate::engine::replica::moves::{current_logs, mark_of, marked};
+use crate::engine::replica::moves::{current_logs, future_marker_key, parse_future_marker};
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::{LogDir, LogId, PartitionId};
 use crate::sorted::{LargeMap, LargeSet, SortedMap};
@@ -23,7 +23,7 @@ use std::fmt;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-pub use damage::Damage;
+pub use damage::DamageKind;
 
 /// One log of an image.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub struct DiskLog {
     /// The offset after the last record.
     pub end_offset: i64,
     /// The batches, in order.
-    pub batches: Chunks<Batch>,
+    pub batches: ChunkedList<Batch>,
 }
 
 impl DiskLog {
@@ -46,34 +46,34 @@ impl DiskLog {
     }
 
     /// The batch that holds an offset and all after it.
-    pub fn from(&self, offset: i64) -> impl DoubleEndedIterator<Item = &Batch> {
-        self.batches.from(self.position(offset))
+    pub fn batches_from(&self, offset: i64) -> impl DoubleEndedIterator<Item = &Batch> {
+        self.batches.iter_from(self.position(offset))
     }
 }
 
 /// Logs and named values at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Image {
+pub struct DiskImage {
     logs: LargeMap<LogId, Arc<DiskLog>>,
     /// The log of each partition.
     partitions: LargeMap<PartitionId, LogId>,
     meta: SortedMap<String, Bytes>,
 }
 
-impl Image {
-    fn log(&mut self, log: LogId) -> &mut DiskLog {
+impl DiskImage {
+    fn log_mut(&mut self, log: LogId) -> &mut DiskLog {
         Arc::make_mut(self.logs.get_mut(&log).expect("an operation names a log that exists"))
     }
 
     /// Takes a log from another image, or removes it if there is none.
-    fn take_over(&mut self, log: LogId, from: &Image) {
+    fn copy_log_from(&mut self, log: LogId, from: &DiskImage) {
         match from.logs.get(&log) {
-            Some(found) => self.put(log, Arc::clone(found)),
-            None => self.remove(log),
+            Some(found) => self.insert_log(log, Arc::clone(found)),
+            None => self.remove_log(log),
         }
     }
 
-    fn put(&mut self, id: LogId, log: Arc<DiskLog>) {
+    fn insert_log(&mut self, id: LogId, log: Arc<DiskLog>) {
         if !self.is_future(id) {
             self.partitions.insert(log.partition, id);
         }
@@ -82,12 +82,15 @@ impl Image {
 
     /// Whether a log is about to replace another, in another directory.
     fn is_future(&self, id: LogId) -> bool {
-        let has_marks =
-            self.meta.range(DIR_VALUES.to_owned()..).next().is_some_and(|(key, _)| key.starts_with(DIR_VALUES));
-        has_marks && self.meta.contains_key(&mark_of(id))
+        let has_marks = self
+            .meta
+            .range(DIR_META_PREFIX.to_owned()..)
+            .next()
+            .is_some_and(|(key, _)| key.starts_with(DIR_META_PREFIX));
+        has_marks && self.meta.contains_key(&future_marker_key(id))
     }
 
-    fn remove(&mut self, id: LogId) {
+    fn remove_log(&mut self, id: LogId) {
         if let Some(log) = self.logs.remove(&id)
             && self.partitions.get(&log.partition) == Some(&id)
         {
@@ -99,42 +102,43 @@ impl Image {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
                 let (partition, topic) = (*partition, topic.clone());
-                let empty = DiskLog { partition, topic, start_offset: 0, end_offset: 0, batches: Chunks::default() };
+                let empty =
+                    DiskLog { partition, topic, start_offset: 0, end_offset: 0, batches: ChunkedList::default() };
                 assert!(!self.logs.contains_key(log), "a log id is used once");
-                self.put(*log, Arc::new(empty));
+                self.insert_log(*log, Arc::new(empty));
             }
             StorageOp::DeleteLog { log } => {
-                self.remove(*log);
+                self.remove_log(*log);
                 let prefix = format!("log/{}/", log.0);
                 self.meta.retain(|key, _| !key.starts_with(&prefix));
             }
             StorageOp::Append { log, batch } => {
-                let log = self.log(*log);
+                let log = self.log_mut(*log);
                 assert!(batch.header.base_offset >= log.end_offset, "offsets never go back");
                 log.end_offset = batch.header.next_offset();
                 log.batches.push(batch.clone());
             }
             StorageOp::Truncate { log, end_offset } => {
-                let log = self.log(*log);
+                let log = self.log_mut(*log);
                 let keep = log.position(*end_offset);
                 log.batches.truncate(keep);
                 log.end_offset = *end_offset;
                 log.start_offset = log.start_offset.min(*end_offset);
             }
             StorageOp::Trim { log, start_offset } => {
-                let log = self.log(*log);
+                let log = self.log_mut(*log);
                 log.start_offset = log.start_offset.max(*start_offset);
                 log.end_offset = log.end_offset.max(*start_offset);
-                let gone = log.position(*start_offset);
-                log.batches.take_first(gone);
+                let removed = log.position(*start_offset);
+                log.batches.remove_first(removed);
             }
             StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
-                let log = self.log(*log);
-                let stretch = log.position(*first_offset)..log.position(*end_offset);
-                log.batches.splice(stretch, batches.iter().cloned());
+                let log = self.log_mut(*log);
+                let range = log.position(*first_offset)..log.position(*end_offset);
+                log.batches.splice(range, batches.iter().cloned());
             }
             StorageOp::Reset { log, offset } => {
-                let log = self.log(*log);
+                let log = self.log_mut(*log);
                 log.batches.clear();
                 log.start_offset = *offset;
                 log.end_offset = *offset;
@@ -145,7 +149,7 @@ impl Image {
             StorageOp::DeleteMeta { key } => {
                 self.meta.remove(key);
                 // The log becomes the current one, unless the mark is removed after it.
-                if let Some(id) = marked(key)
+                if let Some(id) = parse_future_marker(key)
                     && let Some(log) = self.logs.get(&id)
                 {
                     self.partitions.insert(log.partition, id);
@@ -156,7 +160,7 @@ impl Image {
 }
 
 /// How many steps can wait for the disk before the store asks the broker to hold back writes.
-const STEPS_AWAITED_MAX: u64 = 20;
+const UNPERSISTED_STEPS_MAX: u64 = 20;
 
 /// Why a disk refuses, until it is healed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -178,7 +182,7 @@ impl fmt::Display for DiskFailure {
 
 /// What a crash left behind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Wreck {
+pub struct CrashOutcome {
     /// How many writes are lost.
     pub lost: usize,
 }
@@ -190,18 +194,18 @@ struct LastSynced {
     base_offset: i64,
 }
 
-/// See the module.
+/// The simulated disk of a broker, which keeps visible, persisted and synced writes apart.
 #[derive(Debug, Clone, Default)]
-pub struct Disk {
+pub struct SimDisk {
     /// Whether the write after those that survive a crash is incomplete.
-    pub tears: bool,
+    pub has_torn_writes: bool,
     /// How many log directories there are.
     dirs: u8,
     fault: Option<DiskFailure>,
     /// Damaged batches, by log and first offset.
     corrupt: LargeSet<(LogId, i64)>,
-    live: Image,
-    synced: Image,
+    live: DiskImage,
+    synced: DiskImage,
     /// Writes that are not synced yet, each with its step.
     unsynced: VecDeque<(u64, StorageOp)>,
     /// Every step up to here is persisted.
@@ -221,10 +225,10 @@ pub struct Disk {
     pub mutant: Option<Mutant>,
 }
 
-impl Disk {
+impl SimDisk {
     /// An empty disk.
-    pub fn new() -> Disk {
-        Disk { current: 1, tears: true, dirs: 1, ..Disk::default() }
+    pub fn new() -> SimDisk {
+        SimDisk { current: 1, has_torn_writes: true, dirs: 1, ..SimDisk::default() }
     }
 
     /// Divides the empty disk into log directories.
@@ -279,11 +283,11 @@ impl Disk {
     ///
     /// # Errors
     /// Why it refuses the writes of the step.
-    pub fn finish(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailure> {
+    pub fn finish_step(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailure> {
         match self.fault {
-            Some(_) if self.has(Mutant::WriteErrorIgnored) => self.forget_batches(seq),
+            Some(_) if self.has_mutant(Mutant::WriteErrorIgnored) => self.drop_batches(seq),
             Some(fault) => return Err(fault),
-            None if is_synced && self.has(Mutant::SyncNotAwaited) => {
+            None if is_synced && self.has_mutant(Mutant::SyncNotAwaited) => {
                 self.sync(seq.saturating_sub(1));
                 self.persist(seq);
             }
@@ -294,7 +298,7 @@ impl Disk {
     }
 
     /// For the mutant that ignores write errors: removes the batches of a step.
-    fn forget_batches(&mut self, seq: u64) {
+    fn drop_batches(&mut self, seq: u64) {
         let persisted = self.persisted;
         let is_refused = |step: u64, op: &StorageOp| {
             step > persisted && step <= seq && matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA)
@@ -303,7 +307,7 @@ impl Disk {
         self.persist(seq);
     }
 
-    fn has(&self, mutant: Mutant) -> bool {
+    fn has_mutant(&self, mutant: Mutant) -> bool {
         self.mutant == Some(mutant)
     }
 
@@ -323,29 +327,29 @@ impl Disk {
     }
 
     /// The process ends: persisted writes stay, and a random prefix of the others.
-    pub fn kill(&mut self, rng: &mut Prng) -> Wreck {
+    pub fn kill(&mut self, rng: &mut Prng) -> CrashOutcome {
         let persisted = self.unsynced.iter().take_while(|(step, _)| *step <= self.persisted).count();
         self.crash(persisted, rng)
     }
 
     /// The machine loses power: synced writes stay, and a random prefix of the others.
-    pub fn power_loss(&mut self, rng: &mut Prng) -> Wreck {
+    pub fn power_loss(&mut self, rng: &mut Prng) -> CrashOutcome {
         self.crash(0, rng)
     }
 
-    fn crash(&mut self, kept_at_least: usize, rng: &mut Prng) -> Wreck {
+    fn crash(&mut self, surviving_min: usize, rng: &mut Prng) -> CrashOutcome {
         let before = self.unsynced.len();
-        let loose = u64::try_from(self.unsynced.len() - kept_at_least).expect("a length fits 64 bits");
+        let loose = u64::try_from(self.unsynced.len() - surviving_min).expect("a length fits 64 bits");
         let extra = usize::try_from(rng.range(0, loose)).expect("at most a length");
-        let mut gone = match self.dirs {
-            1 => self.unsynced.split_off(kept_at_least + extra),
-            _ => self.split_by_dir(kept_at_least, extra, rng),
+        let mut removed = match self.dirs {
+            1 => self.unsynced.split_off(surviving_min + extra),
+            _ => self.split_by_dir(surviving_min, extra, rng),
         };
         let lost = before - self.unsynced.len();
-        let mut changed: LargeSet<LogId> = gone.iter().filter_map(|(_, op)| op.log()).collect();
-        self.torn = gone.pop_front().map(|(_, op)| op).filter(|_| self.tears);
-        if self.has(Mutant::ReplayPastTornRecord) {
-            self.skip_torn(kept_at_least);
+        let mut changed: LargeSet<LogId> = removed.iter().filter_map(|(_, op)| op.log()).collect();
+        self.torn = removed.pop_front().map(|(_, op)| op).filter(|_| self.has_torn_writes);
+        if self.has_mutant(Mutant::ReplayPastTornRecord) {
+            self.skip_torn(surviving_min);
         }
         if self.mutant.is_some() {
             // A planted bug may have removed writes.
@@ -361,7 +365,7 @@ impl Disk {
             *step = 0;
         }
         (self.current, self.persisted, self.was_clean) = (1, 0, false);
-        Wreck { lost }
+        CrashOutcome { lost }
     }
 
     /// Removes the writes that a crash loses: in the first directory all after `least + extra`, in each other one all after a random one.
@@ -370,15 +374,16 @@ impl Disk {
         let random = (1..self.dirs).map(|_| least + usize::try_from(rng.range(0, loose)).expect("at most a length"));
         let ends: Vec<usize> = std::iter::once(least + extra).chain(random.collect::<Vec<_>>()).collect();
         let end_of = |op: &StorageOp| match op.dir() {
-            Some(dir) => ends.get(dir.place()).copied(),
+            Some(dir) => ends.get(dir.index()).copied(),
             // A note is there while any directory has it.
             None if matches!(op, StorageOp::PutMeta { .. }) => ends.iter().copied().max(),
             None => ends.iter().copied().min(),
         };
         let all = std::mem::take(&mut self.unsynced).into_iter().enumerate();
-        let (kept, gone): (Vec<_>, Vec<_>) = all.partition(|(at, (_, op))| end_of(op).is_some_and(|end| *at < end));
-        self.unsynced = kept.into_iter().map(|(_, write)| write).collect();
-        gone.into_iter().map(|(_, write)| write).collect()
+        let (surviving, removed): (Vec<_>, Vec<_>) =
+            all.partition(|(at, (_, op))| end_of(op).is_some_and(|end| *at < end));
+        self.unsynced = surviving.into_iter().map(|(_, write)| write).collect();
+        removed.into_iter().map(|(_, write)| write).collect()
     }
 
     /// Rebuilds the live image: the named values, and the logs that have lost writes. The other logs stay, so that long
@@ -386,7 +391,7 @@ impl Disk {
     fn rebuild(&mut self, changed: &LargeSet<LogId>) {
         self.live.meta.clone_from(&self.synced.meta);
         for log in changed {
-            self.live.take_over(*log, &self.synced);
+            self.live.copy_log_from(*log, &self.synced);
         }
         for (_, op) in &self.unsynced {
             // The deletion of a log also deletes named values.
@@ -401,10 +406,10 @@ impl Disk {
     pub fn recover(&mut self) -> bool {
         let Some(torn) = self.torn.take() else { return false };
         if let StorageOp::Append { log, batch } = torn
-            && self.has(Mutant::TornTailKept)
+            && self.has_mutant(Mutant::TornTailKept)
             && log != LogId::METADATA
         {
-            let op = StorageOp::Append { log, batch: batch.emptied() };
+            let op = StorageOp::Append { log, batch: batch.without_records() };
             self.live.apply(&op);
             self.unsynced.push_back((0, op));
         }
@@ -473,37 +478,38 @@ impl Disk {
 
     /// Replaces the disk with an empty one.
     pub fn wipe(&mut self) {
-        *self = Disk { mutant: self.mutant, tears: self.tears, dirs: self.dirs, ..Disk::new() };
+        *self =
+            SimDisk { mutant: self.mutant, has_torn_writes: self.has_torn_writes, dirs: self.dirs, ..SimDisk::new() };
     }
 
     /// Flips a byte of the batch of a partition that holds an offset, or of its last one. False if there is none.
-    pub fn damage(&mut self, partition: PartitionId, offset: Option<i64>) -> bool {
+    pub fn corrupt_batch(&mut self, partition: PartitionId, offset: Option<i64>) -> bool {
         let Some(id) = self.live.partitions.get(&partition) else { return false };
         let log = &self.live.logs[id];
-        let place = offset.map_or(log.batches.len().saturating_sub(1), |offset| log.position(offset));
-        let Some(batch) = log.batches.get(place) else { return false };
+        let index = offset.map_or(log.batches.len().saturating_sub(1), |offset| log.position(offset));
+        let Some(batch) = log.batches.get(index) else { return false };
         self.corrupt.insert((*id, batch.header.base_offset))
     }
 
     fn check_fault(&self, log: LogId) -> Result<(), ReadError> {
         match self.fault {
-            Some(fault @ DiskFailure::Failing) => Err(ReadError::of_disk(log, fault.to_string())),
+            Some(fault @ DiskFailure::Failing) => Err(ReadError::disk_failure(log, fault.to_string())),
             Some(DiskFailure::Full) | None => Ok(()),
         }
     }
 
-    fn check(&self, log: LogId, batch: &Batch) -> Result<(), ReadError> {
+    fn check_batch(&self, log: LogId, batch: &Batch) -> Result<(), ReadError> {
         let offset = batch.header.base_offset;
         if self.corrupt.contains(&(log, offset)) {
             let reason = format!("the batch at {offset} does not have its checksum");
-            let damaged = Some(self.damaged_stretch(log, offset));
+            let damaged = Some(self.damaged_range(log, offset));
             return Err(ReadError { log, reason, damaged });
         }
         Ok(())
     }
 
     /// The broker has read the clean mark: from now on a crash is unclean.
-    pub fn opened(&mut self) {
+    pub fn mark_opened(&mut self) {
         self.was_clean = false;
     }
 
@@ -517,7 +523,7 @@ impl Disk {
     }
 }
 
-impl LogRead for Disk {
+impl LogRead for SimDisk {
     fn logs(&self) -> Vec<LogInfo> {
         let info = |(log, data): (&LogId, &Arc<DiskLog>)| LogInfo {
             log: *log,
@@ -531,15 +537,15 @@ impl LogRead for Disk {
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
         self.check_fault(log)?;
-        let Some(data) = self.log(log) else { return Err(ReadError::of_disk(log, "no such log".to_owned())) };
+        let Some(data) = self.log(log) else { return Err(ReadError::disk_failure(log, "no such log".to_owned())) };
         let mut found: Vec<Batch> = Vec::new();
         let mut size = 0;
-        for batch in data.from(from) {
+        for batch in data.batches_from(from) {
             size += batch.size();
             if !found.is_empty() && size > max_bytes {
                 break;
             }
-            match self.check(log, batch) {
+            match self.check_batch(log, batch) {
                 Ok(()) => found.push(batch.clone()),
                 Err(_) if !found.is_empty() => break,
                 Err(error) => return Err(error),
@@ -555,11 +561,11 @@ impl LogRead for Disk {
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
         self.check_fault(log)?;
-        let Some(data) = self.log(log) else { return Err(ReadError::of_disk(log, "no such log".to_owned())) };
-        for batch in data.from(from) {
+        let Some(data) = self.log(log) else { return Err(ReadError::disk_failure(log, "no such log".to_owned())) };
+        for batch in data.batches_from(from) {
             // Some damaged headers cannot be read either.
             if batch.header.crc.is_multiple_of(2) {
-                self.check(log, batch)?;
+                self.check_batch(log, batch)?;
             }
             if visit(&batch.header).is_break() {
                 break;
@@ -577,8 +583,8 @@ impl LogRead for Disk {
         from.map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect()
     }
 
-    fn has_room(&self) -> bool {
-        self.current - 1 <= self.persisted + STEPS_AWAITED_MAX
+    fn has_capacity(&self) -> bool {
+        self.current - 1 <= self.persisted + UNPERSISTED_STEPS_MAX
     }
 
     fn was_clean(&self) -> bool {
@@ -586,7 +592,7 @@ impl LogRead for Disk {
     }
 }
 
-impl LogStore for Disk {
+impl LogStore for SimDisk {
     fn write(&mut self, op: StorageOp) {
         if let StorageOp::Append { log, batch } = &op {
             self.corrupt.remove(&(*log, batch.header.base_offset));
@@ -599,7 +605,7 @@ impl LogStore for Disk {
             let is_reset = matches!(op, StorageOp::Reset { .. });
             self.corrupt.retain(|(of, offset)| of != log || (!is_reset && offset < cut));
         }
-        self.note_votes(&op);
+        self.save_older_votes(&op);
         self.live.apply(&op);
         self.unsynced.push_back((self.current, op));
     }
@@ -613,7 +619,7 @@ mod tests {
 
     const LOG: LogId = LogId(9);
 
-    fn put(disk: &mut Disk, key: &str, seq: u64) {
+    fn put(disk: &mut SimDisk, key: &str, seq: u64) {
         disk.write(StorageOp::PutMeta { key: key.to_owned(), value: Bytes::from_static(b"1") });
         disk.end_step(seq);
     }
@@ -622,7 +628,7 @@ mod tests {
     fn a_kill_keeps_what_was_persisted_and_power_loss_what_was_synced() {
         let mut survived = [0, 0];
         for seed in 0..50 {
-            let mut disk = Disk::new();
+            let mut disk = SimDisk::new();
             put(&mut disk, "synced", 1);
             disk.sync(1);
             put(&mut disk, "persisted", 2);
@@ -643,12 +649,12 @@ mod tests {
     fn batch(offset: i64) -> Batch {
         let mut builder = BatchBuilder::new();
         builder.push(0, Some(b"key"), Some(b"value"), &[]);
-        builder.build().expect("a batch").stamped(offset, 0)
+        builder.build().expect("a batch").with_offset_and_epoch(offset, 0)
     }
 
     /// A disk with a log of one synced batch and so many that are not.
-    fn with_batches(unsynced: i64) -> Disk {
-        let mut disk = Disk::new();
+    fn with_batches(unsynced: i64) -> SimDisk {
+        let mut disk = SimDisk::new();
         let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), 0);
         disk.write(StorageOp::CreateLog { log: LOG, partition, topic: "orders".to_owned() });
         disk.write(StorageOp::Append { log: LOG, batch: batch(0) });
@@ -661,7 +667,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_crash_the_image_is_the_synced_one_and_what_was_kept() {
+    fn after_a_crash_the_image_is_the_synced_one_plus_the_surviving_writes() {
         let mut outcomes = LargeSet::new();
         for seed in 0..200 {
             let mut rng = Prng::new(seed);
@@ -694,7 +700,7 @@ mod tests {
         assert!(outcomes.len() > 4, "more or less survives: {outcomes:?}");
     }
 
-    fn end(disk: &Disk) -> i64 {
+    fn end_offset(disk: &SimDisk) -> i64 {
         disk.log(LOG).expect("the log").end_offset
     }
 
@@ -706,12 +712,12 @@ mod tests {
             let lost = disk.power_loss(&mut Prng::new(seed)).lost;
             let mut other = disk.clone();
             other.mutant = Some(Mutant::TornTailKept);
-            let before = end(&disk);
+            let before = end_offset(&disk);
             assert_eq!(disk.recover(), lost > 0, "what is cut within a write is torn");
-            assert_eq!((end(&disk), disk.recover()), (before, false), "once");
+            assert_eq!((end_offset(&disk), disk.recover()), (before, false), "once");
             other.recover();
             torn += usize::from(lost > 0);
-            assert_eq!(end(&other), before + i64::from(lost > 0));
+            assert_eq!(end_offset(&other), before + i64::from(lost > 0));
         }
         assert!(torn > 0);
     }
@@ -720,10 +726,10 @@ mod tests {
     fn a_damaged_tail_costs_the_last_batch_and_nothing_that_only_this_disk_has() {
         let mut disk = with_batches(0);
         disk.power_loss(&mut Prng::new(1));
-        assert_eq!((disk.damage_tail(), end(&disk)), (Some(true), 0));
+        assert_eq!((disk.damage_tail(), end_offset(&disk)), (Some(true), 0));
         assert_eq!(disk.damage_tail(), None, "what comes before is no batch");
         disk.kill(&mut Prng::new(1));
-        assert_eq!(end(&disk), 0, "the synced twin has lost it too");
+        assert_eq!(end_offset(&disk), 0, "the synced twin has lost it too");
         let mut disk = with_batches(0);
         put(&mut disk, "vote", 2);
         disk.sync(2);
@@ -735,13 +741,13 @@ mod tests {
         let mut disk = with_batches(1);
         disk.end_step(2);
         disk.set_fault(Some(DiskFailure::Full));
-        assert_eq!(disk.finish(2, true), Err(DiskFailure::Full));
+        assert_eq!(disk.finish_step(2, true), Err(DiskFailure::Full));
         disk.flush();
         assert!(disk.read(LOG, 0, 1).is_ok(), "what is there can be read");
         disk.set_fault(Some(DiskFailure::Failing));
         assert!(disk.read(LOG, 0, 1).is_err());
         assert_eq!(disk.persisted(), 1);
         disk.set_fault(None);
-        assert_eq!((disk.finish(2, true), disk.persisted()), (Ok(()), 2));
+        assert_eq!((disk.finish_step(2, true), disk.persisted()), (Ok(()), 2));
     }
 }

@@ -6,9 +6,9 @@ use crate::engine::group::record::CommittedOffset;
 use std::cell::Cell;
 
 /// Every partition ends at 100, and one broker coordinates all groups.
-struct World(Cell<Option<i32>>);
+struct FixedContext(Cell<Option<i32>>);
 
-impl Ends for World {
+impl GroupContext for FixedContext {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(100)
     }
@@ -18,9 +18,9 @@ impl Ends for World {
 }
 
 /// Every partition ends at this offset.
-struct Growing(i64);
+struct GrowingContext(i64);
 
-impl Ends for Growing {
+impl GroupContext for GrowingContext {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(self.0)
     }
@@ -67,16 +67,22 @@ fn group(name: &str, state: Classic, members: &[(&str, i32)]) -> GroupSnapshot {
     }
 }
 
-fn want() -> GroupsRequest {
+fn request() -> GroupsRequest {
     GroupsRequest { row_count: 10, spark_samples: 8, ..GroupsRequest::default() }
 }
 
 #[test]
 fn lag_owners_and_states_are_put_together() {
-    let (mut groups, world) = (Groups::default(), World(Cell::new(Some(1))));
-    groups.hear(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m2", 1)])], None, &world);
-    groups.hear(BrokerId(1), 2_000, &[group("a", Classic::PreparingRebalance, &[("m1", 0)])], None, &world);
-    let view = groups.view(&want(), &world);
+    let (mut groups, context) = (ObservedGroups::default(), FixedContext(Cell::new(Some(1))));
+    groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m2", 1)])], None, &context);
+    groups.apply_snapshots(
+        BrokerId(1),
+        2_000,
+        &[group("a", Classic::PreparingRebalance, &[("m1", 0)])],
+        None,
+        &context,
+    );
+    let view = groups.view(&request(), &context);
     let row = &view.rows[0];
     assert_eq!((row.state, row.members, row.lag), (GroupState::Preparing, Some(1), Some(70)));
     let detail = view.detail.expect("the first one");
@@ -86,34 +92,34 @@ fn lag_owners_and_states_are_put_together() {
 }
 
 #[test]
-fn a_broker_that_is_asked_for_one_group_leaves_the_others_as_they_were() {
-    let (mut groups, world) = (Groups::default(), Growing(90));
-    let told = ["a", "b", "c"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
-    groups.hear(BrokerId(1), 1_000, &told, None, &world);
-    let names = |groups: &Groups| groups.names(9).join(" ");
-    groups.hear(BrokerId(1), 2_000, &told[1..2], Some(&[Arc::from("b")]), &world);
+fn a_snapshot_of_one_group_leaves_the_others_unchanged() {
+    let (mut groups, context) = (ObservedGroups::default(), GrowingContext(90));
+    let snapshot = ["a", "b", "c"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
+    groups.apply_snapshots(BrokerId(1), 1_000, &snapshot, None, &context);
+    let names = |groups: &ObservedGroups| groups.names(9).join(" ");
+    groups.apply_snapshots(BrokerId(1), 2_000, &snapshot[1..2], Some(&[Arc::from("b")]), &context);
     assert_eq!(names(&groups), "a b c");
-    groups.hear(BrokerId(1), 3_000, &[], Some(&[Arc::from("b"), Arc::from("d")]), &world);
+    groups.apply_snapshots(BrokerId(1), 3_000, &[], Some(&[Arc::from("b"), Arc::from("d")]), &context);
     assert_eq!(names(&groups), "a c", "b was asked for, and is gone");
-    groups.hear(BrokerId(1), 4_000, &told[..1], None, &world);
+    groups.apply_snapshots(BrokerId(1), 4_000, &snapshot[..1], None, &context);
     assert_eq!(names(&groups), "a");
 }
 
 #[test]
 fn a_group_without_a_coordinator_is_not_known() {
-    let told = group("a", Classic::Stable, &[("m1", 0)]);
-    let lag = |state| Some(facts_of(&told, state, |_, _| Some(100))?.lag);
+    let snapshot = group("a", Classic::Stable, &[("m1", 0)]);
+    let lag = |state| Some(group_stats(&snapshot, state, |_, _| Some(100))?.lag);
     assert_eq!((lag(GroupState::Stable), lag(GroupState::NoCoordinator)), (Some(Some(70)), None));
 }
 
 #[test]
 fn a_filter_and_an_order_decide_the_window() {
-    let (mut groups, world) = (Groups::default(), Growing(90));
-    let told = ["app-a", "app-b", "other"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
-    groups.hear(BrokerId(1), 1_000, &told[..1], None, &world);
-    groups.hear(BrokerId(1), 2_000, &told, None, &Growing(190));
+    let (mut groups, context) = (ObservedGroups::default(), GrowingContext(90));
+    let snapshot = ["app-a", "app-b", "other"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
+    groups.apply_snapshots(BrokerId(1), 1_000, &snapshot[..1], None, &context);
+    groups.apply_snapshots(BrokerId(1), 2_000, &snapshot, None, &GrowingContext(190));
     let names = |filter: &str, by_lag| {
-        let view = groups.view(&GroupsRequest { filter: filter.to_owned(), by_lag, ..want() }, &world);
+        let view = groups.view(&GroupsRequest { filter: filter.to_owned(), by_lag, ..request() }, &context);
         let names: Vec<String> = view.rows.iter().map(|row| row.name.to_string()).collect();
         (names.join(" "), view.total, view.known)
     };
@@ -124,53 +130,59 @@ fn a_filter_and_an_order_decide_the_window() {
 }
 
 #[test]
-fn what_came_of_a_rebalance_is_told_when_everybody_reads_again() {
-    let (mut groups, world) = (Groups::default(), World(Cell::new(Some(1))));
-    groups.hear(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m1", 1)])], None, &world);
-    let begun = Rebalance { at: Instant::from_millis(2_000), generation: 3, cause: "m2 joined".to_owned() };
-    let mut told = group("a", Classic::PreparingRebalance, &[("m1", 0), ("m1", 1)]);
-    told.rebalances.push(begun.clone());
-    groups.hear(BrokerId(1), 2_100, &[told], None, &world);
-    let going_on = groups.view(&want(), &world).detail.expect("the first one");
+fn the_effect_of_a_rebalance_is_reported_when_the_group_is_stable() {
+    let (mut groups, context) = (ObservedGroups::default(), FixedContext(Cell::new(Some(1))));
+    groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m1", 1)])], None, &context);
+    let started = Rebalance { at: Instant::from_millis(2_000), generation: 3, cause: "m2 joined".to_owned() };
+    let mut snapshot = group("a", Classic::PreparingRebalance, &[("m1", 0), ("m1", 1)]);
+    snapshot.rebalances.push(started.clone());
+    groups.apply_snapshots(BrokerId(1), 2_100, &[snapshot], None, &context);
+    let going_on = groups.view(&request(), &context).detail.expect("the first one");
     assert_eq!(going_on.rebalances[0].effect, None);
-    assert!(!going_on.reads_on, "range takes everything back first");
-    let mut told = group("a", Classic::Stable, &[("m1", 0), ("m2", 1)]);
-    told.rebalances.push(begun);
-    groups.hear(BrokerId(1), 2_500, &[told], None, &world);
-    let after = groups.view(&want(), &world).detail.expect("the first one");
-    assert_eq!(after.rebalances[0].effect, Some(GroupEffect { took_ms: Some(500), moved: 1, members: 2 }));
+    assert!(!going_on.reads_during_rebalance, "range takes everything back first");
+    let mut snapshot = group("a", Classic::Stable, &[("m1", 0), ("m2", 1)]);
+    snapshot.rebalances.push(started);
+    groups.apply_snapshots(BrokerId(1), 2_500, &[snapshot], None, &context);
+    let after = groups.view(&request(), &context).detail.expect("the first one");
+    assert_eq!(after.rebalances[0].effect, Some(RebalanceEffect { took_ms: Some(500), moved: 1, members: 2 }));
 }
 
 #[test]
 fn how_far_behind_in_time_is_when_the_offset_was_the_end() {
-    let (mut groups, mut world) = (Groups::default(), Growing(90));
+    let (mut groups, mut context) = (ObservedGroups::default(), GrowingContext(90));
     for second in 0..10 {
-        groups.hear(BrokerId(1), second * 2_000, &[group("a", Classic::Stable, &[("m1", 0)])], None, &world);
-        world.0 += 10;
+        groups.apply_snapshots(
+            BrokerId(1),
+            second * 2_000,
+            &[group("a", Classic::Stable, &[("m1", 0)])],
+            None,
+            &context,
+        );
+        context.0 += 10;
     }
-    let detail = groups.view(&want(), &world).detail.expect("the first one");
+    let detail = groups.view(&request(), &context).detail.expect("the first one");
     let behind: Vec<_> = detail.partitions.iter().map(|one| (one.lag(), one.behind_ms)).collect();
     assert_eq!(behind, [(Some(100), Some(18_000)), (Some(150), None)], "of the other nobody can know yet");
     assert_eq!(detail.partitions[0].lag_history.last(), Some(&90));
 }
 
 #[test]
-fn a_reader_that_commits_nothing_stands_unless_it_always_waits_so_long() {
+fn a_member_without_commits_is_stuck_unless_it_always_waits_so_long() {
     let standing = |commits_every: i64| {
-        let (mut groups, mut world) = (Groups::default(), Growing(90));
+        let (mut groups, mut context) = (ObservedGroups::default(), GrowingContext(90));
         let mut stood = Vec::new();
         for slot in 0..28 {
-            let mut told = group("a", Classic::Stable, &[("m1", 0)]);
-            let offsets = told.offsets.values_mut().next().and_then(|partitions| partitions.get_mut(&0));
+            let mut snapshot = group("a", Classic::Stable, &[("m1", 0)]);
+            let offsets = snapshot.offsets.values_mut().next().and_then(|partitions| partitions.get_mut(&0));
             offsets.expect("it has committed").offset = 80 + slot / commits_every * commits_every * 10;
             let at_ms = u64::try_from(slot).expect("small") * PARTITION_SAMPLE_MS;
-            groups.hear(BrokerId(1), at_ms, &[told], None, &world);
-            let view = groups.view(&want(), &world);
-            let standing = view.detail.expect("the first one").standing(at_ms).len();
+            groups.apply_snapshots(BrokerId(1), at_ms, &[snapshot], None, &context);
+            let view = groups.view(&request(), &context);
+            let standing = view.detail.expect("the first one").stalled_partitions(at_ms).len();
             assert_eq!(standing > 0, view.rows[0].is_stuck, "the list says so too");
-            assert_eq!(standing > 0, groups.stuck(at_ms, &world).is_some());
+            assert_eq!(standing > 0, groups.longest_stuck(at_ms, &context).is_some());
             stood.push(standing);
-            world.0 += 10;
+            context.0 += 10;
         }
         stood
     };
@@ -182,83 +194,84 @@ fn a_reader_that_commits_nothing_stands_unless_it_always_waits_so_long() {
 }
 
 /// An attached cluster that is asked for the offsets of groups from time to time.
-struct Asked {
+struct PolledContext {
     end: i64,
-    told_ms: u64,
+    reported_ms: u64,
 }
 
-impl Ends for Asked {
+impl GroupContext for PolledContext {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(self.end)
     }
     fn coordinator(&self, _partition: i32) -> Option<BrokerId> {
         Some(BrokerId(1))
     }
-    fn offsets_told_ms(&self, _group: &str) -> Option<u64> {
-        Some(self.told_ms)
+    fn offsets_reported_ms(&self, _group: &str) -> Option<u64> {
+        Some(self.reported_ms)
     }
 }
 
 #[test]
-fn a_group_that_nobody_asks_is_not_said_to_stand_still() {
+fn a_group_that_is_not_polled_is_not_reported_as_stuck() {
     // Its partition grows by ten records a second. Returns the seconds in which it is reported as stuck.
-    let stands = |commits: bool, is_asked: fn(u64) -> bool| {
-        let (mut groups, mut world, mut committed) = (Groups::default(), Asked { end: 90, told_ms: 0 }, 90);
-        let mut stands = Vec::new();
+    let stuck_seconds = |commits: bool, is_polled: fn(u64) -> bool| {
+        let (mut groups, mut context, mut committed) =
+            (ObservedGroups::default(), PolledContext { end: 90, reported_ms: 0 }, 90);
+        let mut stuck_seconds = Vec::new();
         for second in 0..60 {
-            if is_asked(second) {
-                world.told_ms = second * 1_000;
-                committed = if commits { world.end } else { committed };
+            if is_polled(second) {
+                context.reported_ms = second * 1_000;
+                committed = if commits { context.end } else { committed };
             }
-            let mut told = group("a", Classic::Stable, &[("m1", 0)]);
-            let offsets = told.offsets.values_mut().next().expect("it has committed");
+            let mut snapshot = group("a", Classic::Stable, &[("m1", 0)]);
+            let offsets = snapshot.offsets.values_mut().next().expect("it has committed");
             offsets.retain(|partition, _| *partition == 0);
             offsets.values_mut().for_each(|one| one.offset = committed);
-            groups.hear(BrokerId(1), second * 1_000, &[told], None, &world);
-            let row = &groups.view(&want(), &world).rows[0];
+            groups.apply_snapshots(BrokerId(1), second * 1_000, &[snapshot], None, &context);
+            let row = &groups.view(&request(), &context).rows[0];
             assert!(!commits || row.lag == Some(0), "its lag is that of when it was told: {:?}", row.lag);
-            stands.extend(row.is_stuck.then_some(second));
-            world.end += 10;
+            stuck_seconds.extend(row.is_stuck.then_some(second));
+            context.end += 10;
         }
-        stands
+        stuck_seconds
     };
-    assert_eq!(stands(true, |second| !(5..=40).contains(&second)), [0_u64; 0], "it commits all the time");
-    let stuck = stands(false, |second| second < 30);
+    assert_eq!(stuck_seconds(true, |second| !(5..=40).contains(&second)), [0_u64; 0], "it commits all the time");
+    let stuck = stuck_seconds(false, |second| second < 30);
     assert!(stuck.len() > 10 && stuck.last() == Some(&39), "after ten seconds nobody knows any more: {stuck:?}");
 }
 
 #[test]
-fn what_a_group_did_while_nobody_looked_is_no_standing_still() {
-    let (mut groups, mut world) = (Groups::default(), Asked { end: 90, told_ms: 0 });
+fn a_gap_in_polling_does_not_count_as_a_stall() {
+    let (mut groups, mut context) = (ObservedGroups::default(), PolledContext { end: 90, reported_ms: 0 });
     for second in 0..60 {
         // It commits every five seconds, as most groups do.
-        let told_s = if (10..46).contains(&second) { 9 } else { second };
-        world.told_ms = told_s * 1_000;
-        let mut told = group("a", Classic::Stable, &[("m1", 0)]);
-        let offsets = told.offsets.values_mut().next().expect("it has committed");
+        let reported_s = if (10..46).contains(&second) { 9 } else { second };
+        context.reported_ms = reported_s * 1_000;
+        let mut snapshot = group("a", Classic::Stable, &[("m1", 0)]);
+        let offsets = snapshot.offsets.values_mut().next().expect("it has committed");
         offsets.retain(|partition, _| *partition == 0);
-        offsets.values_mut().for_each(|one| one.offset = 90 + i64::try_from(told_s).expect("small") / 5 * 50);
-        groups.hear(BrokerId(1), second * 1_000, &[told], None, &world);
-        let detail = groups.view(&want(), &world).detail.expect("the first one");
-        assert!(detail.partitions[0].stands_ms < STANDS_MS, "in second {second}: {:?}", detail.partitions[0]);
-        world.end += 10;
+        offsets.values_mut().for_each(|one| one.offset = 90 + i64::try_from(reported_s).expect("small") / 5 * 50);
+        groups.apply_snapshots(BrokerId(1), second * 1_000, &[snapshot], None, &context);
+        let detail = groups.view(&request(), &context).detail.expect("the first one");
+        assert!(detail.partitions[0].stalled_ms < STUCK_AFTER_MS, "in second {second}: {:?}", detail.partitions[0]);
+        context.end += 10;
     }
 }
 
 #[test]
-fn a_group_outlives_its_coordinator_until_another_tells_of_it() {
-    let (mut groups, world) = (Groups::default(), World(Cell::new(Some(1))));
-    let told = [group("a", Classic::Stable, &[("m1", 0)])];
-    groups.hear(BrokerId(1), 1_000, &told, None, &world);
-    world.0.set(None);
-    assert_eq!(groups.view(&want(), &world).rows[0].state, GroupState::NoCoordinator);
-    world.0.set(Some(2));
-    groups.hear(BrokerId(1), 2_000, &[], None, &world);
-    groups.hear(BrokerId(2), 2_000, &told, None, &world);
-    let detail = groups.view(&want(), &world).detail.expect("still there");
+fn a_group_outlives_its_coordinator_until_another_reports_it() {
+    let (mut groups, context) = (ObservedGroups::default(), FixedContext(Cell::new(Some(1))));
+    let snapshot = [group("a", Classic::Stable, &[("m1", 0)])];
+    groups.apply_snapshots(BrokerId(1), 1_000, &snapshot, None, &context);
+    context.0.set(None);
+    assert_eq!(groups.view(&request(), &context).rows[0].state, GroupState::NoCoordinator);
+    context.0.set(Some(2));
+    groups.apply_snapshots(BrokerId(1), 2_000, &[], None, &context);
+    groups.apply_snapshots(BrokerId(2), 2_000, &snapshot, None, &context);
+    let detail = groups.view(&request(), &context).detail.expect("still there");
     assert_eq!((detail.coordinator, detail.coordinator_before), (BrokerId(2), Some(BrokerId(1))));
     assert_eq!(detail.rebalances[0].cause, "coordinator moved 1 → 2");
     assert_eq!(detail.rebalances[0].effect.and_then(|effect| effect.took_ms), Some(1_000));
-    groups.hear(BrokerId(2), 3_000, &[], None, &world);
-    assert_eq!(groups.view(&want(), &world).total, 0, "its coordinator, in office, no longer tells of it");
+    groups.apply_snapshots(BrokerId(2), 3_000, &[], None, &context);
+    assert_eq!(groups.view(&request(), &context).total, 0, "its coordinator, in office, no longer tells of it");
 }

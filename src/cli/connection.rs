@@ -1,0 +1,307 @@
+//! The common part of the commands for any Kafka-compatible cluster: which cluster, how to connect, and whether the
+//! cluster and the topic exist.
+//!
+//! Not here: the commands (`topics`, `produce`, `consume`, `clusters`), and the meaning of a client configuration
+//! (`common::admin::settings`).
+
+use super::exit::{CliError, CliResult, ExitStatus};
+use super::output::{self, OutputFormat};
+use crate::client::RequestTarget;
+use crate::client::metadata::MetadataCache;
+use crate::common::admin::client_config::clusters::ClustersFile;
+use crate::common::admin::client_config::{ClientProperties, ConnectOptions};
+use crate::common::admin::net::config::ConnectionConfig;
+use crate::common::admin::rights::{self, AccessRight};
+use crate::common::admin::tcp_transport::TcpTransport;
+use crate::common::admin::{self, Transport};
+use crate::common::language::{Command, Reply};
+use crate::protocol::codec::{Request, Response};
+use crate::protocol::error::ErrorCode;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, FromArgMatches};
+use std::path::PathBuf;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+/// The `client.id` of the commands.
+const CLIENT_ID: &str = "kafkarium";
+
+#[derive(Debug, Clone, Args)]
+#[group(skip)]
+struct RawConnectionArgs {
+    /// Bootstrap servers, separated by commas
+    #[arg(long = "bootstrap-server", short = 'b', value_name = "HOST:PORT", env = "KAFKARIUM_BOOTSTRAP")]
+    #[arg(default_value = "localhost:9092", global = true, help_heading = "Connection")]
+    servers: String,
+    /// A cluster that `kafkarium clusters add` has named
+    #[arg(long, short = 'c', value_name = "NAME", conflicts_with = "command_config")]
+    #[arg(global = true, help_heading = "Connection")]
+    cluster: Option<String>,
+    /// A client configuration with TLS and login settings: of Kafka's tools (client.properties), librdkafka or kcat
+    #[arg(long, value_name = "FILE", global = true, help_heading = "Connection")]
+    command_config: Option<PathBuf>,
+    /// Accept any certificate. Insecure: others on the network can read and change the traffic
+    #[arg(long, global = true, help_heading = "Connection")]
+    insecure: bool,
+}
+
+/// Which cluster, and how it is reached.
+#[derive(Debug, Clone)]
+pub struct ConnectionArgs {
+    options: RawConnectionArgs,
+    /// The address was typed: it overrides a configuration, which overrides a variable and the default.
+    is_explicit: bool,
+    /// No cluster is named, not even by a variable.
+    is_default: bool,
+    /// Read once: a password may come from a command that asks for something.
+    resolved: OnceLock<ResolvedConnection>,
+}
+
+/// The result of the options and of their files.
+#[derive(Debug, Clone)]
+struct ResolvedConnection {
+    access: ConnectionConfig,
+    /// Its entry in clusters.toml allows changes.
+    allows_changes: bool,
+}
+
+impl FromArgMatches for ConnectionArgs {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<ConnectionArgs, clap::Error> {
+        let source = matches.value_source("servers");
+        let options = RawConnectionArgs::from_arg_matches(matches)?;
+        let is_named = options.cluster.is_some() || options.command_config.is_some();
+        let is_default = source == Some(ValueSource::DefaultValue) && !is_named;
+        let is_explicit = source == Some(ValueSource::CommandLine);
+        Ok(ConnectionArgs { options, is_explicit, is_default, resolved: OnceLock::new() })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = ConnectionArgs::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl Args for ConnectionArgs {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        RawConnectionArgs::augment_args(command)
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        RawConnectionArgs::augment_args_for_update(command)
+    }
+}
+
+impl ConnectionArgs {
+    /// The cluster that a word names, with a configuration if there is one: `HOST:PORT`, several with commas between, or a name in clusters.toml.
+    ///
+    /// # Errors
+    /// If it is a name and has a configuration as well.
+    pub fn from_name_or_address(
+        target: &str,
+        command_config: Option<&PathBuf>,
+        insecure: bool,
+    ) -> Result<ConnectionArgs, CliError> {
+        let is_explicit = target.contains(':');
+        if !is_explicit && let Some(path) = command_config {
+            let reason = format!(
+                "{target} is a name in clusters.toml, which says how that cluster is reached: with {} write HOST:PORT",
+                path.display()
+            );
+            return Err(CliError::new(ExitStatus::Usage, reason));
+        }
+        let cluster = (!is_explicit).then(|| target.to_owned());
+        let options = RawConnectionArgs {
+            servers: target.to_owned(),
+            cluster,
+            command_config: command_config.cloned(),
+            insecure,
+        };
+        Ok(ConnectionArgs { options, is_explicit, is_default: false, resolved: OnceLock::new() })
+    }
+
+    /// The default address, if no cluster is named.
+    pub fn default_servers(&self) -> Option<&str> {
+        self.is_default.then_some(self.options.servers.as_str())
+    }
+
+    /// Its name in clusters.toml, if it was meant by that.
+    pub fn name(&self) -> Option<&str> {
+        self.options.cluster.as_deref()
+    }
+
+    /// The address, if it was typed.
+    pub fn explicit_servers(&self) -> Option<&str> {
+        self.is_explicit.then_some(self.options.servers.as_str())
+    }
+
+    /// The configuration that was named.
+    pub fn command_config(&self) -> Option<&PathBuf> {
+        self.options.command_config.as_ref()
+    }
+
+    /// Whether certificates are not checked.
+    pub fn is_insecure(&self) -> bool {
+        self.options.insecure
+    }
+
+    /// Fails if the cluster's entry forbids changes.
+    pub fn check_writable(&self) -> Result<(), CliError> {
+        match self.connection_config()?.is_read_only {
+            true => Err(CliError::new(
+                ExitStatus::Unavailable,
+                "the cluster is read-only: its entry in clusters.toml has read-only = true",
+            )),
+            false => Ok(()),
+        }
+    }
+
+    /// The same options for the cluster of a name.
+    pub fn with_name(&self, name: &str) -> ConnectionArgs {
+        let options = RawConnectionArgs { cluster: Some(name.to_owned()), ..self.options.clone() };
+        ConnectionArgs { options, is_explicit: self.is_explicit, is_default: false, resolved: OnceLock::new() }
+    }
+
+    /// Whether its entry allows changes, so that `--operate` is unnecessary.
+    pub fn allows_changes(&self) -> Result<bool, CliError> {
+        Ok(self.resolved()?.allows_changes)
+    }
+
+    /// How to connect. Warnings are printed to standard error, once.
+    pub fn connection_config(&self) -> Result<ConnectionConfig, CliError> {
+        Ok(self.resolved()?.access.clone())
+    }
+
+    fn resolved(&self) -> Result<&ResolvedConnection, CliError> {
+        if let Some(resolved) = self.resolved.get() {
+            return Ok(resolved);
+        }
+        let RawConnectionArgs { servers, cluster, command_config, insecure } = &self.options;
+        let wrong = |reason: String| CliError::new(ExitStatus::Config, reason);
+        let (settings, wrong_exit) = match (cluster, command_config) {
+            (Some(name), _) => {
+                let settings = ClustersFile::open().map_err(wrong)?.settings(name);
+                (settings.map_err(|reason| CliError::new(ExitStatus::Usage, reason))?, ExitStatus::Config)
+            }
+            (None, Some(path)) if !path.exists() => {
+                return Err(CliError::new(ExitStatus::NoInput, format!("{}: there is no such file", path.display())));
+            }
+            (None, Some(path)) => (ClientProperties::read(path).map_err(wrong)?, ExitStatus::Config),
+            (None, None) => (ClientProperties::none(), ExitStatus::Usage),
+        };
+        let overrides = ConnectOptions {
+            servers: self.explicit_servers(),
+            fallback_servers: Some(servers),
+            client_id: CLIENT_ID,
+            is_insecure: *insecure,
+        };
+        let access = settings.connection_config(overrides).map_err(|reason| CliError::new(wrong_exit, reason))?;
+        settings.warnings().iter().for_each(|note| output::print_notice(note));
+        if access.is_insecure() {
+            output::print_notice(
+                "insecure: the cluster's certificate is not checked, so others on the network can read and change the traffic",
+            );
+        }
+        Ok(self
+            .resolved
+            .get_or_init(|| ResolvedConnection { access, allows_changes: settings.is_read_only == Some(false) }))
+    }
+
+    /// A transport to the cluster. Nothing is sent yet.
+    pub fn transport(&self) -> Result<TcpTransport, CliError> {
+        TcpTransport::open(self.connection_config()?)
+            .map_err(|error| CliError::new(ExitStatus::Internal, error.to_string()))
+    }
+
+    /// The same, but it waits until a dead broker is replaced, and prints that it waits.
+    pub fn retrying_transport(&self) -> Result<TcpTransport, CliError> {
+        Ok(self.transport()?.with_endless_retries(|reason| output::print_notice(&format!("{reason}; still asking."))))
+    }
+
+    /// A connection to a cluster that answers, so that an unreachable cluster has its own exit code.
+    pub fn connect(&self) -> Result<TcpTransport, CliError> {
+        let mut remote = self.transport()?;
+        let response = remote.send(RequestTarget::Any, MetadataCache::request(Some(&[]), false));
+        response.map_err(|reason| self.unreachable_error(&remote, &reason))?;
+        Ok(remote)
+    }
+
+    /// Executes a command of the language on the cluster, and waits for the moves that it has started.
+    pub fn execute(&self, command: &Command, format: OutputFormat) -> CliResult {
+        if !command.is_query() {
+            self.check_writable()?;
+        }
+        let mut remote = self.connect()?;
+        let (reply, rest) = match admin::reassignment::start(command, &mut remote) {
+            Some(started) => started,
+            None => (admin::run(command, &mut remote).expect("a command for any cluster"), None),
+        };
+        let failure = match (reply, format) {
+            (Reply::Done { text, .. }, OutputFormat::Text) => output::print_text(&text).map(|()| None)?,
+            (Reply::Done { data, .. }, OutputFormat::Json) => output::print_json(&data).map(|()| None)?,
+            (Reply::Failed { reason, exit_code }, _) => Some((ExitStatus::from_code(exit_code), reason)),
+        };
+        if failure.is_none()
+            && rest.is_none()
+            && command.reassign_options().is_none()
+            && !matches!(command, Command::Reassign(_))
+        {
+            admin::reassignment::stale_throttles_note(&mut remote).iter().for_each(|left| output::print_notice(left));
+        }
+        let Some(mover) = rest else {
+            return failure.map_or(Ok(()), |(exit, reason)| Err(CliError::new(exit, reason)));
+        };
+        // Some partitions move all the same.
+        failure.iter().for_each(|(_, reason)| output::print_notice(reason));
+        super::moves::await_moves(mover, &mut remote)?;
+        failure.map_or(Ok(()), |(exit, _)| Err(CliError::new(exit, "")))
+    }
+
+    /// A client's failure, with the right that is missing by its name if it is one.
+    pub fn explain_missing_acl(&self, failure: CliError, of_topic: AccessRight, group: Option<&str>) -> CliError {
+        match self.connection_config() {
+            Ok(access) => {
+                CliError { reason: rights::explain_denial(failure.reason, of_topic, group, &access), ..failure }
+            }
+            Err(_) => failure,
+        }
+    }
+
+    /// Fails unless the cluster answers and has the topic. With `create`, a cluster that makes topics by itself does
+    /// so.
+    pub fn ensure_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
+        let mut remote = self.transport()?;
+        loop {
+            let request = MetadataCache::request(Some(&[topic.to_owned()]), create);
+            let response =
+                remote.send(RequestTarget::Any, request).map_err(|reason| self.unreachable_error(&remote, &reason))?;
+            let Response::Metadata(response) = response else {
+                return Err(CliError::new(ExitStatus::Failed, "the answer to Metadata is of another kind"));
+            };
+            let error = response.topics.first().map_or(0, |topic| topic.error_code);
+            match ErrorCode::from_code(error) {
+                ErrorCode::None | ErrorCode::LeaderNotAvailable => return Ok(()),
+                // The topic is being created: this error means that it is not known yet.
+                ErrorCode::UnknownTopicOrPartition if create && remote.wait(Duration::from_millis(50)) => {}
+                ErrorCode::UnknownTopicOrPartition => {
+                    return Err(CliError::new(ExitStatus::Failed, format!("there is no topic {topic}")));
+                }
+                error => return Err(CliError::new(ExitStatus::Failed, format!("{topic}: {error}"))),
+            }
+        }
+    }
+
+    /// Fails unless the cluster knows a request that changes nothing.
+    pub fn check_supported(&self, request: Request) -> Result<(), CliError> {
+        let response = self.transport()?.send(RequestTarget::Any, request);
+        response.map(drop).map_err(|reason| CliError::new(ExitStatus::Failed, reason))
+    }
+
+    /// The failure to reach it.
+    fn unreachable_error(&self, remote: &TcpTransport, reason: &str) -> CliError {
+        if remote.is_auth_failed() {
+            return CliError::new(ExitStatus::Failed, reason);
+        }
+        let servers = self.resolved.get().map(|resolved| resolved.access.bootstrap_servers()).unwrap_or_default();
+        CliError::new(ExitStatus::Unreachable, format!("no broker answers at {servers}: {reason}"))
+    }
+}

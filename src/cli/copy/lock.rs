@@ -1,0 +1,86 @@
+//! Locks: two copies of the same topic to the same target exclude each other; other copies run at the same time.
+//!
+//! Invariant: a copy reads its committed position only after the previous owner of the lock can no longer write.
+//!
+//! Not here: the lock itself (`admin::groups::claim`).
+
+use super::plan::{CopyPlan, failed_error};
+use crate::cli::connection::ConnectionArgs;
+use crate::cli::exit::CliError;
+use crate::cli::output;
+use crate::cluster::workload::transfer::TRANSACTION_TIMEOUT_MS;
+use crate::common::admin::groups::offsets::{self, OffsetsAndMetadata};
+use crate::common::admin::groups::topic_lock::{TopicLock, TopicLockError};
+use crate::common::admin::topic_copy;
+use std::time::{Duration, Instant};
+
+/// The pause between two checks whether a transaction has ended.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// After this time a message explains what the command waits for.
+const NOTICE_DELAY: Duration = Duration::from_secs(3);
+
+/// The lock of a copy: a claim on the target's partitions, and the fenced transactional id.
+pub struct CopyLock {
+    /// The copy's partitions are ours for as long as it holds.
+    pub claim: TopicLock,
+    /// The transactional id that is written with.
+    pub producer: String,
+}
+
+impl CopyLock {
+    /// Claims the copy's partitions, and ends what an earlier copy has under way.
+    ///
+    /// # Errors
+    /// If another one is at work on some of them.
+    pub fn acquire(plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
+        let claim = TopicLock::acquire(to.connection_config()?, &plan.name, &plan.targets()).map_err(|error| {
+            failed_error(match error {
+                TopicLockError::HeldByOthers => {
+                    let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
+                    format!(
+                        "another process runs the same copy on {}: run this command again after it has ended",
+                        topics.join(", ")
+                    )
+                }
+                TopicLockError::Other(reason) => reason,
+            })
+        })?;
+        CopyLock::fence(claim, plan, to)
+    }
+
+    fn fence(claim: TopicLock, plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
+        // Earlier versions wrote all copies under the group's name, and it may be the only one that we may use.
+        let names = [plan.producer.as_str(), plan.name.as_str()];
+        let producer = topic_copy::fence_producers(&names, TRANSACTION_TIMEOUT_MS, &mut to.retrying_transport()?)
+            .map_err(failed_error)?;
+        Ok(CopyLock { claim, producer: producer.to_owned() })
+    }
+
+    /// The same for the next attempt.
+    ///
+    /// # Errors
+    /// If another copy has taken over meanwhile.
+    pub fn renew(self, plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
+        if self.claim.is_held() { CopyLock::fence(self.claim, plan, to) } else { CopyLock::acquire(plan, to) }
+    }
+}
+
+/// The stored progress of each partition. Waits for the end of a transaction that another copy has left open.
+pub fn stored_progress(plan: &CopyPlan, to: &ConnectionArgs) -> Result<OffsetsAndMetadata, CliError> {
+    let (began, mut is_reported) = (Instant::now(), false);
+    loop {
+        if let Some(progress) =
+            offsets::fetch_stable_offsets(&plan.name, &plan.targets(), &mut to.retrying_transport()?)
+                .map_err(failed_error)?
+        {
+            return Ok(progress);
+        }
+        if began.elapsed() > NOTICE_DELAY && !std::mem::replace(&mut is_reported, true) {
+            let seconds = TRANSACTION_TIMEOUT_MS / 1_000;
+            output::print_notice(&format!(
+                "An earlier copy has left a transaction open: the cluster ends it within {seconds} s."
+            ));
+        }
+        std::thread::sleep(RETRY_INTERVAL);
+    }
+}

@@ -1,0 +1,90 @@
+//! `kafkarium sim --mutants`: plants each historical bug and runs seeds until its rule finds it; lists the bugs, or
+//! writes the table of `docs/mutants.md`.
+
+use crate::cli::exit::{CliError, CliResult, ExitStatus};
+use crate::cli::output;
+use crate::cluster::hosts::sim::run::SimOptions;
+use crate::cluster::hosts::sim::run::mutants::{self, MutantSearch};
+use crate::engine::mutant::{MUTANTS, Mutant};
+use std::fmt::Write as _;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+/// A mutant by its name on the command line.
+///
+/// # Errors
+/// If there is none of that name.
+pub fn parse_mutant(name: &str) -> Result<Mutant, String> {
+    Mutant::by_name(name).ok_or_else(|| format!("there is no such mutant; kafkarium sim --mutants lists them: {name}"))
+}
+
+/// Every mutant with what it breaks.
+pub fn list() -> CliResult {
+    let width = MUTANTS.iter().map(|info| info.name.len()).max().unwrap_or(0);
+    let mut text = String::new();
+    for info in MUTANTS {
+        writeln!(text, "{:width$}  {} ({})", info.name, info.breaks, info.source).expect("a string takes it");
+    }
+    output::print_text(&text)
+}
+
+/// Hunts mutants on so many seeds each, in worlds like `template`.
+///
+/// # Errors
+/// If one was not found, or nobody reads what is told.
+pub fn run(
+    selected: &[Mutant],
+    template: SimOptions,
+    seeds: &Range<u64>,
+    jobs: usize,
+) -> Result<Vec<MutantSearch>, CliError> {
+    // A failed assertion of the engine is one more way to find a mutant, and need not be printed.
+    std::panic::set_hook(Box::new(|_| {}));
+    let (next, done) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
+    let worker = || -> CliResult {
+        while let Some(mutant) = selected.get(next.fetch_add(1, Ordering::Relaxed)) {
+            let began = Instant::now();
+            let result = mutants::search(SimOptions { mutant: Some(*mutant), ..template }, seeds.clone());
+            print_result(&result, began)?;
+            done.lock().expect("no hunter panics").push(result);
+        }
+        Ok(())
+    };
+    std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..jobs.max(1).min(selected.len())).map(|_| scope.spawn(worker)).collect();
+        workers.into_iter().try_for_each(|worker| worker.join().expect("no hunter panics"))
+    })?;
+    Ok(done.into_inner().expect("no hunter panics"))
+}
+
+/// Searches a failing seed for every mutant, and writes the table.
+pub fn run_all(template: SimOptions, seeds: &Range<u64>, jobs: usize, table: &Path) -> CliResult {
+    let results = run(&Mutant::all().collect::<Vec<_>>(), template, seeds, jobs)?;
+    std::fs::write(table, mutants::render_table(&results))
+        .map_err(|error| CliError::new(ExitStatus::Io, format!("{} cannot be written: {error}", table.display())))?;
+    check_all_found(&results)
+}
+
+/// Fails if one was not found.
+pub fn check_all_found(results: &[MutantSearch]) -> CliResult {
+    let missed: Vec<&str> =
+        results.iter().filter(|result| result.found.is_none()).map(|result| result.mutant.name()).collect();
+    if missed.is_empty() {
+        return Ok(());
+    }
+    Err(CliError::new(ExitStatus::Failed, format!("{} mutants were not found: {}", missed.len(), missed.join(", "))))
+}
+
+fn print_result(result: &MutantSearch, began: Instant) -> CliResult {
+    let (name, seeds, seconds) = (result.mutant.name(), result.seeds, began.elapsed().as_secs_f64());
+    let others = if result.others.is_empty() { String::new() } else { format!("; before: {:?}", result.others) };
+    output::print_text(&match result.found {
+        Some((seed, rule)) => {
+            format!("{name}: found by {rule} on seed {seed} after {seeds} seeds, {seconds:.1} s{others}")
+        }
+        None => format!("{name}: not found in {seeds} seeds, {seconds:.1} s{others}"),
+    })
+}

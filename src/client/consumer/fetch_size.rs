@@ -1,0 +1,96 @@
+//! How much a consumer requests at once: what the network carries in about a second. So records arrive early over a
+//! slow network, and in large responses over a fast one. Kafka's own clients always request 1 MiB per partition and 50
+//! MiB in all.
+//!
+//! Invariants: the size changes only after a response that was as large as allowed, because smaller ones do not show
+//! the speed of the network. Partitions take turns at the start of a request, so that a partition with many records
+//! does not delay the others.
+
+use crate::client::metadata::TopicPartition;
+
+/// The limit of the first request, in bytes.
+const INITIAL_BYTES: u32 = 256 * 1024;
+/// The smallest limit, in bytes.
+const MIN_BYTES: u32 = 64 * 1024;
+/// After a response within this time the limit can rise, in milliseconds.
+const QUICK_MS: u64 = 500;
+/// After a response that took longer than this, the limit falls, in milliseconds.
+const SLOW_MS: u64 = 2_000;
+
+/// Adapts the size of fetches to the speed of the network, and rotates the first partition.
+#[derive(Debug, Clone)]
+pub struct FetchSizer {
+    bytes: u32,
+    bytes_max: u32,
+    /// The partition that comes first in the next request.
+    first_partition: TopicPartition,
+}
+
+impl FetchSizer {
+    /// The sizer of a new connection, with the maximum of the limit.
+    pub fn new(bytes_max: u32) -> FetchSizer {
+        // Before every partition that there is.
+        FetchSizer { bytes: INITIAL_BYTES.min(bytes_max), bytes_max, first_partition: TopicPartition::new("", 0) }
+    }
+
+    /// The current limit, in bytes.
+    pub fn bytes(&self) -> u32 {
+        self.bytes
+    }
+
+    /// The first partition of a request, or the first one after it.
+    pub fn first_partition(&self) -> &TopicPartition {
+        &self.first_partition
+    }
+
+    /// Adapts the limit to a response with its size and duration; `served` is the first partition with records in it.
+    pub fn on_response(&mut self, after_ms: u64, bytes: usize, served: Option<&TopicPartition>) {
+        if bytes < self.bytes as usize / 2 {
+            return;
+        }
+        if let Some(TopicPartition { topic, partition }) = served {
+            self.first_partition = TopicPartition::new(topic, partition + 1);
+        }
+        if after_ms <= QUICK_MS {
+            self.bytes = self.bytes.saturating_mul(2).min(self.bytes_max);
+        } else if after_ms > SLOW_MS {
+            self.bytes = (self.bytes / 2).max(MIN_BYTES.min(self.bytes_max));
+        }
+    }
+
+    /// Adapts the limit to a timeout.
+    pub fn on_timeout(&mut self) {
+        self.bytes = (self.bytes / 2).max(MIN_BYTES.min(self.bytes_max));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_fetch_size_rises_on_a_fast_network_and_falls_on_a_slow_one() {
+        let mut sizer = FetchSizer::new(8 << 20);
+        let first = TopicPartition::new("t", 0);
+        for _ in 0..10 {
+            sizer.on_response(5, sizer.bytes() as usize, Some(&first));
+        }
+        assert_eq!(sizer.bytes(), 8 << 20, "as much as is allowed");
+        sizer.on_response(1, 100, Some(&first));
+        assert_eq!(sizer.bytes(), 8 << 20, "a small answer says nothing");
+        // 200 kB a second.
+        for _ in 0..10 {
+            sizer.on_response(u64::from(sizer.bytes()) / 200, sizer.bytes() as usize, Some(&first));
+        }
+        assert_eq!(sizer.bytes(), 256 << 10, "1.3 seconds");
+    }
+
+    #[test]
+    fn partitions_rotate_when_one_fills_the_response() {
+        let mut sizer = FetchSizer::new(1 << 20);
+        sizer.on_response(5, 100, Some(&TopicPartition::new("t", 3)));
+        assert_eq!(sizer.first_partition(), &TopicPartition::new("", 0));
+        sizer.on_response(5, 1 << 20, Some(&TopicPartition::new("t", 3)));
+        assert_eq!(sizer.first_partition(), &TopicPartition::new("t", 4));
+    }
+}

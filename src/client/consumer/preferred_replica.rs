@@ -1,0 +1,58 @@
+//! The replica from which a consumer with a rack fetches: the one that the leader names, until a fetch fails, a new
+//! leader is elected, or `metadata.max.age.ms` has passed (KIP-392; Kafka's
+//! `SubscriptionState.updatePreferredReadReplica` and `FetchCollector`).
+//!
+//! Invariants: without a rack the consumer fetches from the leader. If a follower lacks an offset, the consumer asks
+//! the leader before it resets its position. The high watermark of a follower can be older than the leader's, so it
+//! never lowers the known one.
+
+use super::{Consumer, FetchPosition};
+use crate::client::metadata::TopicPartition;
+use crate::protocol::ids::BrokerId;
+
+/// The replica that the leader named.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct PreferredReplica {
+    pub broker: BrokerId,
+    /// When the consumer returns to the leader, in milliseconds.
+    until_ms: u64,
+}
+
+impl Consumer {
+    /// The replica to fetch a partition from: one in the same rack, or the leader.
+    pub(super) fn fetch_source(
+        &self,
+        now_ms: u64,
+        partition: &TopicPartition,
+        position: &FetchPosition,
+    ) -> Option<BrokerId> {
+        let is_good = |nearest: &PreferredReplica| now_ms < nearest.until_ms && self.brokers.contains(&nearest.broker);
+        let leader = self.metadata.leader(partition);
+        position.preferred_replica.filter(is_good).map(|nearest| nearest.broker).filter(|_| leader.is_some()).or(leader)
+    }
+
+    /// Whether a response is from a follower.
+    pub(super) fn is_follower(&self, partition: &TopicPartition, broker: BrokerId) -> bool {
+        self.options.rack.is_some() && self.metadata.leader(partition) != Some(broker)
+    }
+
+    /// Notes the preferred replica in the leader's response, or that there is none.
+    pub(super) fn set_preferred_replica(&mut self, now_ms: u64, partition: &TopicPartition, broker: Option<BrokerId>) {
+        let until_ms = now_ms.saturating_add(self.options.metadata_max_age_ms);
+        if let Some(position) = self.positions.get_mut(partition) {
+            position.preferred_replica = broker.map(|broker| PreferredReplica { broker, until_ms });
+        }
+    }
+
+    /// Returns to the leaders for all partitions that are fetched from a broker that does not respond.
+    pub(super) fn clear_preferred_replica(&mut self, broker: BrokerId) {
+        for position in self.positions.values_mut() {
+            position.preferred_replica = position.preferred_replica.filter(|nearest| nearest.broker != broker);
+        }
+    }
+
+    /// The replicas that are read instead of their leaders, by partition.
+    pub fn preferred_replicas(&self) -> impl Iterator<Item = (&TopicPartition, BrokerId)> {
+        self.positions.iter().filter_map(|(partition, position)| Some((partition, position.preferred_replica?.broker)))
+    }
+}

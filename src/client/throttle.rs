@@ -1,0 +1,23 @@
+//! Brokers that have asked a client to wait before its next request (KIP-219).
+
+use crate::protocol::codec::Response;
+use crate::protocol::ids::BrokerId;
+use crate::sorted::SortedMap;
+
+/// The time until which each broker throttles this client.
+#[derive(Debug, Clone, Default)]
+pub struct BrokerThrottles(SortedMap<BrokerId, u64>);
+
+impl BrokerThrottles {
+    /// Notes the throttle time in a broker's response.
+    pub fn record(&mut self, now_ms: u64, broker: BrokerId, response: &Response) {
+        if let wait_ms @ 1.. = response.throttled_ms() {
+            self.0.insert(broker, now_ms + wait_ms);
+        }
+    }
+
+    /// When a broker can get the next request, in milliseconds; `None`: now.
+    pub fn until(&self, now_ms: u64, broker: BrokerId) -> Option<u64> {
+        self.0.get(&broker).copied().filter(|until_ms| now_ms < *until_ms)
+    }
+}

@@ -1,0 +1,118 @@
+//! Version 1 of transactions (KIP-98): the client adds partitions and groups to a transaction before it writes to them.
+//! Brokers before Kafka 4 require this; newer ones accept it.
+//!
+//! Not here: the producer epoch, which such brokers do not raise by themselves (their producers request it after each
+//! transaction).
+
+use super::{PendingRequest, TransactionalProducer};
+use crate::client::metadata::topic_name;
+use crate::client::{Output, RequestTarget};
+use crate::protocol::codec::{Request, Response};
+use crate::protocol::error::ErrorCode;
+use crate::protocol::ids::BrokerId;
+use crate::sorted::SortedMap;
+use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
+use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, GroupId, ProducerId};
+use kafka_protocol::protocol::StrBytes;
+
+impl TransactionalProducer {
+    /// Makes the producer compatible with brokers before Kafka 4.
+    #[must_use]
+    pub fn with_transactions_v1(mut self) -> TransactionalProducer {
+        self.adds_partitions = true;
+        self
+    }
+
+    /// Whether a request of this type has to wait, because one is in flight or was postponed.
+    fn must_wait(&self, kind: &PendingRequest, now_ms: u64, output: &mut Output) -> bool {
+        if now_ms < self.not_before_ms {
+            output.wake_at(self.not_before_ms);
+        }
+        now_ms < self.not_before_ms || self.has_in_flight(kind)
+    }
+
+    /// Adds partitions to the transaction.
+    pub(super) fn add_partitions_to_txn(
+        &mut self,
+        now_ms: u64,
+        coordinator: BrokerId,
+        producer: (i64, i16),
+        output: &mut Output,
+    ) {
+        if self.must_wait(&PendingRequest::AddPartitions, now_ms, output) {
+            return;
+        }
+        let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
+        for partition in self.job.iter().flat_map(|job| job.parts.keys()) {
+            topics.entry(&partition.topic).or_default().push(partition.partition);
+        }
+        let topic =
+            |(name, numbers)| AddPartitionsToTxnTopic::default().with_name(topic_name(name)).with_partitions(numbers);
+        let request = AddPartitionsToTxnRequest::default()
+            .with_v3_and_below_transactional_id(self.transactional_id())
+            .with_v3_and_below_producer_id(ProducerId(producer.0))
+            .with_v3_and_below_producer_epoch(producer.1)
+            .with_v3_and_below_topics(topics.into_iter().map(topic).collect());
+        let request = Request::AddPartitionsToTxn(request);
+        self.send_request(output, RequestTarget::Broker(coordinator), request, PendingRequest::AddPartitions);
+    }
+
+    /// Adds a group to the transaction.
+    pub(super) fn add_offsets_to_txn(
+        &mut self,
+        now_ms: u64,
+        coordinator: BrokerId,
+        producer: (i64, i16),
+        output: &mut Output,
+    ) {
+        if self.must_wait(&PendingRequest::AddOffsets, now_ms, output) {
+            return;
+        }
+        let offsets = self.job.as_ref().and_then(|job| job.transaction.offsets.as_ref());
+        let group = offsets.map(|offsets| offsets.group.clone()).expect("offsets that are to be told");
+        let request = AddOffsetsToTxnRequest::default()
+            .with_transactional_id(self.transactional_id())
+            .with_producer_id(ProducerId(producer.0))
+            .with_producer_epoch(producer.1)
+            .with_group_id(GroupId(StrBytes::from_string(group)));
+        self.send_request(
+            output,
+            RequestTarget::Broker(coordinator),
+            Request::AddOffsetsToTxn(request),
+            PendingRequest::AddOffsets,
+        );
+    }
+
+    pub(super) fn on_add_partitions_response(&mut self, now_ms: u64, response: &Response) {
+        let Response::AddPartitionsToTxn(response) = response else { return };
+        let topics = response.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
+        let codes = topics.map(|result| ErrorCode::from_code(result.partition_error_code));
+        // The others failed only because of one invalid partition.
+        let worst =
+            codes.filter(|error| !error.is_none()).min_by_key(|error| *error == ErrorCode::OperationNotAttempted);
+        self.on_add_result(now_ms, worst, |job| job.are_partitions_added = true);
+    }
+
+    pub(super) fn on_add_offsets_response(&mut self, now_ms: u64, response: &Response) {
+        let Response::AddOffsetsToTxn(response) = response else { return };
+        let error = Some(ErrorCode::from_code(response.error_code)).filter(|error| !error.is_none());
+        self.on_add_result(now_ms, error, |job| job.is_group_added = true);
+    }
+
+    fn on_add_result(
+        &mut self,
+        now_ms: u64,
+        error: Option<ErrorCode>,
+        done: impl FnOnce(&mut super::ActiveTransaction),
+    ) {
+        match error {
+            None => {
+                if let Some(job) = &mut self.job {
+                    done(job);
+                }
+            }
+            Some(error) if self.on_coordinator_error(now_ms, error) => {}
+            Some(error) => self.fail(error),
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! The limit for connections, from the process's limit for open files. A store that cannot open its next file fails, so
+//! clients must not use the last ones.
+//!
+//! Not here: open connections (`conn.rs`).
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// This many files are reserved for stores, ports and the program itself, or half of the limit if that is less.
+const RESERVED_FILES: u64 = 256;
+/// What macOS allows if it reports no limit (`OPEN_MAX`).
+const OPEN_MAX: u64 = 10_240;
+/// Secured listeners leave this many connections to the plain one, or an eighth of all if that is less.
+const RESERVED_FOR_PLAINTEXT: usize = 64;
+/// The minimum time between two warnings about refused connections.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The connections that all brokers of a cluster may have open.
+pub struct ConnectionLimit {
+    permits: Arc<Semaphore>,
+    /// Clients without credentials cannot use these up, so the console and `ctl` can still connect.
+    reserved: usize,
+    last_warning: Mutex<Option<Instant>>,
+}
+
+impl ConnectionLimit {
+    /// A limit of `count` connections.
+    pub fn new(count: usize) -> ConnectionLimit {
+        let reserved = RESERVED_FOR_PLAINTEXT.min(count / 8);
+        ConnectionLimit { permits: Arc::new(Semaphore::new(count)), reserved, last_warning: Mutex::default() }
+    }
+
+    /// A permit for a client's connection, held until it closes; `None` if there are too many.
+    pub fn acquire(&self, is_secured: bool) -> Option<OwnedSemaphorePermit> {
+        let permit = Arc::clone(&self.permits).try_acquire_owned().ok()?;
+        (!is_secured || self.permits.available_permits() >= self.reserved).then_some(permit)
+    }
+
+    /// Reserves up to `most` connections for others than clients, and a quarter of what is left at most. Returns how many.
+    pub fn lend(&self, most: usize) -> usize {
+        self.permits.forget_permits(most.min(self.permits.available_permits() / 4))
+    }
+
+    /// The warning about a refused connection; `None` if there was one recently.
+    pub fn warning(&self) -> Option<String> {
+        let mut last = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.is_some_and(|last| last.elapsed() < WARNING_INTERVAL) {
+            return None;
+        }
+        *last = Some(Instant::now());
+        let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        Some(format!(
+            "connections are refused: the limit of {files} open files allows no more; raise it with ulimit -n"
+        ))
+    }
+}
+
+/// Raises the process's limit for open files as far as possible, as the JVM does. Returns how many of them may be
+/// connections.
+pub fn connection_limit() -> usize {
+    let limit = getrlimit(Resource::Nofile);
+    for most in [limit.maximum, Some(limit.maximum.map_or(OPEN_MAX, |most| most.min(OPEN_MAX)))] {
+        if setrlimit(Resource::Nofile, Rlimit { current: most, ..limit }).is_ok() {
+            break;
+        }
+    }
+    getrlimit(Resource::Nofile).current.map_or(Semaphore::MAX_PERMITS, connections_for_files)
+}
+
+fn connections_for_files(files: u64) -> usize {
+    let left = files - (files / 2).min(RESERVED_FILES);
+    usize::try_from(left).unwrap_or(usize::MAX).min(Semaphore::MAX_PERMITS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn some_file_descriptors_are_always_reserved() {
+        assert_eq!([10, 256, 1_024, u64::MAX].map(connections_for_files), [5, 128, 768, Semaphore::MAX_PERMITS]);
+        assert!(connection_limit() > 0);
+    }
+
+    #[test]
+    fn secured_listeners_leave_connections_to_the_plain_one() {
+        let limit = ConnectionLimit::new(80);
+        let acquire_all = |is_secured| std::iter::from_fn(|| limit.acquire(is_secured)).collect::<Vec<_>>();
+        let (secured, plain) = (acquire_all(true), acquire_all(false));
+        assert_eq!((secured.len(), plain.len()), (70, 10));
+        assert!(limit.warning().is_some() && limit.warning().is_none());
+    }
+}

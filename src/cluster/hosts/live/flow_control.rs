@@ -1,0 +1,80 @@
+//! Limits the reading of requests: by their memory, and while a broker is paused.
+//!
+//! Not here: faults of links (`client_link.rs`).
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+
+/// The bytes in a unit of the budget.
+pub const PERMIT_BYTES: usize = 1024;
+
+/// The bytes of requests that all connections of a broker may hold. Announced frames have a second budget of the same size, so a client that announces much and
+/// sends nothing does not delay others.
+#[derive(Debug, Clone)]
+pub struct MemoryBudget {
+    units: Arc<Semaphore>,
+    reservations: Arc<Semaphore>,
+    total: u32,
+}
+
+impl MemoryBudget {
+    pub fn new(bytes: usize) -> MemoryBudget {
+        let total = u32::try_from((bytes / PERMIT_BYTES).max(1)).unwrap_or(u32::MAX >> 3);
+        let pool = || Arc::new(Semaphore::new(total as usize));
+        MemoryBudget { units: pool(), reservations: pool(), total }
+    }
+
+    /// Whether there is room for a request now.
+    pub fn has_capacity(&self, bytes: usize) -> bool {
+        self.units.available_permits() * PERMIT_BYTES >= bytes
+    }
+
+    /// A frame larger than the budget takes all of it.
+    fn permits_for(&self, bytes: usize) -> u32 {
+        u32::try_from(bytes.div_ceil(PERMIT_BYTES)).unwrap_or(u32::MAX).clamp(1, self.total)
+    }
+
+    /// Waits for room for a request.
+    pub async fn acquire(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.units).acquire_many_owned(self.permits_for(bytes)).await.ok()
+    }
+
+    /// Waits for room for a frame that was announced.
+    pub async fn reserve(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.reservations).acquire_many_owned(self.permits_for(bytes)).await.ok()
+    }
+}
+
+/// Holds reading back while a broker or its time is paused.
+#[derive(Debug, Default)]
+pub struct ReadGate {
+    is_closed: AtomicBool,
+    opened: Notify,
+}
+
+impl ReadGate {
+    /// Opens or shuts it.
+    pub fn set_closed(&self, is_closed: bool) {
+        self.is_closed.store(is_closed, Ordering::SeqCst);
+        if !is_closed {
+            self.opened.notify_waiters();
+        }
+    }
+
+    /// Whether it is shut.
+    pub fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::SeqCst)
+    }
+
+    /// Waits until it is open.
+    pub async fn wait_open(&self) {
+        loop {
+            let opened = self.opened.notified();
+            if !self.is_closed() {
+                return;
+            }
+            opened.await;
+        }
+    }
+}

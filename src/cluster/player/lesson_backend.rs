@@ -1,0 +1,274 @@
+//! [`LessonBackend`]: a cluster with lessons beside it, each on a simulated cluster of its own.
+//!
+//! Invariants: the user's cluster continues during a lesson, and is not affected by it.
+//!
+//! Not here: the text of a lesson (`lesson`), and the display.
+
+use crate::cluster::hosts::sim::backend::SimBackend;
+use crate::cluster::player::interactive_sim;
+use crate::common::language::{Command, CommandDoc, CommandExecutor, CommandOutcome, Completion, ProduceDraft, Reply};
+use crate::common::lessons::lessons;
+use crate::common::picture::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
+use crate::common::picture::command_history::CommandHistory;
+use crate::common::picture::lesson_model::Lesson;
+use crate::common::picture::view::{
+    ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NewPassword, PredictedEffect, ReadRequest,
+    RequestPreview, SqlState, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
+};
+use serde_json::Value;
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+
+/// A console backend that forwards to the open lesson's simulated cluster, or else to the user's cluster.
+pub struct LessonBackend<P> {
+    base: P,
+    /// The simulated cluster of the open lesson.
+    lesson_sim: Option<SimBackend>,
+    /// The console shows another cluster than before.
+    has_switched: bool,
+    replies: Vec<CommandReply>,
+    /// The API of the user's cluster, and the API that programs currently use.
+    apis: Option<(Arc<dyn ClusterApi>, CurrentApi)>,
+}
+
+type CurrentApi = Arc<RwLock<Arc<dyn ClusterApi>>>;
+
+/// Forwards API calls to the cluster that the console shows.
+struct ForwardingApi(CurrentApi);
+
+impl ForwardingApi {
+    fn current(&self) -> Arc<dyn ClusterApi> {
+        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+impl CommandExecutor for ForwardingApi {
+    fn execute(&self, command: Command) -> Reply {
+        self.current().execute(command)
+    }
+
+    fn recording(&self) -> Result<Vec<u8>, String> {
+        self.current().recording()
+    }
+
+    fn recent_events(&self) -> Result<Vec<Value>, String> {
+        self.current().recent_events()
+    }
+}
+
+impl ClusterApi for ForwardingApi {
+    fn report(&self, scope: &ReportScope) -> ClusterReport {
+        self.current().report(scope)
+    }
+
+    fn events_after(&self, after: u64, timeout: Duration) -> EventPage {
+        self.current().events_after(after, timeout)
+    }
+
+    fn check_ready(&self) -> Result<(), String> {
+        self.current().check_ready()
+    }
+
+    fn set_http_url(&self, url: &str) {
+        self.current().set_http_url(url);
+    }
+}
+
+impl<P: ConsoleBackend> LessonBackend<P> {
+    /// Wraps a backend, with no lesson open.
+    pub fn new(base: P) -> LessonBackend<P> {
+        LessonBackend { base, lesson_sim: None, has_switched: false, replies: Vec::new(), apis: None }
+    }
+
+    /// Returns an API that forwards to the open lesson's cluster, or else to the user's.
+    pub fn forwarding_api(&mut self, base: Arc<dyn ClusterApi>) -> Arc<dyn ClusterApi> {
+        let current = Arc::new(RwLock::new(Arc::clone(&base)));
+        self.apis = Some((base, Arc::clone(&current)));
+        Arc::new(ForwardingApi(current))
+    }
+
+    fn switch_api(&self, to: Option<Arc<dyn ClusterApi>>) {
+        if let Some((base, current)) = &self.apis {
+            *current.write().unwrap_or_else(PoisonError::into_inner) = to.unwrap_or_else(|| Arc::clone(base));
+        }
+    }
+
+    /// Opens a lesson on a cluster of its own; `allows_changes`: its reader may change that cluster from the beginning.
+    ///
+    /// # Errors
+    /// If the operating system gives no thread.
+    pub fn open(&mut self, lesson: Arc<Lesson>, allows_changes: bool) -> std::io::Result<()> {
+        let mut stage = interactive_sim(lesson);
+        if allows_changes {
+            stage.handle_lesson_action(&LessonAction::TryOut);
+        }
+        let lesson_sim = SimBackend::open(stage)?;
+        self.base.set_sql_query(None);
+        self.switch_api(Some(lesson_sim.api()));
+        self.lesson_sim = Some(lesson_sim);
+        self.has_switched = true;
+        Ok(())
+    }
+
+    fn current(&self) -> &dyn ConsoleBackend {
+        match &self.lesson_sim {
+            Some(lesson_sim) => lesson_sim,
+            None => &self.base,
+        }
+    }
+
+    fn current_mut(&mut self) -> &mut dyn ConsoleBackend {
+        match &mut self.lesson_sim {
+            Some(lesson_sim) => lesson_sim,
+            None => &mut self.base,
+        }
+    }
+
+    fn push_error_reply(&mut self, line: String, reason: String) {
+        let outcome = CommandOutcome::Failed { reason, next: String::new() };
+        self.replies.push(CommandReply { id: CommandId(0), line, outcome });
+    }
+}
+
+impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
+    fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
+        self.has_switched = false;
+        self.current_mut().view(request)
+    }
+
+    fn changed(&mut self) -> ViewChange {
+        if self.has_switched { ViewChange::State } else { self.current_mut().changed() }
+    }
+
+    fn submit(&mut self, line: &str) -> CommandId {
+        self.current_mut().submit(line)
+    }
+
+    fn replies(&mut self) -> Vec<CommandReply> {
+        let mut replies = std::mem::take(&mut self.replies);
+        replies.extend(self.current_mut().replies());
+        replies
+    }
+
+    fn await_reply(&mut self, limit: Duration) {
+        if self.replies.is_empty() {
+            self.current_mut().await_reply(limit);
+        }
+    }
+
+    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+        self.current().predict_effect(line)
+    }
+
+    fn undo_of(&self, line: &str) -> Option<String> {
+        self.current().undo_of(line)
+    }
+
+    fn preview(&self, line: &str) -> Option<RequestPreview> {
+        self.current().preview(line)
+    }
+
+    fn refresh(&mut self) {
+        self.current_mut().refresh();
+    }
+
+    fn complete(&self, line: &str) -> Completion {
+        self.current().complete(line)
+    }
+
+    fn commands(&self) -> &[CommandDoc] {
+        self.current().commands()
+    }
+
+    fn command_history(&self) -> Result<CommandHistory, String> {
+        self.current().command_history()
+    }
+
+    fn recording(&self) -> Result<Vec<u8>, String> {
+        self.current().recording()
+    }
+
+    fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
+        self.current().topics(containing, limit)
+    }
+
+    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+        self.current_mut().produce(draft)
+    }
+
+    fn open_reader(&mut self, request: &ReadRequest) -> TailId {
+        self.current_mut().open_reader(request)
+    }
+
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
+        self.current_mut().poll_tail(tail, limit)
+    }
+
+    fn close_tail(&mut self, tail: TailId) {
+        self.current_mut().close_tail(tail);
+    }
+
+    fn send_query(&mut self, line: &str) {
+        self.current_mut().send_query(line);
+    }
+
+    fn poll_query(&mut self) -> Option<(String, Reply)> {
+        self.current_mut().poll_query()
+    }
+
+    fn set_password(&mut self, new: &NewPassword) -> Option<CommandId> {
+        self.current_mut().set_password(new)
+    }
+
+    fn set_sql_query(&mut self, query: Option<&str>) {
+        self.current_mut().set_sql_query(query);
+    }
+
+    fn sql(&self) -> Option<SqlState> {
+        self.current().sql()
+    }
+
+    fn lesson_action(&mut self, action: LessonAction) {
+        match action {
+            LessonAction::Open(name) => match lessons().iter().find(|lesson| *lesson.name == *name) {
+                Some(lesson) => {
+                    if let Err(error) = self.open(Arc::clone(lesson), false) {
+                        self.push_error_reply(format!("learn {name}"), error.to_string());
+                    }
+                }
+                None => self.push_error_reply(format!("learn {name}"), format!("there is no lesson {name}")),
+            },
+            LessonAction::Leave if self.lesson_sim.is_some() => {
+                self.lesson_sim = None;
+                self.switch_api(None);
+                self.has_switched = true;
+            }
+            action => self.current_mut().lesson_action(action),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::hosts::sim::interactive::InteractiveSim;
+    use crate::cluster::hosts::sim::run::SimRun;
+
+    #[test]
+    fn a_lesson_has_its_own_cluster_and_leaving_returns_to_the_base_cluster() {
+        let mut base = InteractiveSim::new(SimRun::interactive(1, 5), 1);
+        assert!(base.execute(Command::Demo).is_done());
+        let mut backend = LessonBackend::new(base);
+        let request = ViewRequest::default();
+        let before = backend.view(&request);
+        assert!((before.brokers.len(), before.lesson.is_none()) == (5, true));
+        backend.lesson_action(LessonAction::Open("leader-failover".into()));
+        assert_eq!(backend.changed(), ViewChange::State);
+        let lesson = backend.view(&request);
+        assert_eq!((lesson.brokers.len(), lesson.lesson.as_ref().map(|lesson| lesson.scene)), (3, Some(0)));
+        backend.lesson_action(LessonAction::Leave);
+        assert_eq!(backend.view(&request), before);
+        backend.lesson_action(LessonAction::Open("nothing".into()));
+        assert!(matches!(&backend.replies()[..], [CommandReply { outcome: CommandOutcome::Failed { .. }, .. }]));
+    }
+}

@@ -1,0 +1,140 @@
+//! Adds the output of a simulated cluster to a lesson that was saved without it.
+
+use super::host::{LessonHost, SimHost};
+use super::play::LessonPlayer;
+use crate::common::language::Predicate;
+use crate::common::picture::lesson_model::Lesson;
+use std::fmt::Write;
+use std::sync::Arc;
+
+/// Claims for the end, if they are true there.
+const FINAL_EXPECTATIONS: [&str; 5] =
+    ["no-leader = 0", "under-replicated = 0", "lost = 0", "duplicated = 0", "reordered = 0"];
+
+/// The demo with the output of its simulated cluster, and with claims that are true at its end: it passes its check.
+///
+/// # Errors
+/// If it cannot be read, or a command of it is refused when it is played.
+pub fn with_outputs(file: &str, text: &str) -> Result<String, String> {
+    let lesson = Lesson::parse(file, text).map_err(|error| error.to_string())?;
+    let mut host = SimHost::from_lesson(&lesson);
+    let mut player = LessonPlayer::updating(Arc::new(lesson));
+    while let Some(step) = player.play_next(&mut host) {
+        step.map_err(|mismatch| mismatch.to_string())?;
+    }
+    let mut text = player.updated_source();
+    let alive = (0..=u32::from(u8::MAX)).map(|count| format!("alive = {count}"));
+    let mut holds = |line: &String| line.parse::<Predicate>().is_ok_and(|claim| host.check(&claim).holds);
+    let claims: Vec<String> = alive.filter(&mut holds).take(1).collect();
+    let claims: Vec<String> =
+        claims.into_iter().chain(FINAL_EXPECTATIONS.iter().map(|line| (*line).to_owned()).filter(&mut holds)).collect();
+    if !claims.is_empty() {
+        text.push_str("\nIn the end:\n\n```kafkarium\n");
+        claims.iter().for_each(|claim| writeln!(text, "expect {claim}").expect("a string takes it"));
+        text.push_str("```\n");
+    }
+    Ok(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::hosts::sim::interactive::InteractiveSim;
+    use crate::cluster::hosts::sim::run::SimRun;
+    use crate::common::language::{Command, TopicCommand, parse_line};
+    use crate::common::lessons::OUTPUT_PLACEHOLDER;
+    use crate::common::picture::command_history::CommandHistory;
+    use crate::common::picture::view::ConsoleBackend;
+    use std::time::Duration;
+
+    /// What was done in a simulated cluster of three brokers, half a second apart.
+    fn history_of(lines: &[&str]) -> CommandHistory {
+        let mut sim = InteractiveSim::new(SimRun::interactive(5, 3), 5);
+        for line in lines {
+            let reply = sim.execute(parse_line(line).expect("a command"));
+            assert!(reply.is_done() || line.starts_with("kill 9"), "{line}: {reply:?}");
+            for _ in 0..10 {
+                sim.advance(Duration::from_millis(50));
+                while sim.advance(Duration::ZERO) {}
+            }
+        }
+        sim.command_history().expect("a world without a plan")
+    }
+
+    fn commands(text: &str) -> Vec<&str> {
+        let verbs = ["topic", "produce", "link", "kill", "start", "stop", "disk", "heal", "undo", "pause", "clock"];
+        text.lines().filter(|line| verbs.contains(&line.split(' ').next().unwrap_or_default())).collect()
+    }
+
+    fn check_lesson(text: &str) {
+        let lesson = Arc::new(Lesson::parse("saved.md", text).unwrap_or_else(|error| panic!("{error}\n{text}")));
+        let mut host = SimHost::from_lesson(&lesson);
+        let mut player = LessonPlayer::new(lesson);
+        while let Some(step) = player.play_next(&mut host) {
+            step.unwrap_or_else(|mismatch| panic!("{mismatch}\n{text}"));
+        }
+    }
+
+    const SET_UP: [&str; 2] = ["topic create orders --partitions 3 --replicas 3", "produce orders --rate 50/s"];
+
+    #[test]
+    fn a_command_history_becomes_a_lesson_that_passes_its_check() {
+        let done = ["link cut 1 to 2", "kill 3", "topic list", "disk slow 1 200ms", "undo", "undo", "clock skew 2 +5s"];
+        let history = history_of(&[&SET_UP[..], &done[..]].concat());
+        let text = with_outputs("saved.md", &history.to_lesson("saved").expect("faults")).expect("it can be played");
+        let lines = commands(&text);
+        assert_eq!(
+            lines[2..],
+            ["link cut 1 to 2", "kill 3", "disk slow 1 200ms", "disk heal 1", "start 3", "clock skew 2 +5s"]
+        );
+        assert!(lines[0].starts_with("topic create orders") && lines[1].starts_with("produce orders"), "{text}");
+        assert!(
+            text.contains("seed: 5") && text.contains("needs: 3 brokers") && !text.contains(OUTPUT_PLACEHOLDER),
+            "{text}"
+        );
+        // What broker 1 sends never reaches broker 2: the controller fences it.
+        assert!(text.contains("expect alive = 2") && text.contains("expect lost = 0"), "{text}");
+        check_lesson(&text);
+    }
+
+    #[test]
+    fn healed_faults_are_left_out_except_brokers_that_stayed_down() {
+        let before = ["link cut 1 to 2", "kill 3", "kill 9", "heal"];
+        let history = history_of(&[&SET_UP[..], &before[..], &["disk slow 1 100ms"]].concat());
+        let text = history.to_lesson("after").expect("a fault");
+        assert_eq!(commands(&text)[2..], ["kill 3", "disk slow 1 100ms"], "{text}");
+        check_lesson(&with_outputs("after.md", &text).expect("it can be played"));
+    }
+
+    #[test]
+    fn where_nothing_is_broken_there_is_nothing_to_save() {
+        let refused = |lines: &[&str]| history_of(lines).to_lesson("a").expect_err("nothing to tell");
+        assert!(refused(&SET_UP).contains("nothing was broken yet"));
+        assert!(refused(&[&SET_UP[..], &["heal"]].concat()).contains("nothing was broken yet"));
+    }
+
+    #[test]
+    fn what_was_just_healed_can_still_be_saved() {
+        let history =
+            history_of(&[&SET_UP[..], &["disk slow 1 100ms", "heal", "kill 3", "link cut 1 2", "heal"]].concat());
+        let text = history.to_lesson("healed").expect("a fault");
+        assert_eq!(commands(&text)[2..], ["kill 3", "link cut 1 2", "heal"], "{text}");
+        check_lesson(&with_outputs("healed.md", &text).expect("it can be played"));
+    }
+
+    /// A client has created the topics: the deeds lack them.
+    #[test]
+    fn topics_that_others_made_are_made_again() {
+        let lines =
+            ["topic create orders --partitions 3 --replicas 3 --config retention.ms=60000", "topic create more"];
+        let later = ["produce orders --rate 50/s", "kill 3", "topic delete gone"];
+        let mut history = history_of(&[&lines[..], &["topic create gone"], &later[..]].concat());
+        history.entries.retain(|entry| !matches!(entry.command, Command::Topic(TopicCommand::Create { .. })));
+        let text = history.to_lesson("foreign").expect("a fault");
+        let made = commands(&text);
+        assert_eq!(made[0], lines[0], "{text}");
+        assert!(made[1].starts_with("topic create gone") && made[2].starts_with("topic create more"), "{text}");
+        assert!(made[3].starts_with("produce orders") && made[4..] == ["kill 3", "topic delete gone"], "{text}");
+        check_lesson(&with_outputs("foreign.md", &text).expect("it can be played"));
+    }
+}

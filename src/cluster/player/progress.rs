@@ -1,0 +1,191 @@
+//! The reader's progress in a lesson: the text so far, questions and answers.
+//!
+//! Invariants: the text appears up to the next pause: before a command, at a question, and before a new scene. A
+//! question counts once for the score, when its answer is shown.
+//!
+//! Not here: how time passes during a command (`lesson`, `live_lesson`).
+
+use super::host::LessonHost;
+use super::play::{LessonMismatch, LessonPlayer, NextStep};
+use crate::common::language::{BrokerSelector, Command};
+use crate::common::picture::lesson_model::{Lesson, LessonFocus, LessonLine, LineAction, ShownPart};
+use crate::common::picture::view::{LessonPage, LessonState, LessonView, PartitionName};
+use std::sync::Arc;
+
+/// A reader's progress in a lesson: the pages so far, the state and the score.
+#[derive(Debug, Clone)]
+pub(super) struct LessonProgress {
+    player: LessonPlayer,
+    /// The text so far, with its scene.
+    pages: Vec<(usize, LessonPage)>,
+    state: LessonState,
+    score: (u32, u32),
+    focus: LessonFocus,
+    pace_permille: u32,
+    /// There is new text or output since the reader continued.
+    has_unread: bool,
+}
+
+impl LessonProgress {
+    /// A lesson at its beginning.
+    pub fn new(lesson: Arc<Lesson>) -> LessonProgress {
+        LessonProgress {
+            focus: first_focus(&lesson),
+            player: LessonPlayer::for_reader(lesson),
+            pages: Vec::new(),
+            state: LessonState::Waiting,
+            score: (0, 0),
+            pace_permille: 1_000,
+            has_unread: false,
+        }
+    }
+
+    pub fn state(&self) -> &LessonState {
+        &self.state
+    }
+
+    /// How fast time should pass for the reader, in thousandths.
+    pub fn pace_permille(&self) -> u32 {
+        self.pace_permille
+    }
+
+    /// Marks everything so far as read.
+    pub fn mark_read(&mut self) {
+        self.has_unread = false;
+    }
+
+    /// The reader chooses an answer.
+    pub fn choose(&mut self, choice: usize) {
+        if let (LessonState::Asking, Some((_, page))) = (&self.state, self.pages.last_mut())
+            && let ShownPart::Question(question) = &page.part
+            && choice < question.choices.len()
+        {
+            page.chosen = Some(choice);
+        }
+    }
+
+    /// Shows the right answer.
+    pub fn reveal(&mut self) {
+        if let Some((_, page)) = self.pages.last_mut()
+            && let ShownPart::Question(question) = &page.part
+        {
+            page.is_revealed = true;
+            if let Some(chosen) = page.chosen {
+                self.score.0 += u32::from(question.choices[chosen].is_right);
+                self.score.1 += 1;
+            }
+        }
+        self.state = LessonState::Waiting;
+    }
+
+    /// Begins the next line, and returns it; `None` if text comes next.
+    pub fn begin_line(&mut self) -> Option<LessonLine> {
+        let NextStep::Line(line) = self.player.peek() else { return None };
+        let line = line.clone();
+        match &line.action {
+            LineAction::LessonFocus(focus) => self.focus = focus.clone(),
+            LineAction::Pace(permille) => self.pace_permille = *permille,
+            LineAction::Command(_) | LineAction::Advance(_) | LineAction::Mark(_) => {}
+        }
+        self.state = LessonState::Running(line.text.clone());
+        Some(line)
+    }
+
+    /// Whether a line is being executed.
+    pub fn is_running(&self) -> bool {
+        matches!(self.state, LessonState::Running(_))
+    }
+
+    /// Plays the line that was begun.
+    pub fn play_line(&mut self, host: &mut dyn LessonHost) {
+        let step = self.player.play_next(host);
+        self.record_step(step);
+    }
+
+    /// Marks the line that was begun as played: the caller has let its time pass.
+    pub fn skip_line(&mut self, host: &dyn LessonHost) {
+        let step = self.player.skip_line(host);
+        self.record_step(step);
+    }
+
+    /// Shows text up to the next stop. True if there is nothing to read: the lesson continues with the next line.
+    pub fn show_text(&mut self, host: &mut dyn LessonHost) -> bool {
+        loop {
+            match self.player.peek() {
+                NextStep::Line(_) => {
+                    self.state = LessonState::Waiting;
+                    return !self.has_unread;
+                }
+                // The end of a scene is read before the next one covers it.
+                NextStep::Scene if self.has_unread => {
+                    self.state = LessonState::Waiting;
+                    return false;
+                }
+                NextStep::End => {
+                    self.state = LessonState::Finished;
+                    return false;
+                }
+                NextStep::Scene | NextStep::Text | NextStep::Question => {
+                    let step = self.player.play_next(host);
+                    self.state = LessonState::Waiting;
+                    self.record_step(step);
+                    if self.state != LessonState::Waiting {
+                        return false;
+                    }
+                }
+            }
+        }
+    }
+
+    fn record_step(&mut self, step: Option<Result<ShownPart, LessonMismatch>>) {
+        match step {
+            None => self.state = LessonState::Finished,
+            Some(Err(mismatch)) => self.state = LessonState::Broken(mismatch.to_string()),
+            Some(Ok(passage)) => {
+                self.has_unread |= !matches!(passage, ShownPart::Scene(_));
+                if matches!(passage, ShownPart::Question(_)) {
+                    self.state = LessonState::Asking;
+                }
+                let page = LessonPage { part: passage, chosen: None, is_revealed: false };
+                self.pages.push((self.player.scene(), page));
+            }
+        }
+    }
+
+    /// The view of it on a cluster that is paused for its reader.
+    pub fn view(&self) -> LessonView {
+        let scene = self.pages.last().map_or(0, |(scene, _)| *scene);
+        let pages = self.pages.iter().filter(|(of, _)| *of == scene).map(|(_, page)| page.clone()).collect();
+        LessonView {
+            lesson: Arc::clone(self.player.lesson()),
+            scene,
+            pages,
+            state: self.state.clone(),
+            beats: self.player.progress(),
+            score: self.score,
+            focus: self.focus.clone(),
+            can_go_back: false,
+            is_away: false,
+            allows_experiments: false,
+            stopped_at_ms: None,
+        }
+    }
+}
+
+/// The focus at the beginning: the first that the demo sets, else the first partition that it names.
+fn first_focus(lesson: &Lesson) -> LessonFocus {
+    let explicit = lesson.lines().find_map(|line| match &line.action {
+        LineAction::LessonFocus(focus) => Some(focus.clone()),
+        _ => None,
+    });
+    let partition = lesson.lines().find_map(|line| {
+        let LineAction::Command(command) = &line.action else { return None };
+        let partition = match &**command {
+            Command::Wait { predicate, .. } | Command::Expect { predicate } => predicate.partition()?,
+            Command::Kill { who: BrokerSelector::LeaderOf(partition) } => partition,
+            _ => return None,
+        };
+        Some(LessonFocus::Partition(PartitionName::new(&partition.topic, partition.partition)))
+    });
+    explicit.or(partition).unwrap_or(LessonFocus::Cluster)
+}

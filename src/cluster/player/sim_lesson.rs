@@ -1,0 +1,335 @@
+//! A lesson on a simulated cluster: it pauses before each step and at each question, and the reader can go back.
+//!
+//! Invariants: no time passes while it waits. The states are exactly those of `play --check`, at any speed and after
+//! any faults of the reader. Going back restores the cluster, its view and the text.
+//!
+//! Not here: live clusters, which cannot go back (`live_lesson`).
+
+use super::host::{TimelineHost, initial_run};
+use super::progress::LessonProgress;
+use crate::cluster::hosts::sim::interactive::{InteractiveSim, SimLessonDriver};
+use crate::cluster::hosts::sim::run::RunPhase;
+use crate::cluster::hosts::sim::run::timeline::Timeline;
+use crate::common::language::{Command, Predicate};
+use crate::common::picture::lesson_model::{Lesson, LineAction};
+use crate::common::picture::view::{LessonAction, LessonState, LessonView};
+use crate::engine::time::Instant;
+use std::sync::Arc;
+
+/// A line runs at its own speed for this much virtual time, in milliseconds; after that, ever faster.
+const SPEEDUP_AFTER_MS: u64 = 2_500;
+/// The fastest that a line passes, in thousandths of real time.
+const SPEED_MAX_PERMILLE: u64 = 64_000;
+
+/// A point where the lesson waited for its reader.
+#[derive(Debug, Clone)]
+struct Checkpoint {
+    timeline: Timeline,
+    progress: LessonProgress,
+}
+
+/// What a running line waits for.
+#[derive(Debug, Clone)]
+enum PendingWait {
+    Time(Instant),
+    /// That something becomes true, at most until then.
+    Predicate(Box<Predicate>, Instant),
+}
+
+/// An interactive lesson on a simulated cluster, with checkpoints that the reader can go back to.
+pub struct SimLesson {
+    progress: LessonProgress,
+    pending: Option<PendingWait>,
+    /// When the running line began.
+    line_started_at: Instant,
+    checkpoints: Vec<Checkpoint>,
+    /// The cluster as the lesson left it, while its reader is at another time or tries something out.
+    saved_timeline: Option<Box<Timeline>>,
+    /// Whether its reader may change the cluster at a stop.
+    allows_changes: bool,
+}
+
+/// Creates an interactive simulation that plays a lesson.
+pub fn interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
+    let (run, seed) = (initial_run(&lesson), lesson.seed);
+    InteractiveSim::with_lesson(run, seed, |timeline| Box::new(SimLesson::open(lesson, timeline)))
+}
+
+impl SimLesson {
+    /// A lesson at its beginning; it runs up to its first stop at once.
+    pub fn open(definition: Arc<Lesson>, timeline: &mut Timeline) -> SimLesson {
+        let mut lesson = SimLesson {
+            progress: LessonProgress::new(definition),
+            pending: None,
+            line_started_at: timeline.now(),
+            checkpoints: Vec::new(),
+            saved_timeline: None,
+            allows_changes: false,
+        };
+        if lesson.progress.show_text(&mut TimelineHost(timeline)) {
+            lesson.advance(timeline);
+        }
+        lesson
+    }
+
+    fn save_checkpoint(&mut self, timeline: &Timeline) {
+        self.checkpoints.push(Checkpoint { timeline: timeline.clone(), progress: self.progress.clone() });
+    }
+
+    fn restore_checkpoint(&mut self, timeline: &mut Timeline) {
+        if let Some(stop) = self.checkpoints.pop() {
+            *timeline = stop.timeline;
+            self.progress = stop.progress;
+            self.pending = None;
+        }
+    }
+
+    /// Repeats the last step that did something.
+    fn replay(&mut self, timeline: &mut Timeline) {
+        let Some(last) = self.checkpoints.iter().rposition(|stop| *stop.progress.state() == LessonState::Waiting)
+        else {
+            return;
+        };
+        self.checkpoints.truncate(last + 1);
+        self.restore_checkpoint(timeline);
+        self.handle_action(&LessonAction::Next, timeline);
+    }
+
+    /// Completes the running line at once, for a reader who skips it.
+    fn finish_line(&mut self, timeline: &mut Timeline) {
+        while let Some(pending) = &self.pending {
+            let (PendingWait::Time(end) | PendingWait::Predicate(_, end)) = *pending;
+            self.run(end, timeline);
+        }
+    }
+
+    /// Executes the next lines and shows the text after them, up to the next stop or until time has to pass.
+    fn advance(&mut self, timeline: &mut Timeline) {
+        loop {
+            if !self.run_lines(timeline) || !self.progress.show_text(&mut TimelineHost(timeline)) {
+                return;
+            }
+        }
+    }
+
+    /// Executes the lines before the next text. False if time has to pass for one, or the cluster contradicts it.
+    fn run_lines(&mut self, timeline: &mut Timeline) -> bool {
+        while let Some(line) = self.progress.begin_line() {
+            self.pending = match &line.action {
+                LineAction::Advance(time) => Some(PendingWait::Time(timeline.now() + *time)),
+                LineAction::Command(command) if !line.must_fail => match &**command {
+                    Command::Wait { predicate, within } => {
+                        Some(PendingWait::Predicate(Box::new(predicate.clone()), timeline.now() + *within))
+                    }
+                    _ => None,
+                },
+                LineAction::Command(_) | LineAction::LessonFocus(_) | LineAction::Pace(_) | LineAction::Mark(_) => None,
+            };
+            if self.pending.is_some() {
+                self.line_started_at = timeline.now();
+                return false;
+            }
+            self.progress.play_line(&mut TimelineHost(timeline));
+            if !self.progress.is_running() {
+                return false;
+            }
+        }
+        true
+    }
+}
+
+impl SimLessonDriver for SimLesson {
+    fn is_waiting(&self) -> bool {
+        self.pending.is_none()
+    }
+
+    fn is_suspended(&self) -> bool {
+        self.saved_timeline.is_some()
+    }
+
+    fn allows_changes(&self) -> bool {
+        self.allows_changes && self.is_waiting()
+    }
+
+    fn suspend(&mut self, timeline: &Timeline) {
+        self.saved_timeline.get_or_insert_with(|| Box::new(timeline.clone()));
+    }
+
+    fn handle_action(&mut self, turn: &LessonAction, timeline: &mut Timeline) {
+        if *turn == LessonAction::TryOut {
+            self.allows_changes = !self.allows_changes;
+            return;
+        }
+        if let Some(left) = self.saved_timeline.take() {
+            *timeline = *left;
+            // A reader who comes back first sees where the lesson was.
+            if !matches!(turn, LessonAction::Choose(_)) {
+                return;
+            }
+        }
+        match turn {
+            LessonAction::Choose(choice) => self.progress.choose(*choice),
+            LessonAction::Next => match self.progress.state() {
+                LessonState::Asking => {
+                    self.save_checkpoint(timeline);
+                    self.progress.reveal();
+                }
+                LessonState::Waiting => {
+                    self.save_checkpoint(timeline);
+                    self.progress.mark_read();
+                    self.advance(timeline);
+                }
+                LessonState::Running(_) => self.finish_line(timeline),
+                LessonState::Finished | LessonState::Broken(_) => {}
+            },
+            LessonAction::Back => self.restore_checkpoint(timeline),
+            LessonAction::Restart => {
+                self.checkpoints.truncate(1);
+                self.restore_checkpoint(timeline);
+            }
+            LessonAction::Replay => self.replay(timeline),
+            LessonAction::TryOut | LessonAction::Open(_) | LessonAction::Leave => {}
+        }
+    }
+
+    fn speed_permille(&self, now: Instant) -> u32 {
+        let so_far_ms = now.since(self.line_started_at).as_millis();
+        let hurry = u64::try_from(so_far_ms).unwrap_or(u64::MAX).saturating_sub(SPEEDUP_AFTER_MS).saturating_add(1_000);
+        let permille = hurry.min(SPEED_MAX_PERMILLE) * u64::from(self.progress.pace_permille()) / 1_000;
+        u32::try_from(permille.max(1)).unwrap_or(u32::MAX)
+    }
+
+    fn run(&mut self, due: Instant, timeline: &mut Timeline) {
+        while let Some(pending) = &self.pending {
+            let has_come = match pending {
+                PendingWait::Time(moment) => {
+                    timeline.run_to_or_violation((*moment).min(due));
+                    // A seed's run ends, or breaks a rule, before its time is up.
+                    due >= *moment || timeline.phase() == RunPhase::Done || timeline.violation().is_some()
+                }
+                PendingWait::Predicate(predicate, until) => {
+                    let is_true = |world: &_| predicate.check(world).holds;
+                    let has_come = is_true(timeline.world())
+                        || timeline.run_until((*until).min(due), |world, _| predicate.check(world).holds);
+                    // When time is up, the command itself says what is wrong.
+                    has_come || due >= *until
+                }
+            };
+            if !has_come {
+                // Time passes also while nothing happens.
+                timeline.run_to(due.max(timeline.now()));
+                return;
+            }
+            let has_passed = matches!(self.pending.take(), Some(PendingWait::Time(_)));
+            if has_passed {
+                self.progress.skip_line(&TimelineHost(timeline));
+            } else {
+                self.progress.play_line(&mut TimelineHost(timeline));
+            }
+            if self.progress.is_running() {
+                self.advance(timeline);
+            }
+        }
+    }
+
+    fn view(&self, now: Instant) -> LessonView {
+        let stopped_at = self.saved_timeline.as_ref().map_or(now, |left| left.now());
+        LessonView {
+            can_go_back: !self.checkpoints.is_empty(),
+            is_away: self.is_suspended(),
+            allows_experiments: self.allows_changes,
+            stopped_at_ms: self.is_waiting().then(|| stopped_at.as_millis()),
+            ..self.progress.view()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::player::{LessonHost, LessonPlayer, SimHost};
+    use crate::common::lessons::parse_builtin;
+    use crate::common::picture::lesson_model::LessonFocus;
+    use crate::common::picture::view::PartitionName;
+    use std::time::Duration;
+
+    fn open(name: &str) -> (SimLesson, Timeline) {
+        let definition = parse_builtin(name).expect("it ships");
+        let mut timeline = Timeline::with_observer(initial_run(&definition));
+        let lesson = SimLesson::open(Arc::new(definition), &mut timeline);
+        (lesson, timeline)
+    }
+
+    /// Lets time pass in small pieces until the reader is waited for.
+    fn run(lesson: &mut SimLesson, timeline: &mut Timeline) {
+        while !lesson.is_waiting() {
+            lesson.run(timeline.now() + Duration::from_millis(7), timeline);
+        }
+    }
+
+    fn play_to_end(lesson: &mut SimLesson, timeline: &mut Timeline) -> usize {
+        let mut stops = 0;
+        while !matches!(lesson.view(timeline.now()).state, LessonState::Finished | LessonState::Broken(_)) {
+            lesson.handle_action(&LessonAction::Choose(1), timeline);
+            lesson.handle_action(&LessonAction::Next, timeline);
+            run(lesson, timeline);
+            stops += 1;
+            assert!(stops < 100, "it never ends");
+        }
+        stops
+    }
+
+    #[test]
+    fn an_interactive_lesson_ends_in_the_same_state_as_a_checked_one() {
+        let (mut lesson, mut timeline) = open("leader-failover");
+        play_to_end(&mut lesson, &mut timeline);
+        let view = lesson.view(timeline.now());
+        assert_eq!((view.state, view.score, view.scene), (LessonState::Finished, (1, 2), 8));
+        let definition = parse_builtin("leader-failover").expect("it ships");
+        let mut host = SimHost::from_lesson(&definition);
+        let mut player = LessonPlayer::new(Arc::new(definition));
+        while player.play_next(&mut host).is_some() {}
+        assert_eq!(host.elapsed(), Duration::from_millis(timeline.now().as_millis()));
+        assert_eq!(host.timeline().steps(), timeline.steps());
+    }
+
+    #[test]
+    fn a_lesson_pauses_before_each_step_and_before_revealing_an_answer() {
+        let (mut lesson, mut timeline) = open("leader-failover");
+        assert_eq!(lesson.view(timeline.now()).state, LessonState::Waiting);
+        let before = timeline.now();
+        lesson.run(before + Duration::from_secs(5), &mut timeline);
+        assert_eq!(timeline.now(), before, "no time passes while it waits");
+        lesson.handle_action(&LessonAction::Next, &mut timeline);
+        assert!(
+            matches!(lesson.view(timeline.now()).state, LessonState::Running(line) if line.starts_with("wait isr"))
+        );
+        run(&mut lesson, &mut timeline);
+        assert_eq!(lesson.view(timeline.now()).state, LessonState::Waiting, "what a step ends with is read first");
+        lesson.handle_action(&LessonAction::Next, &mut timeline);
+        assert_eq!(lesson.view(timeline.now()).state, LessonState::Asking);
+        assert_eq!(lesson.view(timeline.now()).focus, LessonFocus::Partition(PartitionName::new("orders", 0)));
+        lesson.handle_action(&LessonAction::Choose(0), &mut timeline);
+        lesson.handle_action(&LessonAction::Next, &mut timeline);
+        let view = lesson.view(timeline.now());
+        let page = view.pages.last().expect("a page");
+        assert_eq!((view.state, view.score, page.is_revealed), (LessonState::Waiting, (0, 1), true));
+    }
+
+    #[test]
+    fn going_back_restores_text_and_cluster_and_replaying_gives_the_same_result() {
+        let (mut lesson, mut timeline) = open("leader-failover");
+        let first = (lesson.view(timeline.now()), timeline.now());
+        let stops = play_to_end(&mut lesson, &mut timeline);
+        let end = (lesson.view(timeline.now()), timeline.now(), timeline.world().trace.hash());
+        for _ in 0..stops {
+            lesson.handle_action(&LessonAction::Back, &mut timeline);
+        }
+        assert_eq!((lesson.view(timeline.now()), timeline.now()), first);
+        lesson.handle_action(&LessonAction::Back, &mut timeline);
+        play_to_end(&mut lesson, &mut timeline);
+        assert_eq!((lesson.view(timeline.now()), timeline.now(), timeline.world().trace.hash()), end);
+        lesson.handle_action(&LessonAction::Restart, &mut timeline);
+        assert_eq!((lesson.view(timeline.now()), timeline.now()), first);
+    }
+}

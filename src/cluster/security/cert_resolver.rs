@@ -1,0 +1,112 @@
+//! A broker's certificate for TLS clients, which can be replaced while the broker runs.
+//!
+//! Invariant: new connections get the new certificate, also if the client resumes an earlier session.
+//!
+//! Not here: connections (`hosts/live/tls.rs`).
+
+use super::authority::{CertAuthority, Member};
+use super::certificate::Purpose;
+use super::verifier::ClientVerifier;
+use crate::common::admin::net::tls::crypto_provider;
+use rustls::ServerConfig;
+use rustls::server::NoServerSessionStorage;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Whether clients show a certificate, too (`ssl.client.auth`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum ClientAuth {
+    /// `none`: they are not asked for one.
+    #[default]
+    None,
+    /// `requested`: they may show one.
+    Requested,
+    /// `required`: others are refused.
+    Required,
+}
+
+impl ClientAuth {
+    /// Parses a value of `ssl.client.auth`.
+    pub fn parse(name: &str) -> Option<ClientAuth> {
+        match name.trim().to_ascii_lowercase().as_str() {
+            "none" | "" => Some(ClientAuth::None),
+            "requested" => Some(ClientAuth::Requested),
+            "required" => Some(ClientAuth::Required),
+            _ => None,
+        }
+    }
+}
+
+/// The state of a broker's certificate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CertState {
+    Valid,
+    /// Its time is over.
+    Expired,
+}
+
+/// Provides the TLS configuration with a broker's current certificate, which can be replaced at run time.
+#[derive(Debug)]
+pub struct CertResolver {
+    authority: Arc<CertAuthority>,
+    /// `CN` of its certificate.
+    name: String,
+    /// Its host names and addresses.
+    hosts: Vec<String>,
+    client_auth: ClientAuth,
+    cert_state: Mutex<(CertState, Arc<ServerConfig>)>,
+}
+
+impl CertResolver {
+    /// A broker's, with a new certificate.
+    pub fn new(
+        authority: Arc<CertAuthority>,
+        name: String,
+        hosts: Vec<String>,
+        client_auth: ClientAuth,
+    ) -> CertResolver {
+        let certified = authority.issue(&name, &hosts, Purpose::Broker, None);
+        let config = config(&authority, &certified, client_auth);
+        CertResolver { authority, name, hosts, client_auth, cert_state: Mutex::new((CertState::Valid, config)) }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, (CertState, Arc<ServerConfig>)> {
+        self.cert_state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The settings of new connections.
+    pub fn config(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.lock().1)
+    }
+
+    /// The state of its certificate.
+    pub fn cert_state(&self) -> CertState {
+        self.lock().0
+    }
+
+    /// Replaces its certificate and key by new ones.
+    pub fn replace(&self, cert_state: CertState) {
+        let certified = match cert_state {
+            CertState::Valid => self.authority.issue(&self.name, &self.hosts, Purpose::Broker, None),
+            CertState::Expired => self.authority.issue_expired(&self.name, &self.hosts, Purpose::Broker),
+        };
+        *self.lock() = (cert_state, config(&self.authority, &certified, self.client_auth));
+    }
+}
+
+fn config(authority: &CertAuthority, certified: &Member, client_auth: ClientAuth) -> Arc<ServerConfig> {
+    let provider = Arc::new(crypto_provider());
+    let builder = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions();
+    let builder = builder.expect("the cipher suites are those of both versions");
+    let builder = if client_auth == ClientAuth::None {
+        builder.with_no_client_auth()
+    } else {
+        let verifier = ClientVerifier::new(authority.certificate(), client_auth == ClientAuth::Required, provider);
+        builder.with_client_cert_verifier(Arc::new(verifier))
+    };
+    let chain = vec![certified.certificate.clone()];
+    let mut config = builder.with_single_cert(chain, certified.private_key()).expect("a certificate and its key");
+    // A session that is resumed shows no certificate, and its memory would be one for each client.
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    Arc::new(config)
+}

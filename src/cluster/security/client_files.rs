@@ -1,0 +1,278 @@
+//! The settings for clients of a secured cluster: a folder for each user, with a file for each kind of client.
+//!
+//! Invariant: files refer to others by absolute paths, so a program can use them from any folder.
+//!
+//! Not here: the users' rights.
+
+use super::authority::CertAuthority;
+use super::certificate::{Purpose, certificate_pem};
+use super::users::USERS;
+use super::{files, keystore};
+use crate::client::secret::Secret;
+use crate::common::language::ClientKind;
+use crate::sorted::SortedMap;
+use clap::ValueEnum;
+use serde_json::{Value, json};
+use std::io;
+use std::path::Path;
+
+/// The authority's certificate alone.
+pub const CA_FILE: &str = "ca.pem";
+/// The same as a store for Java.
+const TRUSTSTORE_FILE: &str = "truststore.p12";
+/// The password of every store: it is no secret, and the one that Java's own stores have.
+const STORE_PASSWORD: &str = "changeit";
+/// How users log in.
+const MECHANISM: &str = "SCRAM-SHA-512";
+
+/// What one user's files are made of.
+struct ClientSettings<'a> {
+    servers: &'a str,
+    user: &'a str,
+    permissions: &'a str,
+    /// `None`: there is no login, and only certificates identify clients.
+    password: Option<&'a Secret>,
+    /// The folder of all users.
+    root: &'a Path,
+    /// The authority's certificate in PEM.
+    authority: &'a str,
+}
+
+fn format_properties(pairs: &[(&str, String)]) -> String {
+    pairs.iter().map(|(name, value)| format!("{name}={value}\n")).collect()
+}
+
+impl ClientSettings<'_> {
+    fn root_path(&self, name: &str) -> String {
+        self.root.join(name).display().to_string()
+    }
+
+    fn user_path(&self, name: &str) -> String {
+        self.root.join(self.user).join(name).display().to_string()
+    }
+
+    /// The first line of each file.
+    fn title(&self) -> String {
+        format!("User {}: {}.", self.user, self.permissions)
+    }
+
+    fn password(&self) -> &str {
+        self.password.map_or("", Secret::reveal)
+    }
+
+    fn protocol(&self) -> String {
+        if self.password.is_some() { "SASL_SSL" } else { "SSL" }.to_owned()
+    }
+
+    /// For Kafka's own clients, with stores of a type at these places.
+    fn java_properties(&self, kind: &str, trusted: &str, own: &str) -> String {
+        let jaas = format!(
+            "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{}\" password=\"{}\";",
+            self.user,
+            self.password()
+        );
+        let login = [("sasl.mechanism", MECHANISM.to_owned()), ("sasl.jaas.config", jaas)];
+        let login = if self.password.is_some() { format_properties(&login) } else { String::new() };
+        let common = format_properties(&[
+            ("bootstrap.servers", self.servers.to_owned()),
+            ("security.protocol", self.protocol()),
+        ]) + &login;
+        let trusted = format_properties(&[
+            ("ssl.truststore.type", kind.to_owned()),
+            ("ssl.truststore.location", self.root_path(trusted)),
+        ]);
+        let is_store = kind == "PKCS12";
+        let trusted_password = if is_store {
+            format_properties(&[("ssl.truststore.password", STORE_PASSWORD.to_owned())])
+        } else {
+            String::new()
+        };
+        let own = [("ssl.keystore.type", kind.to_owned()), ("ssl.keystore.location", self.user_path(own))];
+        let own_password = [("ssl.keystore.password", STORE_PASSWORD.to_owned())];
+        let own = format_properties(&own) + &if is_store { format_properties(&own_password) } else { String::new() };
+        format!(
+            "# {}\n{common}{trusted}{trusted_password}# Shown to brokers that ask for a certificate:\n{own}",
+            self.title()
+        )
+    }
+
+    fn librdkafka_properties(&self) -> Vec<(&'static str, String)> {
+        let mut settings = vec![
+            ("bootstrap.servers", self.servers.to_owned()),
+            ("security.protocol", self.protocol()),
+            ("ssl.ca.location", self.root_path(CA_FILE)),
+        ];
+        if self.password.is_some() {
+            settings.extend([
+                ("sasl.mechanisms", MECHANISM.to_owned()),
+                ("sasl.username", self.user.to_owned()),
+                ("sasl.password", self.password().to_owned()),
+            ]);
+        }
+        settings
+    }
+
+    fn librdkafka_json(&self) -> Value {
+        self.librdkafka_properties().into_iter().map(|(name, value)| (name.to_owned(), Value::from(value))).collect()
+    }
+
+    fn servers_json(&self) -> Value {
+        self.servers.split(',').collect()
+    }
+
+    fn kafka_python_json(&self) -> Value {
+        json!({
+            "bootstrap_servers": self.servers_json(),
+            "security_protocol": "SASL_SSL",
+            "sasl_mechanism": MECHANISM,
+            "sasl_plain_username": self.user,
+            "sasl_plain_password": self.password(),
+            "ssl_cafile": self.root_path(CA_FILE),
+        })
+    }
+
+    fn python_source(&self) -> String {
+        let kafka_python = self.kafka_python_json();
+        format!(
+            "\"\"\"{}\"\"\"\n\nimport ssl\n\n# confluent-kafka: Producer(confluent)\nconfluent = {:#}\n\n\
+             # kafka-python: KafkaProducer(**kafka_python)\nkafka_python = {kafka_python:#}\n\n\
+             # aiokafka: AIOKafkaProducer(**aiokafka)\n\
+             aiokafka = {{name: value for name, value in kafka_python.items() if name != \"ssl_cafile\"}}\n\
+             aiokafka[\"ssl_context\"] = ssl.create_default_context(cafile=kafka_python[\"ssl_cafile\"])\n",
+            self.title(),
+            self.librdkafka_json()
+        )
+    }
+
+    fn go_source(&self) -> String {
+        let servers: Vec<String> = self.servers.split(',').map(|server| format!("{server:?}")).collect();
+        format!(
+            "// Package settings connects a client to the cluster. {}\n//\n\
+             //\tfranz-go: kgo.SeedBrokers(settings.Servers...), kgo.DialTLSConfig(settings.TLS()),\n\
+             //\t\tkgo.SASL(scram.Auth{{User: settings.User, Pass: settings.Password}}.AsSha512Mechanism())\n\
+             //\tkafka-go: scram.Mechanism(scram.SHA512, settings.User, settings.Password), and TLS: settings.TLS()\n\
+             package settings\n\nimport (\n\t\"crypto/tls\"\n\t\"crypto/x509\"\n)\n\n\
+             // Servers are the bootstrap servers.\nvar Servers = []string{{{}}}\n\n\
+             // User and Password log in by {MECHANISM}.\nconst (\n\tUser     = {:?}\n\tPassword = {:?}\n)\n\n\
+             const authority = `{}`\n\n// TLS trusts the cluster's own authority.\nfunc TLS() *tls.Config {{\n\
+             \troots := x509.NewCertPool()\n\troots.AppendCertsFromPEM([]byte(authority))\n\
+             \treturn &tls.Config{{RootCAs: roots}}\n}}\n",
+            self.title(),
+            servers.join(", "),
+            self.user,
+            self.password(),
+            self.authority
+        )
+    }
+
+    fn node_source(&self) -> String {
+        let (user, password) = (json!(self.user), json!(self.password()));
+        let servers = self.servers_json();
+        format!(
+            "// {}\nconst ca = require('node:fs').readFileSync({}, 'utf8')\n\n// KafkaJS: new Kafka(kafkajs)\n\
+             exports.kafkajs = {{\n  brokers: {servers},\n  ssl: {{ ca: [ca] }},\n  \
+             sasl: {{ mechanism: 'scram-sha-512', username: {user}, password: {password} }},\n}}\n\n\
+             // @platformatic/kafka: new Producer({{ clientId, ...platformatic }})\n\
+             exports.platformatic = {{\n  bootstrapBrokers: {servers},\n  tls: {{ ca }},\n  \
+             sasl: {{ mechanism: '{MECHANISM}', username: {user}, password: {password} }},\n}}\n\n\
+             // @confluentinc/kafka-javascript and node-rdkafka: new Kafka().producer(librdkafka)\n\
+             exports.librdkafka = {:#}\n",
+            self.title(),
+            json!(self.root_path(CA_FILE)),
+            self.librdkafka_json()
+        )
+    }
+
+    fn to_json(&self) -> Value {
+        json!({
+            "bootstrap_servers": self.servers,
+            "security_protocol": self.protocol(),
+            "sasl_mechanism": self.password.map(|_| MECHANISM),
+            "user": self.user,
+            "password": self.password(),
+            "ca": self.root_path(CA_FILE),
+            "ca_pem": self.authority,
+            "certificate": self.user_path("certificate.pem"),
+            "key": self.user_path("key.pem"),
+            "java": self.user_path(ClientKind::Java.settings_file_name()),
+            "librdkafka": self.librdkafka_json(),
+            "kafka_python": self.kafka_python_json(),
+        })
+    }
+
+    fn render(&self, kind: ClientKind) -> String {
+        match kind {
+            ClientKind::Java => self.java_properties("PEM", CA_FILE, "identity.pem"),
+            ClientKind::Librdkafka => {
+                let own = [("ssl.certificate.location", "certificate.pem"), ("ssl.key.location", "key.pem")];
+                let own = own.map(|(name, file)| (name, self.user_path(file)));
+                let title = self.title();
+                format!(
+                    "# {title}\n{}# Shown to brokers that ask for a certificate:\n{}",
+                    format_properties(&self.librdkafka_properties()),
+                    format_properties(&own)
+                )
+            }
+            ClientKind::Python => self.python_source(),
+            ClientKind::Go => self.go_source(),
+            ClientKind::Node => self.node_source(),
+            ClientKind::Json => format!("{:#}\n", self.to_json()),
+        }
+    }
+}
+
+/// Writes the certificate that clients trust into a folder.
+///
+/// # Errors
+/// The error of the disk.
+pub fn write_authority(root: &Path, authority: &CertAuthority) -> io::Result<()> {
+    files::create_private_dir(root)?;
+    files::write_private(&root.join(CA_FILE), certificate_pem(authority.certificate()).as_bytes())?;
+    files::write_private(
+        &root.join(TRUSTSTORE_FILE),
+        &keystore::build_truststore(authority.certificate(), STORE_PASSWORD),
+    )
+}
+
+/// Writes the files of every user into a folder. Without passwords they are for clients that show a certificate.
+///
+/// # Errors
+/// The error of the disk.
+pub fn write_user_files(
+    root: &Path,
+    servers: &str,
+    authority: &CertAuthority,
+    passwords: &SortedMap<String, Secret>,
+) -> io::Result<()> {
+    write_authority(root, authority)?;
+    let authority_pem = certificate_pem(authority.certificate());
+    for (user, permissions) in USERS {
+        let password = passwords.get(user);
+        let folder = root.join(user);
+        files::create_private_dir(&folder)?;
+        let own = authority.issue(user, &[], Purpose::Client, None);
+        let (certificate, key) = (certificate_pem(&own.certificate), own.key.serialize_pem());
+        let stored = keystore::build_keystore(
+            user,
+            &own.key,
+            &[own.certificate, authority.certificate().clone()],
+            STORE_PASSWORD,
+        );
+        files::write_private(&folder.join("keystore.p12"), &stored)?;
+        files::write_private(&folder.join("certificate.pem"), certificate.as_bytes())?;
+        files::write_private(&folder.join("key.pem"), key.as_bytes())?;
+        // Java wants both in one file.
+        files::write_private(&folder.join("identity.pem"), (key + &certificate).as_bytes())?;
+        let settings = ClientSettings { servers, user, permissions, password, root, authority: &authority_pem };
+        files::write_private(
+            &folder.join("client-pkcs12.properties"),
+            settings.java_properties("PKCS12", TRUSTSTORE_FILE, "keystore.p12").as_bytes(),
+        )?;
+        // These kinds of settings only support a login.
+        let logs_in = |kind: &ClientKind| matches!(kind, ClientKind::Python | ClientKind::Go | ClientKind::Node);
+        for kind in ClientKind::value_variants().iter().copied().filter(|kind| password.is_some() || !logs_in(kind)) {
+            files::write_private(&folder.join(kind.settings_file_name()), settings.render(kind).as_bytes())?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,55 @@
+//! The public keys of an identity provider, for the signed tokens of OAUTHBEARER
+//! (`sasl.oauthbearer.jwks.endpoint.url`).
+//!
+//! Not here: checking a token (`engine/access/jwt.rs`).
+
+use crate::common::admin::net::http;
+use crate::engine::access::jwt::{ExpectedClaims, JwtValidator};
+use crate::engine::config::ClusterConfig;
+use std::time::Duration;
+
+/// The setting with the URL of the keys.
+pub const JWKS_URL_KEY: &str = "sasl.oauthbearer.jwks.endpoint.url";
+/// The provider answers within this time.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+/// Kafka's default for `sasl.oauthbearer.clock.skew.seconds`.
+const CLOCK_SKEW_S: i64 = 30;
+/// The largest key set, in bytes.
+const SIZE_MAX: u64 = 1 << 20;
+
+/// Reads the keys, if a setting says where they are.
+///
+/// # Errors
+/// If they cannot be read.
+pub fn load_keys(config: &ClusterConfig) -> Result<Option<JwtValidator>, String> {
+    let setting = |name: &str| config.properties.get(name).filter(|value| !value.is_empty());
+    let Some(url) = setting(JWKS_URL_KEY) else { return Ok(None) };
+    let text = match url.strip_prefix("file:") {
+        Some(path) => {
+            let path = path.strip_prefix("//").unwrap_or(path);
+            std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?
+        }
+        None => fetch(url)?,
+    };
+    let audiences = setting("sasl.oauthbearer.expected.audience").map(String::as_str).unwrap_or_default();
+    let clock_skew_s = setting("sasl.oauthbearer.clock.skew.seconds").and_then(|seconds| seconds.parse().ok());
+    let expected = ExpectedClaims {
+        issuer: setting("sasl.oauthbearer.expected.issuer").cloned(),
+        audiences: audiences.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect(),
+        subject: setting("sasl.oauthbearer.sub.claim.name").cloned(),
+        clock_skew_ms: clock_skew_s.unwrap_or(CLOCK_SKEW_S) * 1_000,
+    };
+    JwtValidator::from_jwks(&text, expected).map(Some).map_err(|reason| format!("{url}: {reason}"))
+}
+
+fn fetch(url: &str) -> Result<String, String> {
+    if !url.starts_with("http://") && !url.starts_with("https://") {
+        return Err(format!("{url} begins with none of https://, http:// and file:"));
+    }
+    let failed = |error: ureq::Error| format!("{url}: {error}");
+    let mut response = http::agent(url, None, FETCH_TIMEOUT)?.get(url).call().map_err(failed)?;
+    if !response.status().is_success() {
+        return Err(format!("{url} answers with {}", response.status()));
+    }
+    response.body_mut().with_config().limit(SIZE_MAX).read_to_string().map_err(failed)
+}

@@ -1,0 +1,92 @@
+//! The progress of a running query, and its cancellation. The reader, SQLite and the caller are three threads.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+/// The progress counters and the cancellation flag of a running query.
+#[derive(Debug, Default)]
+pub struct QueryMonitor {
+    /// Records handed to SQLite.
+    read: AtomicU64,
+    /// Offsets that are done, and all that are to be read.
+    done: AtomicU64,
+    total: AtomicU64,
+    /// Values that were checked, and those of them that are no JSON.
+    values: AtomicU64,
+    not_json: AtomicU64,
+    /// Those of them that begin like data with a schema.
+    with_schema: AtomicU64,
+    /// The query ends with the present result.
+    is_cancelled: Arc<AtomicBool>,
+    /// A reader has stopped for that.
+    is_partial: AtomicBool,
+}
+
+/// How far a query has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct QueryProgress {
+    /// Records that were read.
+    pub read: u64,
+    /// Offsets that were gone through.
+    pub done: u64,
+    /// Offsets that are to be gone through, as far as is known.
+    pub total: u64,
+}
+
+impl QueryMonitor {
+    /// A monitor whose query ends with a partial result once the flag is set.
+    pub fn new(is_cancelled: Arc<AtomicBool>) -> QueryMonitor {
+        QueryMonitor { is_cancelled, ..QueryMonitor::default() }
+    }
+
+    /// How far it has come.
+    pub fn progress(&self) -> QueryProgress {
+        let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
+        QueryProgress { read: of(&self.read), done: of(&self.done), total: of(&self.total) }
+    }
+
+    /// How many values were checked for JSON, and how many of those are none.
+    pub fn json_counts(&self) -> (u64, u64) {
+        (self.values.load(Ordering::Relaxed), self.not_json.load(Ordering::Relaxed))
+    }
+
+    /// Whether there were values that only a schema registry can decode.
+    pub fn needs_schemas(&self) -> bool {
+        self.with_schema.load(Ordering::Relaxed) > 0
+    }
+
+    /// Whether some records were not read, because the query was ended early.
+    pub fn is_partial(&self) -> bool {
+        self.is_partial.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn count_record(&self) {
+        self.read.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn add_total_offsets(&self, offsets: u64) {
+        self.total.fetch_add(offsets, Ordering::Relaxed);
+    }
+
+    pub(super) fn add_done_offsets(&self, offsets: u64) {
+        self.done.fetch_add(offsets, Ordering::Relaxed);
+    }
+
+    pub(super) fn count_value(&self, is_json: bool) {
+        self.values.fetch_add(1, Ordering::Relaxed);
+        self.not_json.fetch_add(u64::from(!is_json), Ordering::Relaxed);
+    }
+
+    pub(super) fn count_schema_value(&self) {
+        self.with_schema.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Whether a reader has to stop; if so, the result is marked as partial.
+    pub(super) fn should_stop(&self) -> bool {
+        let should_stop = self.is_cancelled.load(Ordering::Acquire);
+        if should_stop {
+            self.is_partial.store(true, Ordering::Relaxed);
+        }
+        should_stop
+    }
+}

@@ -1,0 +1,97 @@
+//! How much a broker's clients write and read, and how much time that leaves for flushes.
+//!
+//! Not here: what is due (`backlog.rs`).
+
+use std::time::{Duration, Instant};
+
+/// The time in which bytes are counted.
+pub const LOAD_WINDOW: Duration = Duration::from_millis(250);
+/// A broker is busy while it writes and reads more than this in [`LOAD_WINDOW`].
+const BUSY_BYTES: u64 = 4 * 1024 * 1024;
+/// A broker that is not busy rests so many times as long as a flush took, to leave the machine to other programs.
+const IDLE_REST_FACTOR: u32 = 2;
+
+/// How busy clients keep a broker.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum LoadLevel {
+    /// Little or nothing.
+    Idle,
+    /// A part of a flood, from 0 to 1.
+    Busy(f64),
+    /// More than [`StoreOptions::flood_bytes`](super::StoreOptions::flood_bytes).
+    Flood,
+}
+
+impl LoadLevel {
+    /// The rest after a flush that took so long: flushes get the part of the time that clients leave. `None`: they
+    /// leave nothing.
+    pub fn pause_after(self, flush: Duration) -> Option<Duration> {
+        match self {
+            LoadLevel::Idle => Some(flush * IDLE_REST_FACTOR),
+            LoadLevel::Busy(part) => Duration::try_from_secs_f64(flush.as_secs_f64() * part / (1.0 - part)).ok(),
+            LoadLevel::Flood => None,
+        }
+    }
+}
+
+/// Counts the bytes that a broker writes and reads.
+#[derive(Debug)]
+pub struct LoadMeter {
+    since: Instant,
+    bytes: u64,
+    /// The bytes in the [`LOAD_WINDOW`] before `since`.
+    before: u64,
+}
+
+impl LoadMeter {
+    pub fn new(now: Instant) -> LoadMeter {
+        LoadMeter { since: now, bytes: 0, before: 0 }
+    }
+
+    pub fn record(&mut self, now: Instant, bytes: u64) {
+        let passed = now - self.since;
+        if passed >= LOAD_WINDOW {
+            let before = if passed < LOAD_WINDOW * 2 { self.bytes } else { 0 };
+            *self = LoadMeter { since: now, bytes: 0, before };
+        }
+        self.bytes += bytes;
+    }
+
+    /// The load at the last [`LoadMeter::record`].
+    pub fn load(&self, flood_bytes: u64) -> LoadLevel {
+        match self.bytes.max(self.before) {
+            bytes if bytes > flood_bytes => LoadLevel::Flood,
+            bytes if bytes > BUSY_BYTES => LoadLevel::Busy(bytes as f64 / flood_bytes as f64),
+            _ => LoadLevel::Idle,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1024 * 1024;
+
+    #[test]
+    fn flushes_get_the_time_that_clients_leave() {
+        let (now, flush) = (Instant::now(), Duration::from_millis(30));
+        let rest_ms = |mib: u64| {
+            let mut meter = LoadMeter::new(now);
+            meter.record(now, mib * MIB);
+            meter.load(20 * MIB).pause_after(flush).map(|rest| rest.as_millis())
+        };
+        assert_eq!([0, 5, 10, 15, 20, 21].map(rest_ms), [Some(60), Some(10), Some(30), Some(90), None, None]);
+    }
+
+    #[test]
+    fn a_load_counts_for_two_periods() {
+        let now = Instant::now();
+        let mut meter = LoadMeter::new(now);
+        meter.record(now, 30 * MIB);
+        meter.record(now + LOAD_WINDOW, 0);
+        assert_eq!(meter.load(20 * MIB), LoadLevel::Flood);
+        meter.record(now + LOAD_WINDOW * 2, 0);
+        assert_eq!(meter.load(20 * MIB), LoadLevel::Idle);
+    }
+}

@@ -1,0 +1,300 @@
+//! `clusters.toml`: the names of clusters, with a table for each. Its keys are those of Kafka's clients and three
+//! others: `config` names a client configuration with the other settings, `read-only` allows or forbids changes, and a
+//! password can have the suffix `.env`, `.file` or `.command`.
+//!
+//! Invariants: a change keeps everything else in the file, comments included. Other users cannot read a file that is
+//! created here.
+//!
+//! Not here: the meaning of client settings (`settings`).
+
+use super::{ClientProperties, keys};
+use etcetera::BaseStrategy;
+use std::fs;
+use std::io::{self, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+use toml_edit::{DocumentMut, Item, Table, TableLike, value};
+
+/// The environment variable that names another file.
+pub const PATH_VARIABLE: &str = "KAFKARIUM_CLUSTERS";
+/// The file in the user's configuration folder.
+const DEFAULT_PATH: &str = "kafkarium/clusters.toml";
+const CONFIG: &str = "config";
+const READ_ONLY: &str = "read-only";
+
+/// A cluster's entry in the file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterEntry {
+    pub name: String,
+    /// Its address, if the entry contains it.
+    pub servers: Option<String>,
+    /// The client configuration that it names.
+    pub config: Option<String>,
+    /// Whether it may be changed, if the entry defines it.
+    pub is_read_only: Option<bool>,
+}
+
+/// The file.
+#[derive(Debug)]
+pub struct ClustersFile {
+    path: PathBuf,
+    document: DocumentMut,
+}
+
+impl ClustersFile {
+    /// Opens the user's file; a missing file has no clusters.
+    ///
+    /// # Errors
+    /// Why it cannot be read.
+    pub fn open() -> Result<ClustersFile, String> {
+        let named = std::env::var_os(PATH_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
+        let usual = || Some(etcetera::base_strategy::Xdg::new().ok()?.config_dir().join(DEFAULT_PATH));
+        let path =
+            named.or_else(usual).ok_or_else(|| format!("no home folder is known: {PATH_VARIABLE} may name a file"))?;
+        ClustersFile::read(&path)
+    }
+
+    /// Opens a file.
+    ///
+    /// # Errors
+    /// Why it cannot be read.
+    pub fn read(path: &Path) -> Result<ClustersFile, String> {
+        let text = match fs::read_to_string(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+            read => read.map_err(|error| format!("{}: {error}", path.display()))?,
+        };
+        let document: DocumentMut = text.parse().map_err(|error: toml_edit::TomlError| {
+            // The full message shows the line, which may contain a password.
+            let at = error.span().map_or(0, |span| text[..span.start.min(text.len())].matches('\n').count() + 1);
+            format!("{}, line {at}: {}", path.display(), error.message())
+        })?;
+        Ok(ClustersFile { path: path.to_owned(), document })
+    }
+
+    /// Where the file is.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Every cluster, in the file's order.
+    pub fn entries(&self) -> Vec<ClusterEntry> {
+        let entry = |(name, item): (&str, &Item)| {
+            let table = item.as_table_like()?;
+            let mut pairs = Vec::new();
+            flatten(table, "", &mut pairs).ok()?;
+            let text = |key: &str| pairs.iter().find(|(name, _)| name == key).map(|(_, text)| text.clone());
+            Some(ClusterEntry {
+                name: name.to_owned(),
+                servers: text("bootstrap.servers"),
+                config: text(CONFIG),
+                is_read_only: text(READ_ONLY).and_then(|text| text.parse().ok()),
+            })
+        };
+        self.document.iter().filter_map(entry).collect()
+    }
+
+    /// The connection settings of a cluster.
+    ///
+    /// # Errors
+    /// If no cluster has this name, or its entry is wrong.
+    pub fn settings(&self, name: &str) -> Result<ClientProperties, String> {
+        let location = format!("{} [{name}]", self.path.display());
+        let Some(item) = self.document.get(name) else {
+            let known: Vec<&str> = self.document.iter().map(|(name, _)| name).collect();
+            let known = match known.as_slice() {
+                [] => format!("{} has none: `kafkarium clusters add {name}` makes one", self.path.display()),
+                known => format!("there are {}", known.join(", ")),
+            };
+            return Err(format!("no cluster is named {name}: {known}"));
+        };
+        let table = item.as_table_like().ok_or_else(|| format!("{location}: it is no table"))?;
+        let mut pairs = Vec::new();
+        flatten(table, "", &mut pairs).map_err(|reason| format!("{location}: {reason}"))?;
+        let folder = self.path.parent().map(Path::to_owned).unwrap_or_default();
+        let own = ClientProperties { name: location.clone(), folder, ..ClientProperties::default() };
+        let named = pairs.iter().find(|(key, _)| key == CONFIG).map(|(_, path)| path);
+        let mut settings = match named {
+            None => own,
+            Some(path) => {
+                let mut finder = own;
+                finder.set(CONFIG, path);
+                let path = finder.path(CONFIG).ok_or_else(|| format!("{location}: config names no file"))?;
+                let read = ClientProperties::read(&path).map_err(|reason| format!("{location}: {reason}"))?;
+                ClientProperties { added_by: Some(location.clone()), ..read }
+            }
+        };
+        let has_secret = pairs.iter().any(|(key, text)| is_secret(key) && !text.is_empty());
+        if has_secret && self.is_readable_by_others() {
+            let path = self.path.display();
+            settings.exposure_warning =
+                Some(format!("{location}: others can read the password in it: `chmod 600 {path}` ends that"));
+        }
+        for (key, text) in pairs {
+            match key.as_str() {
+                CONFIG => {}
+                READ_ONLY => {
+                    let is_read_only =
+                        text.parse().map_err(|_| format!("{location}: read-only is neither true nor false"))?;
+                    settings.is_read_only = Some(is_read_only);
+                }
+                key => settings.set(key, &text),
+            }
+        }
+        Ok(settings)
+    }
+
+    /// Whether other users can read the file.
+    fn is_readable_by_others(&self) -> bool {
+        fs::metadata(&self.path).is_ok_and(|known| known.permissions().mode() & 0o044 != 0)
+    }
+
+    /// Adds a cluster.
+    ///
+    /// # Errors
+    /// If a cluster has this name already, or the name is invalid.
+    pub fn add(&mut self, name: &str, pairs: &[(String, String)], is_read_only: Option<bool>) -> Result<(), String> {
+        let is_name = |sign: char| sign.is_alphanumeric() || matches!(sign, '-' | '_' | '.');
+        if name.is_empty() || !name.chars().all(is_name) {
+            return Err(format!("`{name}` is no name: letters, digits, `-`, `_` and `.` make one"));
+        }
+        if self.document.contains_key(name) {
+            return Err(format!("there is a cluster {name} already, in {}", self.path.display()));
+        }
+        let mut table = Table::new();
+        for (key, text) in pairs {
+            table.insert(key, value(text));
+        }
+        if let Some(is_read_only) = is_read_only {
+            table.insert(READ_ONLY, value(is_read_only));
+        }
+        self.document.insert(name, Item::Table(table));
+        Ok(())
+    }
+
+    /// Removes a cluster. False if none has this name.
+    pub fn remove(&mut self, name: &str) -> bool {
+        self.document.remove(name).is_some()
+    }
+
+    /// Writes the file atomically.
+    ///
+    /// # Errors
+    /// Why it cannot be written.
+    pub fn save(&self) -> Result<(), String> {
+        // The file may be a link, for example into a folder under version control.
+        let path = fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone());
+        let write = || {
+            if let Some(folder) = path.parent() {
+                fs::create_dir_all(folder)?;
+            }
+            let mode = fs::metadata(&path).map_or(0o600, |known| known.permissions().mode() & 0o777);
+            let beside = path.with_extension(format!("toml.{}", std::process::id()));
+            let mut file = fs::OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(&beside)?;
+            let written = file.write_all(self.document.to_string().as_bytes()).and_then(|()| file.sync_all());
+            let replaced = written.and_then(|()| fs::rename(&beside, &path));
+            if replaced.is_err() {
+                let _ = fs::remove_file(&beside);
+            }
+            replaced
+        };
+        write().map_err(|error: io::Error| format!("{}: {error}", path.display()))
+    }
+}
+
+/// Whether a setting is or contains a password.
+fn is_secret(key: &str) -> bool {
+    keys::SECRETS.contains(&key) || matches!(key, "sasl.jaas.config" | "ssl.keystore.key" | "ssl.key.pem")
+}
+
+/// The values of a table, with the setting names of Kafka's clients: in TOML a dot makes a table.
+fn flatten(table: &dyn TableLike, before: &str, pairs: &mut Vec<(String, String)>) -> Result<(), String> {
+    for (key, item) in table.iter() {
+        let name = if before.is_empty() { key.to_owned() } else { format!("{before}.{key}") };
+        if let Some(inner) = item.as_table_like() {
+            flatten(inner, &name, pairs)?;
+            continue;
+        }
+        let text = match item.as_value() {
+            Some(toml_edit::Value::String(text)) => text.value().clone(),
+            Some(toml_edit::Value::Integer(number)) => number.value().to_string(),
+            Some(toml_edit::Value::Boolean(truth)) => truth.value().to_string(),
+            Some(toml_edit::Value::Array(list)) => {
+                let parts: Option<Vec<&str>> = list.iter().map(|part| part.as_str()).collect();
+                parts.ok_or_else(|| format!("{name} is a list of something else than text"))?.join(",")
+            }
+            _ => return Err(format!("{name} is neither text nor a number nor a truth value")),
+        };
+        pairs.push((name, text));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(text: &str) -> (tempfile::TempDir, PathBuf) {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("clusters.toml");
+        fs::write(&path, text).expect("written");
+        (folder, path)
+    }
+
+    #[test]
+    fn keys_may_be_written_with_dots_or_in_quotes() {
+        let text = "[one]\nbootstrap.servers = \"a:1\"\nsecurity.protocol = \"SASL_SSL\"\nsasl.password.command = \"pass kafka\"\n\n\
+                    [two]\n\"bootstrap.servers\" = [\"b:1\", \"b:2\"]\nread-only = true\n";
+        let (_folder, path) = file(text);
+        let clusters = ClustersFile::read(&path).expect("read");
+        let entries = clusters.entries();
+        assert_eq!(entries.iter().map(|entry| entry.name.as_str()).collect::<Vec<_>>(), ["one", "two"]);
+        assert_eq!(entries[1].servers.as_deref(), Some("b:1,b:2"));
+        let settings = clusters.settings("one").expect("an entry");
+        assert_eq!(settings.get("sasl.password.command"), Some("pass kafka"));
+        assert_eq!(clusters.settings("two").expect("an entry").is_read_only, Some(true));
+        assert!(clusters.settings("three").expect_err("none").ends_with("there are one, two"));
+    }
+
+    #[test]
+    fn what_people_wrote_stays_when_a_cluster_is_added_and_removed() {
+        let text = "# Ask Ada before you change this.\n[one]\nbootstrap.servers = \"a:1\" # in the cellar\n";
+        let (folder, path) = file(text);
+        let mut clusters = ClustersFile::read(&path).expect("read");
+        let pairs = [("bootstrap.servers".to_owned(), "b:1".to_owned())];
+        clusters.add("two", &pairs, Some(true)).expect("added");
+        assert!(clusters.add("two", &pairs, None).is_err() && clusters.add("a b", &pairs, None).is_err());
+        clusters.save().expect("saved");
+        let mut clusters = ClustersFile::read(&path).expect("read");
+        assert_eq!(clusters.entries()[1].is_read_only, Some(true));
+        assert!(clusters.remove("two") && !clusters.remove("two"));
+        clusters.save().expect("saved");
+        assert_eq!(fs::read_to_string(&path).expect("read"), text);
+        assert_eq!(fs::read_dir(folder.path()).expect("a folder").count(), 1, "nothing is left beside it");
+    }
+
+    #[test]
+    fn a_new_file_is_the_users_alone() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("new/clusters.toml");
+        let mut clusters = ClustersFile::read(&path).expect("nothing there yet");
+        clusters.add("one", &[], None).expect("added");
+        clusters.save().expect("saved");
+        assert_eq!(fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
+    }
+
+    #[test]
+    fn an_entry_adds_to_the_clients_configuration_that_it_names() {
+        let (folder, path) = file("[one]\nconfig = \"client.properties\"\nclient.id = \"mine\"\n");
+        fs::write(folder.path().join("client.properties"), "bootstrap.servers=a:1\nclient.id=other\n")
+            .expect("written");
+        let settings = ClustersFile::read(&path).expect("read").settings("one").expect("an entry");
+        assert_eq!((settings.get("bootstrap.servers"), settings.get("client.id")), (Some("a:1"), Some("mine")));
+    }
+
+    #[test]
+    fn a_broken_file_is_reported_by_line_number_without_its_content() {
+        let (_folder, path) = file("[one]\nbootstrap.servers = \"a:1\"\nsasl.password = hunter2\n");
+        let reason = ClustersFile::read(&path).expect_err("no TOML");
+        assert!(reason.contains("line 3") && !reason.contains("hunter2"), "{reason}");
+    }
+}

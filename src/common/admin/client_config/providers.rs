@@ -1,0 +1,107 @@
+//! `config.providers` of Java's clients (KIP-297): references such as `${env:KAFKA_PASSWORD}` or
+//! `${file:/etc/kafka/secrets:password}`.
+//!
+//! Kafka's own providers are supported: variables, properties files, and folders with a file for each value. Others are
+//! Java classes, and cause an error.
+
+use super::properties::{self, Property};
+use std::fs;
+use std::path::Path;
+
+const PROVIDERS: &str = "config.providers";
+
+#[derive(Clone, Copy)]
+enum ConfigProvider {
+    Variable,
+    File,
+    Folder,
+}
+
+/// Replaces references by the providers' values, and removes the settings that name the providers.
+///
+/// # Errors
+/// The line with an unknown provider or value.
+pub fn resolve(settings: Vec<Property>) -> Result<Vec<Property>, String> {
+    let value = |key: &str| settings.iter().rev().find(|setting| setting.key == key);
+    let mut providers = Vec::new();
+    for name in value(PROVIDERS).iter().flat_map(|setting| setting.value.split(',')).map(str::trim) {
+        let class = format!("{PROVIDERS}.{name}.class");
+        let class = value(&class).ok_or_else(|| format!("{class} is missing"))?;
+        let provider = match class.value.trim().rsplit('.').next() {
+            Some("EnvVarConfigProvider") => ConfigProvider::Variable,
+            Some("FileConfigProvider") => ConfigProvider::File,
+            Some("DirectoryConfigProvider") => ConfigProvider::Folder,
+            _ => return Err(format!("line {}: {}: it runs in Java only", class.line, class.key)),
+        };
+        providers.push((format!("${{{name}:"), provider));
+    }
+    let is_about_values = |setting: &Property| !setting.key.starts_with(PROVIDERS);
+    let mut resolved: Vec<Property> = settings.iter().filter(|setting| is_about_values(setting)).cloned().collect();
+    for setting in &mut resolved {
+        for (begin, provider) in &providers {
+            while let Some((before, rest)) = setting.value.split_once(begin.as_str()) {
+                let (reference, after) = rest.split_once('}').unwrap_or((rest, ""));
+                let found = provider.look_up(reference);
+                let found = found.ok_or_else(|| {
+                    format!("line {}: {}: {begin}{reference}}} leads nowhere", setting.line, setting.key)
+                })?;
+                // A value is not resolved again: it may look like a reference.
+                setting.value = format!("{before}{}{after}", found.replace("${", "$\u{0}{"));
+            }
+        }
+        setting.value = setting.value.replace("$\u{0}{", "${");
+    }
+    Ok(resolved)
+}
+
+impl ConfigProvider {
+    fn look_up(self, reference: &str) -> Option<String> {
+        // A variable has no path, but the path may be present and empty.
+        let (path, key) = reference.rsplit_once(':').unwrap_or(("", reference));
+        match self {
+            ConfigProvider::Variable => std::env::var(key).ok(),
+            ConfigProvider::File => {
+                let settings = properties::parse(&properties::decode_text(&fs::read(path).ok()?)).ok()?;
+                settings.into_iter().rev().find(|setting| setting.key == key).map(|setting| setting.value)
+            }
+            ConfigProvider::Folder => {
+                fs::read(Path::new(path).join(key)).ok().map(|bytes| properties::decode_text(&bytes))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn resolved(text: &str) -> Result<Vec<(String, String)>, String> {
+        let settings = resolve(properties::parse(text).expect("settings"))?;
+        Ok(settings.into_iter().map(|setting| (setting.key, setting.value)).collect())
+    }
+
+    #[test]
+    fn references_are_resolved_by_their_providers() {
+        let folder = tempfile::tempdir().expect("a folder");
+        fs::write(folder.path().join("secrets"), "user=ada\npassword=a${file:b}\n").expect("written");
+        let path = folder.path().display();
+        let text = format!(
+            "config.providers=file,dir\nconfig.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider\n\
+             config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider\n\
+             a=x ${{file:{path}/secrets:user}} y ${{file:{path}/secrets:password}}\nb=${{dir:{path}:secrets}}\nc=${{other:1}}\n"
+        );
+        let pairs = resolved(&text).expect("all there");
+        let value = |key: &str| pairs.iter().find(|(name, _)| name == key).map(|(_, value)| value.as_str());
+        assert_eq!((pairs.len(), value("a"), value("c")), (3, Some("x ada y a${file:b}"), Some("${other:1}")));
+        assert_eq!(value("b"), Some("user=ada\npassword=a${file:b}\n"));
+    }
+
+    #[test]
+    fn a_provider_that_runs_in_java_and_a_value_that_is_not_there_refuse() {
+        let text = "config.providers=vault\nconfig.providers.vault.class=com.example.VaultProvider\na=${vault:x}";
+        assert!(resolved(text).expect_err("not known").contains("line 2"));
+        let text =
+            "config.providers=env\nconfig.providers.env.class=EnvVarConfigProvider\na=${env:KAFKARIUM_TEST_NOT_SET}";
+        assert_eq!(resolved(text).expect_err("not set"), "line 3: a: ${env:KAFKARIUM_TEST_NOT_SET} leads nowhere");
+    }
+}

@@ -1,0 +1,39 @@
+//! Executes a line of the command language and returns the reply, for every interface of a cluster.
+//!
+//! Not here: the transport of lines and replies (`control_socket`, `http`).
+
+use super::{CommandExecutor, ParseError, Reply, parse_line};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// The reply to a command as other programs receive it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct JsonReply {
+    /// Whether it is done.
+    pub ok: bool,
+    /// For people: the output, or the reason it failed.
+    pub text: String,
+    /// The result as JSON; `null` if there is none.
+    pub data: Value,
+    /// The exit code of a process that runs the command.
+    pub exit_code: u8,
+}
+
+impl From<Reply> for JsonReply {
+    fn from(reply: Reply) -> JsonReply {
+        match reply {
+            Reply::Done { text, data } => JsonReply { ok: true, text, data, exit_code: 0 },
+            Reply::Failed { reason, exit_code } => JsonReply { ok: false, text: reason, data: Value::Null, exit_code },
+        }
+    }
+}
+
+/// Parses and executes one line. Every interface of a cluster calls this.
+pub fn run_line(line: &str, executor: &dyn CommandExecutor) -> Reply {
+    match parse_line(line) {
+        Ok(command) if command.is_console_local() => Reply::unavailable(command.console_only_error()),
+        Ok(command) => executor.execute(command),
+        Err(ParseError::Help(text)) => Reply::done(text),
+        Err(error) => Reply::Failed { reason: error.to_string(), exit_code: Reply::USAGE },
+    }
+}

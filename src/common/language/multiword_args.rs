@@ -1,0 +1,221 @@
+//! Values of several words without quotes, as clap arguments: BROKER, LINK, CONDITION, MESSAGE, ENTITY and RESOURCE;
+//! and the two forms of `produce`.
+//!
+//! Invariant: the words are joined with single spaces and parsed by the `FromStr` of the type.
+//!
+//! Not here: the meaning of the values.
+
+use super::access::{AclFilter, AclResource};
+use super::broker_selector::BrokerSelector;
+use super::predicate::Predicate;
+use super::subcommands::{
+    ClockSkew, ConfigEntity, MessageDirection, MessageKind, ProduceCommand, ProduceOptions, RunLimit,
+};
+use super::values::{ApiName, LinkSpec, Skew, duration_argument, parse_broker_id, parse_duration};
+use clap::error::ErrorKind;
+use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand};
+use std::fmt;
+use std::str::FromStr;
+
+/// Teaches clap a type that is read from all words of one positional argument.
+macro_rules! impl_multiword_arg {
+    ($type:ty, $id:literal, $name:literal, $help:literal) => {
+        impl_multiword_arg!($type, $id, $name, $help, true);
+    };
+    ($type:ty, $id:literal, $name:literal, $help:literal, $required:literal) => {
+        impl Args for $type {
+            fn augment_args(command: Command) -> Command {
+                command.arg(Arg::new($id).value_name($name).help($help).required($required).num_args(1..))
+            }
+            fn augment_args_for_update(command: Command) -> Command {
+                Self::augment_args(command)
+            }
+        }
+        impl FromArgMatches for $type {
+            fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
+                let words: Vec<&str> =
+                    matches.get_many::<String>($id).into_iter().flatten().map(String::as_str).collect();
+                words.join(" ").parse().map_err(|reason: String| Error::raw(ErrorKind::ValueValidation, reason + "\n"))
+            }
+            fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+                *self = Self::from_arg_matches(matches)?;
+                Ok(())
+            }
+        }
+    };
+}
+
+impl_multiword_arg!(
+    BrokerSelector,
+    "who",
+    "BROKER",
+    "2, 1 3, leader of orders-0, controller, coordinator of GROUP or killed"
+);
+impl_multiword_arg!(LinkSpec, "link", "LINK", "1 2 (both ways), 1 to 2 (one way), 1 2,3 (several), 1 clients");
+impl_multiword_arg!(
+    Predicate,
+    "predicate",
+    "CONDITION",
+    "leader orders-0 = 2, isr orders-0 = 1,2,3, lost = 0, controller != none; in a shell with quotes: 'lag billing < 10'"
+);
+impl_multiword_arg!(MessageKind, "traffic", "MESSAGE", "response of Produce, request of AlterPartition");
+impl_multiword_arg!(
+    ConfigEntity,
+    "entity",
+    "ENTITY",
+    "topic orders, group billing, broker 2, brokers (the default for all brokers), or client-metrics kafkarium"
+);
+impl_multiword_arg!(
+    AclResource,
+    "resource",
+    "RESOURCE",
+    "topic orders, group billing, transactional-id shop or cluster"
+);
+impl_multiword_arg!(
+    AclFilter,
+    "resource",
+    "RESOURCE",
+    "topic orders, group billing or cluster; the default is all",
+    false
+);
+
+impl_multiword_arg!(RunLimit, "far", "UNTIL", "5s or until leader orders-0 != 1; the default is until `pause`", false);
+
+impl FromStr for RunLimit {
+    type Err = String;
+    fn from_str(text: &str) -> Result<RunLimit, String> {
+        match text.split_once(' ') {
+            _ if text.is_empty() => Ok(RunLimit::Unlimited),
+            Some(("until", predicate)) => predicate.parse().map(RunLimit::Until),
+            _ => parse_duration(text).map(RunLimit::For),
+        }
+    }
+}
+
+impl fmt::Display for RunLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            RunLimit::Unlimited => Ok(()),
+            RunLimit::For(time) => f.write_str(&duration_argument(*time)),
+            RunLimit::Until(predicate) => write!(f, "until {predicate}"),
+        }
+    }
+}
+
+impl FromStr for MessageKind {
+    type Err = String;
+    fn from_str(text: &str) -> Result<MessageKind, String> {
+        let words: Vec<&str> = text.split_whitespace().collect();
+        let [direction, "of", api] = words.as_slice() else {
+            return Err(format!("`{text}` is not a message: write response of Produce"));
+        };
+        let direction = match *direction {
+            "request" => MessageDirection::Request,
+            "response" => MessageDirection::Response,
+            other => return Err(format!("`{other}` of {api}: write request or response")),
+        };
+        Ok(MessageKind { direction, api: api.parse::<ApiName>()? })
+    }
+}
+
+impl fmt::Display for MessageKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let direction = match self.direction {
+            MessageDirection::Request => "request",
+            MessageDirection::Response => "response",
+        };
+        write!(f, "{direction} of {}", self.api)
+    }
+}
+
+impl FromStr for ConfigEntity {
+    type Err = String;
+    fn from_str(text: &str) -> Result<ConfigEntity, String> {
+        match text.split_whitespace().collect::<Vec<_>>().as_slice() {
+            ["topic", name] => Ok(ConfigEntity::Topic((*name).to_owned())),
+            ["group", name] => Ok(ConfigEntity::Group((*name).to_owned())),
+            ["client-metrics", name] => Ok(ConfigEntity::ClientMetrics((*name).to_owned())),
+            ["broker", id] => parse_broker_id(id).map(ConfigEntity::Broker),
+            ["brokers"] => Ok(ConfigEntity::Brokers),
+            _ => Err(format!(
+                "`{text}` has no settings: write topic orders, group billing, broker 2, brokers or client-metrics NAME"
+            )),
+        }
+    }
+}
+
+impl fmt::Display for ConfigEntity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ConfigEntity::Topic(name) => write!(f, "topic {name}"),
+            ConfigEntity::Group(name) => write!(f, "group {name}"),
+            ConfigEntity::ClientMetrics(name) => write!(f, "client-metrics {name}"),
+            ConfigEntity::Broker(id) => write!(f, "broker {id}"),
+            ConfigEntity::Brokers => f.write_str("brokers"),
+        }
+    }
+}
+
+// Both arguments let a dash pass, or `clock skew 2 -500ms` would be taken for a flag.
+impl Args for ClockSkew {
+    fn augment_args(command: Command) -> Command {
+        BrokerSelector::augment_args(command).mut_arg("who", |who| who.allow_hyphen_values(true)).arg(
+            Arg::new("skew")
+                .value_name("SKEW")
+                .help("By how much: +5s, -500ms")
+                .required(true)
+                .allow_hyphen_values(true)
+                .value_parser(Skew::from_str),
+        )
+    }
+    fn augment_args_for_update(command: Command) -> Command {
+        ClockSkew::augment_args(command)
+    }
+}
+
+impl FromArgMatches for ClockSkew {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<ClockSkew, Error> {
+        let skew = matches.get_one::<Skew>("skew").copied();
+        let skew = skew.ok_or_else(|| Error::raw(ErrorKind::MissingRequiredArgument, "by how much?\n"))?;
+        Ok(ClockSkew { brokers: BrokerSelector::from_arg_matches(matches)?, skew })
+    }
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+        *self = ClockSkew::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+/// What can follow `produce` instead of a topic.
+#[derive(Subcommand)]
+enum ProduceSubcommand {
+    /// Stop a load
+    Stop {
+        /// The load's name; the default is all
+        name: Option<String>,
+    },
+}
+
+impl Args for ProduceCommand {
+    fn augment_args(command: Command) -> Command {
+        ProduceSubcommand::augment_subcommands(ProduceOptions::augment_args(command))
+            .args_conflicts_with_subcommands(true)
+            .subcommand_negates_reqs(true)
+    }
+    fn augment_args_for_update(command: Command) -> Command {
+        ProduceCommand::augment_args(command)
+    }
+}
+
+impl FromArgMatches for ProduceCommand {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<ProduceCommand, Error> {
+        if matches.subcommand_name().is_none() {
+            return ProduceOptions::from_arg_matches(matches).map(ProduceCommand::Records);
+        }
+        let ProduceSubcommand::Stop { name } = ProduceSubcommand::from_arg_matches(matches)?;
+        Ok(ProduceCommand::Stop { name })
+    }
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+        *self = ProduceCommand::from_arg_matches(matches)?;
+        Ok(())
+    }
+}

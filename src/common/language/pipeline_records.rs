@@ -1,0 +1,41 @@
+//! The arguments of `pipelines APPLICATION --records`.
+
+use super::display::LineBuilder;
+use clap::Args;
+
+/// So many are shown unless another number is asked for.
+const DEFAULT_MAX: usize = 20;
+
+/// The arguments of `pipelines APPLICATION --records`.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct PipelineRecordsArgs {
+    /// Show its last input and output records, paired by key
+    #[arg(long, requires = "name")]
+    pub records: bool,
+    /// Show input records of this topic only
+    #[arg(long, value_name = "TOPIC", requires = "records")]
+    pub reads: Vec<String>,
+    /// Show output records of this topic only
+    #[arg(long, value_name = "TOPIC", requires = "records")]
+    pub writes: Vec<String>,
+    /// The highest number of records
+    #[arg(long, value_name = "N", requires = "records", default_value_t = DEFAULT_MAX)]
+    pub max: usize,
+}
+
+impl Default for PipelineRecordsArgs {
+    fn default() -> PipelineRecordsArgs {
+        PipelineRecordsArgs { records: false, reads: Vec::new(), writes: Vec::new(), max: DEFAULT_MAX }
+    }
+}
+
+impl PipelineRecordsArgs {
+    pub(super) fn append_args(&self, line: LineBuilder) -> LineBuilder {
+        if !self.records {
+            return line;
+        }
+        let line = self.reads.iter().fold(line.switch("--records", true), |line, topic| line.flag("--reads", topic));
+        let line = self.writes.iter().fold(line, |line, topic| line.flag("--writes", topic));
+        line.optional("--max", Some(self.max).filter(|max| *max != DEFAULT_MAX))
+    }
+}

@@ -1,0 +1,112 @@
+//! Commands for secured clusters: the brokers' certificates, and the passwords of users.
+//!
+//! Not here: the users' rights.
+
+use super::access::CredentialCommand;
+use super::broker_selector::BrokerSelector;
+use super::display::LineBuilder;
+use clap::Subcommand;
+
+/// Verbs about certificates.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum CertCommand {
+    /// Let a broker's certificate expire
+    Expire {
+        /// Which brokers.
+        #[command(flatten)]
+        who: BrokerSelector,
+    },
+    /// Give a broker a valid certificate
+    Renew {
+        /// Which brokers.
+        #[command(flatten)]
+        who: BrokerSelector,
+    },
+    /// Replace the certificates and keys of all brokers
+    Rotate,
+}
+
+/// Verbs about the users of a secured cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum UserCommand {
+    /// Lock a user
+    Lock {
+        /// The user
+        #[arg(value_name = "USER")]
+        name: String,
+    },
+    /// Change a user's password
+    Password {
+        /// The user
+        #[arg(value_name = "USER")]
+        name: String,
+    },
+    /// Unlock a user, with the password in its settings
+    Restore {
+        /// The user
+        #[arg(value_name = "USER")]
+        name: String,
+    },
+    /// What can be done with the users of any cluster.
+    #[command(flatten)]
+    Scram(CredentialCommand),
+}
+
+impl CertCommand {
+    /// The brokers whose certificates the command changes; `None`: all.
+    pub fn selector_mut(&mut self) -> Option<&mut BrokerSelector> {
+        match self {
+            CertCommand::Expire { who } | CertCommand::Renew { who } => Some(who),
+            CertCommand::Rotate => None,
+        }
+    }
+
+    /// The command that reverts this one.
+    pub fn undo(&self) -> Option<CertCommand> {
+        match self {
+            CertCommand::Expire { who } => Some(CertCommand::Renew { who: who.clone() }),
+            CertCommand::Renew { .. } | CertCommand::Rotate => None,
+        }
+    }
+
+    pub(super) fn to_line(&self) -> LineBuilder {
+        match self {
+            CertCommand::Expire { who } => LineBuilder::new("cert expire").words(who),
+            CertCommand::Renew { who } => LineBuilder::new("cert renew").words(who),
+            CertCommand::Rotate => LineBuilder::new("cert rotate"),
+        }
+    }
+}
+
+impl UserCommand {
+    /// The user; empty: all of them.
+    pub fn name(&self) -> &str {
+        match self {
+            UserCommand::Lock { name }
+            | UserCommand::Password { name }
+            | UserCommand::Restore { name }
+            | UserCommand::Scram(CredentialCommand::Remove { name }) => name,
+            UserCommand::Scram(CredentialCommand::List) => "",
+        }
+    }
+
+    /// The command that reverts this one.
+    pub fn undo(&self) -> Option<UserCommand> {
+        match self {
+            UserCommand::Lock { name } | UserCommand::Password { name } => {
+                Some(UserCommand::Restore { name: name.clone() })
+            }
+            UserCommand::Restore { .. } | UserCommand::Scram(_) => None,
+        }
+    }
+
+    pub(super) fn to_line(&self) -> LineBuilder {
+        let verb = match self {
+            UserCommand::Lock { .. } => "user lock",
+            UserCommand::Password { .. } => "user password",
+            UserCommand::Restore { .. } => "user restore",
+            UserCommand::Scram(command) => return command.to_line(),
+        };
+        LineBuilder::new(verb).word(self.name())
+    }
+}

@@ -1,0 +1,257 @@
+//! Avro's logical types as text in JSON: `2026-01-31T12:00:00Z` instead of 1769860800000, which SQL's functions can
+//! read.
+//!
+//! Invariant: a value outside the range of the calendar stays a number, and is encoded from one.
+
+use super::super::json::Json;
+use super::AvroType;
+use jiff::Timestamp;
+use jiff::civil::{Date, DateTime, Time};
+use jiff::{SignedDuration, Unit};
+
+/// The longest decimal that is written in digits, in bytes: the cost grows with its square.
+const DECIMAL_BYTES_MAX: usize = 512;
+
+/// A logical type.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum LogicalType {
+    /// Days since 1970, in an int.
+    Date,
+    /// Milliseconds since midnight, in an int.
+    TimeMillis,
+    /// Microseconds since midnight, in a long.
+    TimeMicros,
+    /// Units since 1970, `per_second` of them per second, in a long.
+    Timestamp { per_second: i64, is_local: bool },
+    /// A number with this many decimal places, in bytes.
+    Decimal { scale: u32 },
+}
+
+const MIDNIGHT: Time = Time::midnight();
+const EPOCH: Date = Date::constant(1970, 1, 1);
+
+/// The number of decimal places, if a schema has the logical type `decimal`.
+pub(super) fn decimal_scale(json: &Json) -> Option<u32> {
+    if json.get_str("logicalType") != Some("decimal") {
+        return None;
+    }
+    let scale = json.get("scale").map_or(Some(0), Json::as_i64)?;
+    u32::try_from(scale).ok().filter(|scale| *scale <= 1_000)
+}
+
+impl LogicalType {
+    /// A type with the logical type of its schema. An unknown or invalid one is ignored, as the specification says.
+    pub(super) fn annotate(kind: AvroType, json: &Json) -> AvroType {
+        let timestamp = |per_second, is_local| Some(LogicalType::Timestamp { per_second, is_local });
+        let logical = match (&kind, json.get_str("logicalType").unwrap_or_default()) {
+            (AvroType::Int, "date") => Some(LogicalType::Date),
+            (AvroType::Int, "time-millis") => Some(LogicalType::TimeMillis),
+            (AvroType::Long, "time-micros") => Some(LogicalType::TimeMicros),
+            (AvroType::Long, "timestamp-millis") => timestamp(1_000, false),
+            (AvroType::Long, "timestamp-micros") => timestamp(1_000_000, false),
+            (AvroType::Long, "timestamp-nanos") => timestamp(1_000_000_000, false),
+            (AvroType::Long, "local-timestamp-millis") => timestamp(1_000, true),
+            (AvroType::Long, "local-timestamp-micros") => timestamp(1_000_000, true),
+            (AvroType::Long, "local-timestamp-nanos") => timestamp(1_000_000_000, true),
+            (AvroType::Bytes, "decimal") => decimal_scale(json).map(|scale| LogicalType::Decimal { scale }),
+            _ => None,
+        };
+        logical.map_or(kind, AvroType::Logical)
+    }
+
+    /// The type that encodes it.
+    pub(super) fn underlying_type(self) -> &'static AvroType {
+        match self {
+            LogicalType::Date | LogicalType::TimeMillis => &AvroType::Int,
+            LogicalType::TimeMicros | LogicalType::Timestamp { .. } => &AvroType::Long,
+            LogicalType::Decimal { .. } => &AvroType::Bytes,
+        }
+    }
+
+    /// Its name and form, for messages.
+    pub(super) fn description(self) -> &'static str {
+        match self {
+            LogicalType::Date => "date, as 2026-01-31",
+            LogicalType::TimeMillis | LogicalType::TimeMicros => "time, as 12:00:00",
+            LogicalType::Timestamp { is_local: true, .. } => "local time, as 2026-01-31T12:00:00",
+            LogicalType::Timestamp { .. } => "time, as 2026-01-31T12:00:00Z",
+            LogicalType::Decimal { .. } => "decimal",
+        }
+    }
+
+    /// The text of an encoded number.
+    pub(super) fn format(self, value: i64) -> Option<String> {
+        match self {
+            LogicalType::Date => {
+                let span = SignedDuration::from_hours(value.checked_mul(24)?);
+                EPOCH.checked_add(span).ok().map(|date| date.to_string())
+            }
+            LogicalType::TimeMillis => format_time(value.checked_mul(1_000_000)?),
+            LogicalType::TimeMicros => format_time(value.checked_mul(1_000)?),
+            LogicalType::Timestamp { per_second, is_local } => {
+                let nanos = i128::from(value) * i128::from(1_000_000_000 / per_second);
+                let at = Timestamp::from_nanosecond(nanos).ok()?;
+                let local = || jiff::tz::Offset::UTC.to_datetime(at).to_string();
+                Some(if is_local { local() } else { at.to_string() })
+            }
+            LogicalType::Decimal { .. } => None,
+        }
+    }
+
+    /// The encoded number of a text.
+    pub(super) fn parse(self, text: &str) -> Option<i64> {
+        match self {
+            LogicalType::Date => {
+                let days = text.parse::<Date>().ok()?.since((Unit::Day, EPOCH)).ok()?;
+                Some(i64::from(days.get_days()))
+            }
+            LogicalType::TimeMillis => Some(parse_time_nanos(text)? / 1_000_000),
+            LogicalType::TimeMicros => Some(parse_time_nanos(text)? / 1_000),
+            LogicalType::Timestamp { per_second, is_local } => {
+                let at = if is_local {
+                    jiff::tz::Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok()?
+                } else {
+                    text.parse::<Timestamp>().ok()?
+                };
+                i64::try_from(at.as_nanosecond().div_euclid(i128::from(1_000_000_000 / per_second))).ok()
+            }
+            LogicalType::Decimal { .. } => None,
+        }
+    }
+}
+
+fn format_time(nanos: i64) -> Option<String> {
+    const DAY: i64 = 86_400_000_000_000;
+    let is_time = (0..DAY).contains(&nanos);
+    is_time.then(|| MIDNIGHT.wrapping_add(SignedDuration::from_nanos(nanos)).to_string())
+}
+
+fn parse_time_nanos(text: &str) -> Option<i64> {
+    i64::try_from(text.parse::<Time>().ok()?.duration_since(MIDNIGHT).as_nanos()).ok()
+}
+
+/// A decimal in digits. The bytes are its unscaled value in two's complement, the highest first. `None` if it is too long.
+pub(super) fn format_decimal(bytes: &[u8], scale: u32) -> Option<String> {
+    const BILLION: u64 = 1_000_000_000;
+    if bytes.len() > DECIMAL_BYTES_MAX {
+        return None;
+    }
+    let is_negative = bytes.first().is_some_and(|first| *first >= 0x80);
+    let mut number = bytes.to_vec();
+    if is_negative {
+        negate(&mut number);
+    }
+    // Nine digits at a time, the lowest first.
+    let mut digits = String::new();
+    let mut groups = Vec::new();
+    while number.iter().any(|byte| *byte != 0) {
+        let mut rest = 0;
+        for byte in &mut number {
+            let value = rest * 256 + u64::from(*byte);
+            *byte = u8::try_from(value / BILLION).expect("the rest is below a billion");
+            rest = value % BILLION;
+        }
+        groups.push(rest);
+    }
+    groups.iter().rev().for_each(|group| digits.push_str(&format!("{group:09}")));
+    let scale = usize::try_from(scale).expect("a small number");
+    let digits = digits.trim_start_matches('0');
+    let digits = format!("{digits:0>width$}", width = scale + 1);
+    let (integer, rest) = digits.split_at(digits.len() - scale);
+    let (sign, point) = (if is_negative { "-" } else { "" }, if scale > 0 { "." } else { "" });
+    Some(format!("{sign}{integer}{point}{rest}"))
+}
+
+/// The bytes of a decimal in digits, as few as possible. `None` if it is invalid, or has too many decimal places.
+pub(super) fn parse_decimal(text: &str, scale: u32) -> Option<Vec<u8>> {
+    let (is_negative, digits) = text.strip_prefix('-').map_or((false, text), |rest| (true, rest));
+    let (integer, rest) = digits.split_once('.').unwrap_or((digits, ""));
+    let scale = usize::try_from(scale).expect("a small number");
+    // Zeros at the end can be removed without loss.
+    let rest = if rest.len() > scale { rest.trim_end_matches('0') } else { rest };
+    let is_number = !integer.is_empty() && integer.bytes().chain(rest.bytes()).all(|sign| sign.is_ascii_digit());
+    if !is_number || rest.len() > scale || integer.len() > 3 * DECIMAL_BYTES_MAX {
+        return None;
+    }
+    // The lowest byte comes first until the end.
+    let mut number: Vec<u8> = Vec::new();
+    for digit in format!("{integer}{rest:0<scale$}").bytes() {
+        let mut carry = u32::from(digit - b'0');
+        for byte in &mut number {
+            let value = u32::from(*byte) * 10 + carry;
+            *byte = (value & 0xff) as u8;
+            carry = value >> 8;
+        }
+        if carry > 0 {
+            number.push(u8::try_from(carry).expect("below ten"));
+        }
+    }
+    // The highest bit is the sign.
+    number.push(0);
+    number.reverse();
+    if is_negative {
+        negate(&mut number);
+    }
+    while number.len() > 1 && (number[0] == 0 && number[1] < 0x80 || number[0] == 0xff && number[1] >= 0x80) {
+        number.remove(0);
+    }
+    Some(number)
+}
+
+fn negate(number: &mut [u8]) {
+    let mut carry = true;
+    for byte in number.iter_mut().rev() {
+        let (value, carries) = (!*byte).overflowing_add(u8::from(carry));
+        (*byte, carry) = (value, carries);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_read_as_they_are_written() {
+        let at = |per_second, is_local| LogicalType::Timestamp { per_second, is_local };
+        for (logical, value, text) in [
+            (LogicalType::Date, 20_484, "2026-01-31"),
+            (LogicalType::Date, -1, "1969-12-31"),
+            (LogicalType::TimeMillis, 43_200_001, "12:00:00.001"),
+            (LogicalType::TimeMicros, 1, "00:00:00.000001"),
+            (at(1_000, false), 1_769_860_800_123, "2026-01-31T12:00:00.123Z"),
+            (at(1_000_000, false), -1, "1969-12-31T23:59:59.999999Z"),
+            (at(1_000_000_000, false), 1, "1970-01-01T00:00:00.000000001Z"),
+            (at(1_000, true), 1_769_860_800_000, "2026-01-31T12:00:00"),
+        ] {
+            assert_eq!(
+                (logical.format(value).as_deref(), logical.parse(text)),
+                (Some(text), Some(value)),
+                "{logical:?}"
+            );
+        }
+        assert_eq!(at(1_000, false).format(i64::MAX), None, "no calendar goes so far");
+        assert_eq!((LogicalType::TimeMillis.format(-1), LogicalType::Date.format(i64::MAX)), (None, None));
+    }
+
+    #[test]
+    fn decimals_are_read_as_they_are_written() {
+        for (bytes, scale, text) in [
+            (&[0x04, 0xd2][..], 2, "12.34"),
+            (&[0xfb, 0x2e], 2, "-12.34"),
+            (&[0x05], 3, "0.005"),
+            (&[0xff], 0, "-1"),
+            (&[0x00], 2, "0.00"),
+            (&[0x00, 0x80], 0, "128"),
+            (&[0x80], 0, "-128"),
+            (&[0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff], 0, "2361183241434822606847"),
+        ] {
+            assert_eq!(format_decimal(bytes, scale).as_deref(), Some(text));
+            assert_eq!(parse_decimal(text, scale).as_deref(), Some(bytes), "{text}");
+        }
+        assert_eq!(format_decimal(&[], 0).as_deref(), Some("0"));
+        assert_eq!(parse_decimal("5", 2), Some(vec![0x01, 0xf4]), "fewer digits than there may be");
+        for wrong in ["", "-", "1.234", "x", "1e3", ".5", "1 "] {
+            assert_eq!(parse_decimal(wrong, 2), None, "{wrong}");
+        }
+    }
+}

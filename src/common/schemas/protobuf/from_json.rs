@@ -1,0 +1,239 @@
+//! Converts JSON to a Protobuf message: the output of [`write`](super::write), and the mapping of the specification.
+//!
+//! Invariant: no part of a value is ignored: an unknown or repeated field is an error.
+
+use super::super::SchemaError;
+use super::super::json::Json;
+use super::{is_valid_duration, is_valid_timestamp, type_name};
+use base64::Engine;
+use base64::alphabet::{STANDARD, URL_SAFE};
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use prost_reflect::prost::Message;
+use prost_reflect::prost::bytes::Bytes;
+use prost_reflect::prost_types::{Duration, Timestamp};
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, Value};
+use std::collections::{HashMap, HashSet};
+
+type ParseResult<T> = Result<T, SchemaError>;
+
+fn invalid<T>(reason: String) -> ParseResult<T> {
+    Err(SchemaError::new(reason))
+}
+
+/// Converts a message.
+///
+/// # Errors
+/// What does not fit, and why.
+pub(super) fn parse_message(descriptor: &MessageDescriptor, json: &Json) -> ParseResult<DynamicMessage> {
+    let name = descriptor.full_name().strip_prefix("google.protobuf.").unwrap_or_default();
+    let mut message = DynamicMessage::new(descriptor.clone());
+    match (name, json) {
+        ("Any", Json::Object(fields)) => parse_any(&mut message, fields)?,
+        ("Timestamp", Json::Text(text)) => {
+            let time = text.parse::<Timestamp>().ok().filter(is_valid_timestamp);
+            let time = time.ok_or_else(|| SchemaError::new(format!("{text} is no time, as 2026-01-31T12:00:00Z")))?;
+            message.transcode_from(&time).expect("both are times");
+        }
+        ("Duration", Json::Text(text)) => {
+            let duration = text.parse::<Duration>().ok().filter(is_valid_duration);
+            let duration = duration.ok_or_else(|| SchemaError::new(format!("{text} is no duration, as 1.5s")))?;
+            message.transcode_from(&duration).expect("both are durations");
+        }
+        ("FieldMask", Json::Text(text)) => {
+            let paths = text.split(',').filter(|path| !path.is_empty()).map(|path| Value::String(to_snake_case(path)));
+            message.set_field_by_name("paths", Value::List(paths.collect()));
+        }
+        (
+            "Struct" | "ListValue" | "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value" | "Int32Value"
+            | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue",
+            json,
+        ) => {
+            let only = descriptor.fields().next().expect("it has one field");
+            message.set_field(&only, parse_field(&only, json)?);
+        }
+        ("Value", json) => {
+            let number = match json {
+                Json::Null => 1,
+                Json::Number(_) => 2,
+                Json::Text(_) => 3,
+                Json::Bool(_) => 4,
+                Json::Object(_) => 5,
+                Json::List(_) => 6,
+            };
+            let chosen = descriptor.get_field(number).expect("each kind has a field");
+            message.set_field(&chosen, parse_field(&chosen, json)?);
+        }
+        (_, Json::Object(given)) => parse_fields(&mut message, given)?,
+        (_, other) => return invalid(format!("{} is no {}", other.type_name(), descriptor.full_name())),
+    }
+    Ok(message)
+}
+
+fn parse_fields(message: &mut DynamicMessage, given: &[(String, Json)]) -> ParseResult<()> {
+    use prost_reflect::ReflectMessage;
+    let descriptor = message.descriptor();
+    let mut seen = HashSet::new();
+    for (name, json) in given {
+        let found = descriptor.get_field_by_name(name).or_else(|| descriptor.get_field_by_json_name(name));
+        let Some(found) = found else {
+            let Some(extension) = descriptor.get_extension_by_json_name(name) else {
+                return invalid(format!("{} has no field {name}", descriptor.full_name()));
+            };
+            let value = if extension.is_list() {
+                parse_list(&extension.kind(), json)
+            } else {
+                parse_single(&extension.kind(), json)
+            };
+            message.set_extension(&extension, value.map_err(|error| error.in_field(name))?);
+            continue;
+        };
+        let is_value = |kind: Kind| match kind {
+            Kind::Message(kind) => kind.full_name() == "google.protobuf.Value",
+            Kind::Enum(kind) => kind.full_name() == "google.protobuf.NullValue",
+            _ => false,
+        };
+        if *json == Json::Null && (found.is_list() || found.is_map() || !is_value(found.kind())) {
+            continue;
+        }
+        if !seen.insert(found.number()) {
+            return invalid(format!("the field {name} is there twice"));
+        }
+        let choice = found.containing_oneof().filter(|choice| !choice.is_synthetic());
+        if let Some(choice) = choice.filter(|choice| choice.fields().any(|other| message.has_field(&other))) {
+            return invalid(format!("of {} one field alone may be there", choice.name()));
+        }
+        let value = parse_field(&found, json).map_err(|error| error.in_field(name))?;
+        message.set_field(&found, value);
+    }
+    Ok(())
+}
+
+fn parse_any(message: &mut DynamicMessage, given: &[(String, Json)]) -> ParseResult<()> {
+    use prost_reflect::ReflectMessage;
+    let Some(url) = given.iter().find_map(|(name, value)| value.as_str().filter(|_| name == "@type")) else {
+        return if given.is_empty() { Ok(()) } else { invalid("an Any names its type in `@type`".to_owned()) };
+    };
+    let rest: Vec<(String, Json)> = given.iter().filter(|(name, _)| name != "@type").cloned().collect();
+    let only = match rest.as_slice() {
+        [(name, value)] if name == "value" => Some(value),
+        _ => None,
+    };
+    let bytes = match (message.descriptor().parent_pool().get_message_by_name(type_name(url)), only) {
+        (Some(known), Some(value)) if known.package_name() == "google.protobuf" => {
+            self::parse_message(&known, value)?.encode_to_vec().into()
+        }
+        // Values of an unknown form are in Base64.
+        (Some(known), Some(Json::Text(text))) if known.get_field_by_name("value").is_none() => decode_base64(text)?,
+        (Some(known), _) => {
+            let mut inner = DynamicMessage::new(known);
+            parse_fields(&mut inner, &rest)?;
+            inner.encode_to_vec().into()
+        }
+        (None, Some(Json::Text(text))) => decode_base64(text)?,
+        (None, _) => return invalid(format!("its schema does not know {url}")),
+    };
+    message.set_field_by_name("type_url", Value::String(url.to_owned()));
+    message.set_field_by_name("value", Value::Bytes(bytes));
+    Ok(())
+}
+
+/// `user.displayName` as `user.display_name`.
+fn to_snake_case(path: &str) -> String {
+    let convert = |convert: char| {
+        if convert.is_ascii_uppercase() { format!("_{}", convert.to_ascii_lowercase()) } else { convert.to_string() }
+    };
+    path.trim().chars().map(convert).collect()
+}
+
+/// Bytes in Base64, in the standard or the URL alphabet.
+fn decode_base64(text: &str) -> ParseResult<Bytes> {
+    const CONFIG: GeneralPurposeConfig = GeneralPurposeConfig::new()
+        .with_decode_allow_trailing_bits(true)
+        .with_decode_padding_mode(DecodePaddingMode::Indifferent);
+    let alphabet = if text.contains(['-', '_']) { URL_SAFE } else { STANDARD };
+    let decoded = GeneralPurpose::new(&alphabet, CONFIG).decode(text);
+    decoded.map(Bytes::from).map_err(|error| SchemaError::new(format!("bytes stand in Base64: {error}")))
+}
+
+fn parse_list(kind: &Kind, json: &Json) -> ParseResult<Value> {
+    let Json::List(items) = json else { return invalid(format!("{} is no list", json.type_name())) };
+    let item =
+        |(index, json): (usize, &Json)| parse_single(kind, json).map_err(|error| error.in_field(&index.to_string()));
+    items.iter().enumerate().map(item).collect::<ParseResult<Vec<Value>>>().map(Value::List)
+}
+
+fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
+    if field.is_list() {
+        return parse_list(&field.kind(), json);
+    }
+    if !field.is_map() {
+        return parse_single(&field.kind(), json);
+    }
+    let Json::Object(given) = json else { return invalid(format!("{} is no map", json.type_name())) };
+    let kind = field.kind();
+    let entry = kind.as_message().expect("a map's entries are messages");
+    let (keys, values) = (entry.map_entry_key_field().kind(), entry.map_entry_value_field().kind());
+    let mut entries = HashMap::with_capacity(given.len());
+    for (name, json) in given {
+        let inside = |error: SchemaError| error.in_field(name);
+        let key = match (&keys, name.as_str()) {
+            (Kind::Bool, "true" | "false") => MapKey::Bool(name == "true"),
+            (_, name) => parse_single(&keys, &Json::from(name)).map_err(inside)?.into_map_key().expect("it is one"),
+        };
+        if entries.insert(key, parse_single(&values, json).map_err(inside)?).is_some() {
+            return invalid(format!("the key {name} is there twice"));
+        }
+    }
+    Ok(Value::Map(entries))
+}
+
+/// An integer, also as a text or as 1e3.
+fn parse_integer<T: std::str::FromStr>(json: &Json) -> Option<T> {
+    match json {
+        Json::Text(text) => text.parse().ok(),
+        Json::Number(number) => number.text().parse().ok().or_else(|| {
+            // Floats are exact up to here.
+            const EXACT: f64 = 9_007_199_254_740_992.0;
+            let value = Some(number.to_f64()).filter(|value| number.is_integer() && value.abs() <= EXACT)?;
+            format!("{value:.0}").parse().ok()
+        }),
+        _ => None,
+    }
+}
+
+fn parse_float(json: &Json) -> Option<f64> {
+    match json {
+        Json::Number(number) => Some(number.to_f64()).filter(|value| value.is_finite()),
+        Json::Text(text) => text.parse().ok(),
+        _ => None,
+    }
+}
+
+fn parse_single(kind: &Kind, json: &Json) -> ParseResult<Value> {
+    let value = match (kind, json) {
+        (Kind::Double, json) => parse_float(json).map(Value::F64),
+        (Kind::Float, json) => {
+            let fits = |value: &f64| !value.is_finite() || value.abs() <= f64::from(f32::MAX);
+            parse_float(json).filter(fits).map(|value| Value::F32(value as f32))
+        }
+        (Kind::Int32 | Kind::Sint32 | Kind::Sfixed32, json) => parse_integer(json).map(Value::I32),
+        (Kind::Int64 | Kind::Sint64 | Kind::Sfixed64, json) => parse_integer(json).map(Value::I64),
+        (Kind::Uint32 | Kind::Fixed32, json) => parse_integer(json).map(Value::U32),
+        (Kind::Uint64 | Kind::Fixed64, json) => parse_integer(json).map(Value::U64),
+        (Kind::Bool, Json::Bool(value)) => Some(Value::Bool(*value)),
+        (Kind::String, Json::Text(text)) => Some(Value::String(text.clone())),
+        (Kind::Bytes, Json::Text(text)) => Some(Value::Bytes(decode_base64(text)?)),
+        (Kind::Enum(_), Json::Null) => Some(Value::EnumNumber(0)),
+        (Kind::Enum(known), json) => {
+            let named = json.as_str().and_then(|name| known.get_value_by_name(name)).map(|value| value.number());
+            let Some(number) = named.or_else(|| parse_integer(json)) else {
+                let names: Vec<String> = known.values().map(|value| value.name().to_owned()).collect();
+                return invalid(format!("{json} is none of {}", names.join(", ")));
+            };
+            Some(Value::EnumNumber(number))
+        }
+        (Kind::Message(inner), json) => Some(Value::Message(parse_message(inner, json)?)),
+        _ => None,
+    };
+    value.ok_or_else(|| SchemaError::new(format!("{} is no {kind:?}", json.type_name())))
+}

@@ -1,0 +1,639 @@
+//! Parses a Protobuf source file into its descriptor: proto2, proto3 and the editions 2023 and 2024, by the language's specification
+//! (<https://protobuf.dev/reference/protobuf/>).
+//!
+//! Names of types and options stay as written; the caller, which knows the imported files, resolves them.
+//!
+//! Invariants: parsing ends for every input, without a stack overflow. An error has its line and column.
+//!
+//! Not here: comments, which stay in the registered source.
+
+mod editions;
+mod options;
+mod tokens;
+
+use prost_reflect::prost_types::descriptor_proto::{ExtensionRange, ReservedRange};
+use prost_reflect::prost_types::enum_descriptor_proto::EnumReservedRange;
+use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
+use prost_reflect::prost_types::{
+    DescriptorProto, EnumDescriptorProto, EnumValueDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
+    MessageOptions, MethodDescriptorProto, OneofDescriptorProto, ServiceDescriptorProto,
+};
+use std::fmt;
+use tokens::{Token, syntax_error, tokenize};
+
+/// The most levels of nested messages.
+const DEPTH_MAX: usize = 32;
+/// The highest field number.
+const FIELD_NUMBER_MAX: i32 = (1 << 29) - 1;
+
+/// Types that need no declaration.
+const SCALARS: [(&str, Type); 15] = [
+    ("double", Type::Double),
+    ("float", Type::Float),
+    ("int64", Type::Int64),
+    ("uint64", Type::Uint64),
+    ("int32", Type::Int32),
+    ("fixed64", Type::Fixed64),
+    ("fixed32", Type::Fixed32),
+    ("bool", Type::Bool),
+    ("string", Type::String),
+    ("bytes", Type::Bytes),
+    ("uint32", Type::Uint32),
+    ("sfixed32", Type::Sfixed32),
+    ("sfixed64", Type::Sfixed64),
+    ("sint32", Type::Sint32),
+    ("sint64", Type::Sint64),
+];
+
+/// The rules of a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Syntax {
+    Proto2,
+    Proto3,
+    Edition,
+}
+
+/// Parses a file, and sets its name.
+///
+/// # Errors
+/// What is wrong, with line and column.
+pub(super) fn parse(name: &str, source: &str) -> Result<FileDescriptorProto, String> {
+    let mut parser = ProtoParser { source, tokens: tokenize(source)?, next: 0, syntax: Syntax::Proto2, depth: 0 };
+    let mut file = parser.parse_file()?;
+    file.name = Some(name.to_owned());
+    if parser.syntax == Syntax::Edition { editions::lower_edition(file) } else { Ok(file) }
+}
+
+/// The tokens of a file, without comments and white space: equal for files that differ only in these.
+///
+/// # Errors
+/// The first invalid token.
+pub(super) fn normalize(source: &str) -> Result<String, String> {
+    let texts = tokenize(source)?.into_iter().map(|(token, _)| token.to_string());
+    Ok(texts.collect::<Vec<_>>().join(" "))
+}
+
+/// Adds a `oneof` for each optional field of proto3, as descriptors require.
+fn add_synthetic_oneofs(message: &mut DescriptorProto) {
+    for index in 0..message.field.len() {
+        let field = &message.field[index];
+        if !field.proto3_optional() || field.oneof_index.is_some() {
+            continue;
+        }
+        let is_taken = |name: &str| {
+            message.field.iter().any(|field| field.name() == name)
+                || message.oneof_decl.iter().any(|oneof| oneof.name() == name)
+        };
+        let mut name = format!("_{}", field.name());
+        while is_taken(&name) {
+            name.insert(0, 'X');
+        }
+        message.field[index].oneof_index = i32::try_from(message.oneof_decl.len()).ok();
+        message.oneof_decl.push(OneofDescriptorProto { name: Some(name), options: None });
+    }
+}
+
+struct ProtoParser<'a> {
+    source: &'a str,
+    tokens: Vec<(Token<'a>, usize)>,
+    next: usize,
+    syntax: Syntax,
+    depth: usize,
+}
+
+type ParseResult<T> = Result<T, String>;
+
+impl<'a> ProtoParser<'a> {
+    fn peek(&self) -> &Token<'a> {
+        &self.tokens[self.next].0
+    }
+
+    /// The token after the next one.
+    fn peek_second(&self) -> &Token<'a> {
+        &self.tokens[(self.next + 1).min(self.tokens.len() - 1)].0
+    }
+
+    /// An error at the next token.
+    fn error<T>(&self, reason: impl fmt::Display) -> ParseResult<T> {
+        Err(syntax_error(self.source, self.tokens[self.next].1, reason))
+    }
+
+    fn expected<T>(&self, what: &str) -> ParseResult<T> {
+        self.error(format!("{what} is expected, not {}", self.peek()))
+    }
+
+    fn at_symbol(&self, symbol: char) -> bool {
+        *self.peek() == Token::Symbol(symbol)
+    }
+
+    fn at_keyword(&self, name: &str) -> bool {
+        *self.peek() == Token::Ident(name)
+    }
+
+    fn eat(&mut self, symbol: char) -> bool {
+        let is_there = self.at_symbol(symbol);
+        self.next += usize::from(is_there);
+        is_there
+    }
+
+    fn eat_keyword(&mut self, name: &str) -> bool {
+        let is_there = self.at_keyword(name);
+        self.next += usize::from(is_there);
+        is_there
+    }
+
+    fn expect(&mut self, symbol: char) -> ParseResult<()> {
+        if self.eat(symbol) { Ok(()) } else { self.expected(&format!("`{symbol}`")) }
+    }
+
+    fn parse_ident(&mut self) -> ParseResult<String> {
+        let Token::Ident(name) = *self.peek() else { return self.expected("a name") };
+        self.next += 1;
+        Ok(name.to_owned())
+    }
+
+    /// A name with dots, also at the beginning.
+    fn parse_path(&mut self) -> ParseResult<String> {
+        let mut path = if self.eat('.') { ".".to_owned() } else { String::new() };
+        path += &self.parse_ident()?;
+        while self.eat('.') {
+            path = format!("{path}.{}", self.parse_ident()?);
+        }
+        Ok(path)
+    }
+
+    /// A string; consecutive strings are joined.
+    fn parse_bytes(&mut self) -> ParseResult<Vec<u8>> {
+        let Token::Text(_) = self.peek() else { return self.expected("a string") };
+        let mut joined = Vec::new();
+        while let Token::Text(text) = self.peek() {
+            joined.extend_from_slice(text);
+            self.next += 1;
+        }
+        Ok(joined)
+    }
+
+    fn parse_string(&mut self) -> ParseResult<String> {
+        let at = self.next;
+        String::from_utf8(self.parse_bytes()?).or_else(|_| {
+            self.next = at;
+            self.error("this string is no UTF-8 text")
+        })
+    }
+
+    /// An integer with its sign.
+    fn parse_int(&mut self, least: i32, most: i32) -> ParseResult<i32> {
+        let at = self.next;
+        let is_negative = self.eat('-');
+        let Token::Integer(number) = *self.peek() else { return self.expected("a whole number") };
+        let number = i128::from(number) * if is_negative { -1 } else { 1 };
+        match i32::try_from(number).ok().filter(|number| (least..=most).contains(number)) {
+            Some(number) => {
+                self.next += 1;
+                Ok(number)
+            }
+            None => {
+                self.next = at;
+                self.error(format!("{number} is not between {least} and {most}"))
+            }
+        }
+    }
+
+    fn parse_file(&mut self) -> ParseResult<FileDescriptorProto> {
+        let mut file = FileDescriptorProto::default();
+        self.parse_syntax(&mut file)?;
+        while *self.peek() != Token::End {
+            let Token::Ident(keyword) = *self.peek() else {
+                self.expect(';')?;
+                continue;
+            };
+            match keyword {
+                "import" => self.parse_import(&mut file)?,
+                "package" => {
+                    if file.package.is_some() {
+                        return self.error("a file has one package");
+                    }
+                    self.next += 1;
+                    file.package = Some(self.parse_path()?);
+                    self.expect(';')?;
+                }
+                "option" => {
+                    let option = self.parse_option_statement()?;
+                    file.options.get_or_insert_default().uninterpreted_option.push(option);
+                }
+                "service" => file.service.push(self.parse_service()?),
+                "extend" => self.parse_extend(&mut file.extension, &mut file.message_type)?,
+                // Since edition 2024 types have a visibility.
+                "export" | "local" if self.syntax == Syntax::Edition => self.next += 1,
+                "message" => file.message_type.push(self.parse_message()?),
+                "enum" => file.enum_type.push(self.parse_enum()?),
+                _ => return self.expected("a declaration"),
+            }
+        }
+        Ok(file)
+    }
+
+    fn parse_syntax(&mut self, file: &mut FileDescriptorProto) -> ParseResult<()> {
+        let is_edition = self.at_keyword("edition");
+        if !is_edition && !self.at_keyword("syntax") {
+            return Ok(());
+        }
+        self.next += 1;
+        self.expect('=')?;
+        let at = self.next;
+        let version = self.parse_string()?;
+        self.syntax = match (is_edition, version.as_str()) {
+            (false, "proto2") => Syntax::Proto2,
+            (false, "proto3") => Syntax::Proto3,
+            (true, "2023" | "2024") => Syntax::Edition,
+            _ => {
+                self.next = at;
+                return self
+                    .error(format!("{version} is unknown: proto2, proto3 and the editions 2023 and 2024 are known"));
+            }
+        };
+        file.syntax = Some(version).filter(|_| self.syntax == Syntax::Proto3);
+        self.expect(';')
+    }
+
+    fn parse_import(&mut self, file: &mut FileDescriptorProto) -> ParseResult<()> {
+        self.next += 1;
+        let index = i32::try_from(file.dependency.len()).unwrap_or(i32::MAX);
+        if self.eat_keyword("public") {
+            file.public_dependency.push(index);
+        } else if self.eat_keyword("weak") {
+            file.weak_dependency.push(index);
+        } else if self.syntax == Syntax::Edition {
+            // An import only for options, since edition 2024.
+            self.eat_keyword("option");
+        }
+        let name = self.parse_string()?;
+        if file.dependency.contains(&name) {
+            self.next -= 1;
+            return self.error(format!("{name} is imported twice"));
+        }
+        file.dependency.push(name);
+        self.expect(';')
+    }
+
+    fn parse_message(&mut self) -> ParseResult<DescriptorProto> {
+        self.next += 1;
+        let name = self.parse_ident()?;
+        self.parse_message_body(name)
+    }
+
+    /// The contents of a message, with its braces.
+    fn parse_message_body(&mut self, name: String) -> ParseResult<DescriptorProto> {
+        let mut message = DescriptorProto { name: Some(name), ..DescriptorProto::default() };
+        self.depth += 1;
+        if self.depth > DEPTH_MAX {
+            return self.error(format!("messages stand in each other deeper than {DEPTH_MAX} times"));
+        }
+        self.expect('{')?;
+        while !self.eat('}') {
+            self.parse_member(&mut message)?;
+        }
+        self.depth -= 1;
+        add_synthetic_oneofs(&mut message);
+        Ok(message)
+    }
+
+    fn parse_member(&mut self, message: &mut DescriptorProto) -> ParseResult<()> {
+        let keyword = match *self.peek() {
+            Token::Ident(keyword) => keyword,
+            Token::Symbol(';') => return self.expect(';'),
+            Token::End => return self.expected("`}`"),
+            _ => "",
+        };
+        match keyword {
+            "message" => message.nested_type.push(self.parse_message()?),
+            "enum" => message.enum_type.push(self.parse_enum()?),
+            "export" | "local"
+                if self.syntax == Syntax::Edition && matches!(self.peek_second(), Token::Ident("message" | "enum")) =>
+            {
+                self.next += 1;
+            }
+            "extend" => self.parse_extend(&mut message.extension, &mut message.nested_type)?,
+            "extensions" => self.parse_extensions(message)?,
+            "reserved" => {
+                self.next += 1;
+                match self.parse_reserved_names()? {
+                    Some(names) => message.reserved_name.extend(names),
+                    None => message.reserved_range.extend(
+                        self.parse_ranges(1, FIELD_NUMBER_MAX)?
+                            .into_iter()
+                            .map(|(start, end)| ReservedRange { start: Some(start), end: Some(end + 1) }),
+                    ),
+                }
+                self.expect(';')?;
+            }
+            "option" => {
+                let option = self.parse_option_statement()?;
+                message.options.get_or_insert_default().uninterpreted_option.push(option);
+            }
+            "oneof" => self.parse_oneof(message)?,
+            _ => {
+                let field = self.parse_field(&mut message.nested_type, true)?;
+                message.field.push(field);
+            }
+        }
+        Ok(())
+    }
+
+    fn parse_oneof(&mut self, message: &mut DescriptorProto) -> ParseResult<()> {
+        self.next += 1;
+        let index = i32::try_from(message.oneof_decl.len()).ok();
+        let mut oneof = OneofDescriptorProto { name: Some(self.parse_ident()?), options: None };
+        self.expect('{')?;
+        let before = message.field.len();
+        while !self.eat('}') {
+            if self.at_keyword("option") {
+                let option = self.parse_option_statement()?;
+                oneof.options.get_or_insert_default().uninterpreted_option.push(option);
+            } else if !self.eat(';') {
+                let field = self.parse_field(&mut message.nested_type, false)?;
+                message.field.push(FieldDescriptorProto { oneof_index: index, ..field });
+            }
+        }
+        if message.field.len() == before {
+            self.next -= 1;
+            return self.error(format!("{} has no field to choose", oneof.name()));
+        }
+        message.oneof_decl.push(oneof);
+        Ok(())
+    }
+
+    fn parse_extend(
+        &mut self,
+        extensions: &mut Vec<FieldDescriptorProto>,
+        types: &mut Vec<DescriptorProto>,
+    ) -> ParseResult<()> {
+        self.next += 1;
+        let extendee = self.parse_path()?;
+        self.expect('{')?;
+        while !self.eat('}') {
+            if !self.eat(';') {
+                let field = self.parse_field(types, true)?;
+                extensions.push(FieldDescriptorProto { extendee: Some(extendee.clone()), ..field });
+            }
+        }
+        Ok(())
+    }
+
+    fn parse_extensions(&mut self, message: &mut DescriptorProto) -> ParseResult<()> {
+        self.next += 1;
+        if self.syntax == Syntax::Proto3 {
+            self.next -= 1;
+            return self.error("proto3 has no extensions but options");
+        }
+        let ranges = self.parse_ranges(1, FIELD_NUMBER_MAX)?;
+        let (options, _) = self.parse_bracket_options(Type::Bool)?;
+        let options = (!options.is_empty())
+            .then_some(prost_reflect::prost_types::ExtensionRangeOptions { uninterpreted_option: options });
+        message.extension_range.extend(ranges.into_iter().map(|(start, end)| ExtensionRange {
+            start: Some(start),
+            end: Some(end + 1),
+            options: options.clone(),
+        }));
+        self.expect(';')
+    }
+
+    /// Ranges as their first and last numbers.
+    fn parse_ranges(&mut self, least: i32, most: i32) -> ParseResult<Vec<(i32, i32)>> {
+        let mut ranges = Vec::new();
+        loop {
+            let first = self.parse_int(least, most)?;
+            let last = match self.eat_keyword("to") {
+                false => first,
+                true if self.eat_keyword("max") => most,
+                true => self.parse_int(first, most)?,
+            };
+            ranges.push((first, last));
+            if !self.eat(',') {
+                return Ok(ranges);
+            }
+        }
+    }
+
+    /// Reserved names: in quotes, and since the editions without. `None`: these are numbers.
+    fn parse_reserved_names(&mut self) -> ParseResult<Option<Vec<String>>> {
+        if !matches!(self.peek(), Token::Ident(_) | Token::Text(_)) {
+            return Ok(None);
+        }
+        let mut names = Vec::new();
+        loop {
+            names.push(if self.syntax == Syntax::Edition { self.parse_ident()? } else { self.parse_string()? });
+            if !self.eat(',') {
+                return Ok(Some(names));
+            }
+        }
+    }
+
+    /// The label of a field, which depends on the syntax.
+    fn parse_label(&mut self, outside_oneof: bool) -> ParseResult<(Label, bool)> {
+        const LABELS: [(&str, Label); 3] =
+            [("optional", Label::Optional), ("required", Label::Required), ("repeated", Label::Repeated)];
+        let found = LABELS.into_iter().find(|(name, _)| self.at_keyword(name));
+        // A type can have this name.
+        let found = found.filter(|_| matches!(self.peek_second(), Token::Ident(_) | Token::Symbol('.')));
+        let Some((name, label)) = found else {
+            let is_map = self.at_keyword("map") && *self.peek_second() == Token::Symbol('<');
+            if self.syntax == Syntax::Proto2 && outside_oneof && !is_map {
+                return self.expected("`optional`, `required` or `repeated`");
+            }
+            return Ok((Label::Optional, false));
+        };
+        match (self.syntax, label) {
+            _ if !outside_oneof => return self.error(format!("a choice has no {name} fields")),
+            (Syntax::Proto3, Label::Required) => return self.error("proto3 has no required fields"),
+            (Syntax::Edition, Label::Optional | Label::Required) => {
+                return self.error(format!("editions have no label {name}, but features.field_presence"));
+            }
+            _ => {}
+        }
+        self.next += 1;
+        Ok((label, label == Label::Optional && self.syntax == Syntax::Proto3))
+    }
+
+    /// Parses a field of a message. Maps and groups also declare a type.
+    fn parse_field(
+        &mut self,
+        types: &mut Vec<DescriptorProto>,
+        outside_oneof: bool,
+    ) -> ParseResult<FieldDescriptorProto> {
+        let (label, is_optional) = self.parse_label(outside_oneof)?;
+        if self.at_keyword("map") && *self.peek_second() == Token::Symbol('<') {
+            return self.parse_map(types);
+        }
+        let is_group = self.at_keyword("group") && matches!(self.peek_second(), Token::Ident(_));
+        let (kind, type_name) = if is_group {
+            if self.syntax != Syntax::Proto2 {
+                return self.error("only proto2 has groups");
+            }
+            self.next += 1;
+            (Some(Type::Group), None)
+        } else {
+            self.parse_type()?
+        };
+        let name = self.parse_ident()?;
+        self.expect('=')?;
+        let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
+        let mut field = FieldDescriptorProto {
+            name: Some(if is_group { name.to_lowercase() } else { name.clone() }),
+            number: Some(number),
+            label: Some(label.into()),
+            r#type: kind.map(Into::into),
+            type_name,
+            proto3_optional: is_optional.then_some(true),
+            ..FieldDescriptorProto::default()
+        };
+        self.parse_field_options(&mut field, kind)?;
+        if is_group {
+            types.push(self.parse_message_body(name.clone())?);
+            field.type_name = Some(name);
+        } else {
+            self.expect(';')?;
+        }
+        Ok(field)
+    }
+
+    /// A type: a scalar one, or the name of another.
+    fn parse_type(&mut self) -> ParseResult<(Option<Type>, Option<String>)> {
+        let scalar = SCALARS.into_iter().find(|(name, _)| self.at_keyword(name));
+        if let Some((_, kind)) = scalar.filter(|_| *self.peek_second() != Token::Symbol('.')) {
+            self.next += 1;
+            return Ok((Some(kind), None));
+        }
+        Ok((None, Some(self.parse_path()?)))
+    }
+
+    fn parse_map(&mut self, types: &mut Vec<DescriptorProto>) -> ParseResult<FieldDescriptorProto> {
+        self.next += 2;
+        let key = self.parse_type()?;
+        if matches!(key.0, None | Some(Type::Double | Type::Float | Type::Bytes)) {
+            self.next -= 1;
+            return self.error("a map's keys are whole numbers, truth values or strings");
+        }
+        self.expect(',')?;
+        let value = self.parse_type()?;
+        self.expect('>')?;
+        let name = self.parse_ident()?;
+        self.expect('=')?;
+        let number = self.parse_int(1, FIELD_NUMBER_MAX)?;
+        let entry = name.split('_').map(|word| {
+            let (first, rest) = word.split_at(word.len().min(1));
+            first.to_uppercase() + rest
+        });
+        let entry = entry.collect::<String>() + "Entry";
+        let part = |name: &str, number: i32, (kind, type_name): (Option<Type>, Option<String>)| FieldDescriptorProto {
+            name: Some(name.to_owned()),
+            number: Some(number),
+            label: Some(Label::Optional.into()),
+            r#type: kind.map(Into::into),
+            type_name,
+            ..FieldDescriptorProto::default()
+        };
+        types.push(DescriptorProto {
+            name: Some(entry.clone()),
+            field: vec![part("key", 1, key), part("value", 2, value)],
+            options: Some(MessageOptions { map_entry: Some(true), ..MessageOptions::default() }),
+            ..DescriptorProto::default()
+        });
+        let mut field = part(&name, number, (Some(Type::Message), Some(entry)));
+        field.label = Some(Label::Repeated.into());
+        self.parse_field_options(&mut field, None)?;
+        self.expect(';')?;
+        Ok(field)
+    }
+
+    fn parse_enum(&mut self) -> ParseResult<EnumDescriptorProto> {
+        self.next += 1;
+        let mut found = EnumDescriptorProto { name: Some(self.parse_ident()?), ..EnumDescriptorProto::default() };
+        self.expect('{')?;
+        while !self.eat('}') {
+            if self.eat(';') {
+                continue;
+            }
+            let is_value = *self.peek_second() == Token::Symbol('=');
+            if self.at_keyword("option") && !is_value {
+                let option = self.parse_option_statement()?;
+                found.options.get_or_insert_default().uninterpreted_option.push(option);
+            } else if self.at_keyword("reserved") && !is_value {
+                self.next += 1;
+                match self.parse_reserved_names()? {
+                    Some(names) => found.reserved_name.extend(names),
+                    None => found.reserved_range.extend(
+                        self.parse_ranges(i32::MIN, i32::MAX)?
+                            .into_iter()
+                            .map(|(start, end)| EnumReservedRange { start: Some(start), end: Some(end) }),
+                    ),
+                }
+                self.expect(';')?;
+            } else {
+                let name = self.parse_ident()?;
+                self.expect('=')?;
+                let number = self.parse_int(i32::MIN, i32::MAX)?;
+                let (options, _) = self.parse_bracket_options(Type::Bool)?;
+                let options = (!options.is_empty()).then(|| prost_reflect::prost_types::EnumValueOptions {
+                    uninterpreted_option: options,
+                    ..Default::default()
+                });
+                found.value.push(EnumValueDescriptorProto { name: Some(name), number: Some(number), options });
+                self.expect(';')?;
+            }
+        }
+        Ok(found)
+    }
+
+    fn parse_service(&mut self) -> ParseResult<ServiceDescriptorProto> {
+        self.next += 1;
+        let mut service =
+            ServiceDescriptorProto { name: Some(self.parse_ident()?), ..ServiceDescriptorProto::default() };
+        self.expect('{')?;
+        while !self.eat('}') {
+            if self.at_keyword("option") {
+                let option = self.parse_option_statement()?;
+                service.options.get_or_insert_default().uninterpreted_option.push(option);
+            } else if self.eat_keyword("rpc") {
+                service.method.push(self.parse_method()?);
+            } else {
+                self.expect(';')?;
+            }
+        }
+        Ok(service)
+    }
+
+    fn parse_method(&mut self) -> ParseResult<MethodDescriptorProto> {
+        let mut method = MethodDescriptorProto { name: Some(self.parse_ident()?), ..MethodDescriptorProto::default() };
+        let message = |parser: &mut ProtoParser<'a>| {
+            parser.expect('(')?;
+            // A message can have this name, too.
+            let is_stream = parser.at_keyword("stream") && !matches!(parser.peek_second(), Token::Symbol(')'));
+            let is_stream = is_stream && parser.eat_keyword("stream");
+            let name = parser.parse_path()?;
+            parser.expect(')')?;
+            Ok::<_, String>((Some(name), is_stream.then_some(true)))
+        };
+        (method.input_type, method.client_streaming) = message(self)?;
+        if !self.eat_keyword("returns") {
+            return self.expected("`returns`");
+        }
+        (method.output_type, method.server_streaming) = message(self)?;
+        if self.eat(';') {
+            return Ok(method);
+        }
+        self.expect('{')?;
+        while !self.eat('}') {
+            if self.at_keyword("option") {
+                let option = self.parse_option_statement()?;
+                method.options.get_or_insert_default().uninterpreted_option.push(option);
+            } else {
+                self.expect(';')?;
+            }
+        }
+        Ok(method)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,170 @@
+//! Splits a source file into tokens with their positions, without comments and white space.
+
+use std::fmt;
+
+/// The smallest unit of the syntax.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Token<'a> {
+    /// A name or a keyword: any keyword can be a name, too.
+    Ident(&'a str),
+    /// An integer without its sign.
+    Integer(u64),
+    /// Any other number, or an integer beyond 64 bits.
+    Float(f64),
+    /// The value of a string in quotes.
+    Text(Vec<u8>),
+    /// Anything else.
+    Symbol(char),
+    /// The end of the file.
+    End,
+}
+
+/// The text of a token in errors.
+impl fmt::Display for Token<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Token::Ident(name) => write!(f, "`{name}`"),
+            Token::Integer(number) => write!(f, "{number}"),
+            Token::Float(number) => write!(f, "{number}"),
+            Token::Text(text) => write!(f, "\"{}\"", text.escape_ascii()),
+            Token::Symbol(ch) => write!(f, "`{ch}`"),
+            Token::End => f.write_str("the end of the file"),
+        }
+    }
+}
+
+/// An error with its line and column, both from 1 on.
+pub(super) fn syntax_error(source: &str, at: usize, reason: impl fmt::Display) -> String {
+    let before = &source[..at];
+    let line = 1 + before.matches('\n').count();
+    let column = 1 + before.rsplit('\n').next().unwrap_or_default().chars().count();
+    format!("line {line}, column {column}: {reason}")
+}
+
+/// All tokens with the positions of their first bytes; the last one is [`Token::End`].
+///
+/// # Errors
+/// The first invalid token, with its position.
+pub(super) fn tokenize(source: &str) -> Result<Vec<(Token<'_>, usize)>, String> {
+    let (mut found, mut at) = (Vec::new(), 0);
+    loop {
+        at = skip_trivia(source, at)?;
+        let rest = &source[at..];
+        let Some(first) = rest.chars().next() else {
+            found.push((Token::End, at));
+            return Ok(found);
+        };
+        let is_number =
+            first.is_ascii_digit() || first == '.' && rest[1..].starts_with(|next: char| next.is_ascii_digit());
+        let (token, length) = if first.is_ascii_alphabetic() || first == '_' {
+            let length = rest.find(|ch: char| !ch.is_ascii_alphanumeric() && ch != '_').unwrap_or(rest.len());
+            (Token::Ident(&rest[..length]), length)
+        } else if is_number {
+            lex_number(rest).ok_or_else(|| syntax_error(source, at, "this is no number"))?
+        } else if matches!(first, '"' | '\'') {
+            let (text, length) =
+                lex_string(rest, first).map_err(|(offset, reason)| syntax_error(source, at + offset, reason))?;
+            (Token::Text(text), length)
+        } else {
+            (Token::Symbol(first), first.len_utf8())
+        };
+        found.push((token, at));
+        at += length;
+    }
+}
+
+/// The start of the next token, after white space and comments.
+fn skip_trivia(source: &str, mut at: usize) -> Result<usize, String> {
+    loop {
+        let rest = source[at..].trim_start_matches([' ', '\t', '\r', '\n', '\u{b}', '\u{c}', '\u{feff}']);
+        at = source.len() - rest.len();
+        at += if rest.starts_with("//") {
+            rest.find('\n').unwrap_or(rest.len())
+        } else if rest.starts_with("/*") {
+            rest.find("*/").ok_or_else(|| syntax_error(source, at, "this comment has no end"))? + 2
+        } else {
+            return Ok(at);
+        };
+    }
+}
+
+fn lex_number(rest: &str) -> Option<(Token<'static>, usize)> {
+    let is_exponent = |at: usize| matches!(rest.as_bytes()[at - 1], b'e' | b'E') && !rest.starts_with("0x");
+    let length = rest
+        .char_indices()
+        .find(|(at, ch)| {
+            let is_part = ch.is_ascii_alphanumeric() || matches!(ch, '.' | '_');
+            !(is_part || matches!(ch, '+' | '-') && *at > 0 && is_exponent(*at))
+        })
+        .map_or(rest.len(), |(at, _)| at);
+    let text = &rest[..length];
+    let hex = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));
+    let is_octal = text.len() > 1 && text.starts_with('0') && text.bytes().all(|digit| digit.is_ascii_digit());
+    let integer = match hex {
+        Some(digits) => u64::from_str_radix(digits, 16).ok(),
+        None if is_octal => u64::from_str_radix(text, 8).ok(),
+        None => text.parse().ok(),
+    };
+    if let Some(integer) = integer {
+        return Some((Token::Integer(integer), length));
+    }
+    // Rust also parses words such as `inf`, and C allows a suffix `f`.
+    let is_decimal = hex.is_none() && !is_octal && !text.contains('_');
+    let float = text.strip_suffix(['f', 'F']).unwrap_or(text).parse().ok().filter(|_| is_decimal)?;
+    Some((Token::Float(float), length))
+}
+
+/// The value of a string, and its length with quotes; or an error and its position.
+fn lex_string(rest: &str, quote: char) -> Result<(Vec<u8>, usize), (usize, &'static str)> {
+    const NO_END: &str = "this string has no end in its line";
+    let (mut text, mut at) = (Vec::new(), 1);
+    loop {
+        let ch = rest[at..].chars().next().filter(|ch| *ch != '\n').ok_or((0, NO_END))?;
+        let begin = at;
+        at += ch.len_utf8();
+        if ch == quote {
+            return Ok((text, at));
+        }
+        if ch != '\\' {
+            text.extend_from_slice(&rest.as_bytes()[begin..at]);
+            continue;
+        }
+        let escaped = rest[at..].chars().next().ok_or((0, NO_END))?;
+        let unknown = (begin, "there is no such escape sequence");
+        // Reads up to `most` digits of a number system.
+        let mut code = |skipped: usize, most: usize, radix: u32| {
+            let digits = &rest[at + skipped..];
+            let length = digits.bytes().take(most).take_while(|digit| char::from(*digit).is_digit(radix)).count();
+            at += skipped + length;
+            u32::from_str_radix(&digits[..length], radix).map(|code| (code, length)).map_err(|_| unknown)
+        };
+        match escaped {
+            '0'..='7' => text.push(u8::try_from(code(0, 3, 8)?.0).map_err(|_| unknown)?),
+            'x' | 'X' => text.push(u8::try_from(code(1, 2, 16)?.0).expect("two digits")),
+            'u' | 'U' => {
+                let most = if escaped == 'u' { 4 } else { 8 };
+                let ch = code(1, most, 16).ok().filter(|(_, length)| *length == most);
+                let ch = ch.and_then(|(code, _)| char::from_u32(code)).ok_or(unknown)?;
+                text.extend_from_slice(ch.encode_utf8(&mut [0; 4]).as_bytes());
+            }
+            other => {
+                const PLAIN: [(char, u8); 11] = [
+                    ('a', 7),
+                    ('b', 8),
+                    ('f', 12),
+                    ('n', b'\n'),
+                    ('r', b'\r'),
+                    ('t', b'\t'),
+                    ('v', 11),
+                    ('?', b'?'),
+                    ('\\', b'\\'),
+                    ('\'', b'\''),
+                    ('"', b'"'),
+                ];
+                let plain = PLAIN.iter().find(|(name, _)| *name == other).ok_or(unknown)?;
+                text.push(plain.1);
+                at += 1;
+            }
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Converts a Protobuf message to JSON by the mapping of the specification, but with 64-bit integers as numbers and
+//! with the field names of the schema.
+//!
+//! Invariant: every message has a text. A value that the mapping cannot express, such as a time after the year 9999 or
+//! an `Any` of an unknown type, is written by its fields, and read as the same value.
+
+use super::super::json::quote;
+use super::{is_valid_duration, is_valid_timestamp, type_name};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use prost_reflect::prost_types::{Duration, Timestamp};
+use prost_reflect::{DynamicMessage, Kind, MapKey, ReflectMessage, Value};
+use std::fmt::Write;
+
+/// The most levels of nested `Any` messages; the next one stays in bytes.
+const ANY_DEPTH_MAX: usize = 16;
+
+/// The output.
+struct JsonOutput {
+    text: String,
+    /// How many `Any` messages enclose the next value.
+    any_depth: usize,
+}
+
+/// The text of a message with this many bytes.
+pub(super) fn to_json(message: &DynamicMessage, bytes: usize) -> String {
+    let mut out = JsonOutput { text: String::with_capacity(3 * bytes), any_depth: 0 };
+    self::write_message(message, &mut out);
+    out.text
+}
+
+fn write_message(message: &DynamicMessage, out: &mut JsonOutput) {
+    if !write_well_known(message, out) {
+        out.text.push('{');
+        write_fields(message, false, out);
+        out.text.push('}');
+    }
+}
+
+/// Adds fields: those that are set, and those that always have a value. `has_some`: others precede them.
+fn write_fields(message: &DynamicMessage, mut has_some: bool, out: &mut JsonOutput) {
+    let mut name = |name: &str, out: &mut JsonOutput| {
+        if std::mem::replace(&mut has_some, true) {
+            out.text.push(',');
+        }
+        quote(name, &mut out.text);
+        out.text.push(':');
+    };
+    for field in message.descriptor().fields().filter(|field| !field.supports_presence() || message.has_field(field)) {
+        name(field.name(), out);
+        write_value(&message.get_field(&field), &field.kind(), out);
+    }
+    for (extension, found) in message.extensions() {
+        name(extension.json_name(), out);
+        write_value(found, &extension.kind(), out);
+    }
+}
+
+/// Adds a message with a special notation. False: it has none, or none for this value.
+fn write_well_known(message: &DynamicMessage, out: &mut JsonOutput) -> bool {
+    let descriptor = message.descriptor();
+    let Some(name) = descriptor.full_name().strip_prefix("google.protobuf.") else { return false };
+    match name {
+        "Any" => return write_any(message, out),
+        "Timestamp" => match message.transcode_to::<Timestamp>() {
+            Ok(time) if is_valid_timestamp(&time) => quote(&time.to_string(), &mut out.text),
+            _ => return false,
+        },
+        "Duration" => match message.transcode_to::<Duration>() {
+            Ok(duration) if is_valid_duration(&duration) => quote(&duration.to_string(), &mut out.text),
+            _ => return false,
+        },
+        "FieldMask" => {
+            let paths = message.get_field_by_name("paths");
+            let paths = paths.as_deref().and_then(Value::as_list).unwrap_or_default().iter().filter_map(Value::as_str);
+            let Some(paths) = paths.map(to_camel_case).collect::<Option<Vec<String>>>() else { return false };
+            quote(&paths.join(","), &mut out.text);
+        }
+        "Struct" | "ListValue" | "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value" | "Int32Value"
+        | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue" => {
+            let only = descriptor.fields().next().expect("it has one field");
+            write_value(&message.get_field(&only), &only.kind(), out);
+        }
+        "Value" => match descriptor.fields().find(|field| message.has_field(field)) {
+            Some(field) => write_value(&message.get_field(&field), &field.kind(), out),
+            None => out.text.push_str("null"),
+        },
+        _ => return false,
+    }
+    true
+}
+
+fn write_any(message: &DynamicMessage, out: &mut JsonOutput) -> bool {
+    let get = |name| message.get_field_by_name(name).expect("each Any has it");
+    let (url, bytes) = (get("type_url"), get("value"));
+    let (url, bytes) = (url.as_str().unwrap_or_default(), bytes.as_bytes().cloned().unwrap_or_default());
+    if url.is_empty() && bytes.is_empty() {
+        out.text.push_str("{}");
+        return true;
+    }
+    out.text.push_str("{\"@type\":");
+    quote(url, &mut out.text);
+    let known = message.descriptor().parent_pool().get_message_by_name(type_name(url));
+    out.any_depth += 1;
+    match known
+        .filter(|_| out.any_depth <= ANY_DEPTH_MAX)
+        .and_then(|known| DynamicMessage::decode(known, bytes.clone()).ok())
+    {
+        None => {
+            let _ = write!(out.text, ",\"value\":\"{}\"", BASE64_STANDARD.encode(&bytes));
+        }
+        Some(inner) => {
+            let before = out.text.len();
+            out.text.push_str(",\"value\":");
+            if !self::write_well_known(&inner, out) {
+                out.text.truncate(before);
+                write_fields(&inner, true, out);
+            }
+        }
+    }
+    out.any_depth -= 1;
+    out.text.push('}');
+    true
+}
+
+/// `user.display_name` as `user.displayName`, if that is reversible.
+fn to_camel_case(path: &str) -> Option<String> {
+    let mut text = String::with_capacity(path.len());
+    let mut chars = path.chars();
+    while let Some(ch) = chars.next() {
+        text.push(match ch {
+            '_' => chars.next().filter(char::is_ascii_lowercase)?.to_ascii_uppercase(),
+            ch if ch.is_ascii_uppercase() => return None,
+            ch => ch,
+        });
+    }
+    Some(text)
+}
+
+fn write_float(number: f64, shown: &str, out: &mut JsonOutput) {
+    match number {
+        number if number.is_finite() => out.text.push_str(shown),
+        number if number.is_nan() => out.text.push_str("\"NaN\""),
+        number => out.text.push_str(if number > 0.0 { "\"Infinity\"" } else { "\"-Infinity\"" }),
+    }
+}
+
+fn write_value(found: &Value, kind: &Kind, out: &mut JsonOutput) {
+    let _ = match found {
+        Value::Bool(value) => write!(out.text, "{value}"),
+        Value::I32(value) => write!(out.text, "{value}"),
+        Value::I64(value) => write!(out.text, "{value}"),
+        Value::U32(value) => write!(out.text, "{value}"),
+        Value::U64(value) => write!(out.text, "{value}"),
+        Value::F32(value) => return write_float((*value).into(), &format!("{value:?}"), out),
+        Value::F64(value) => return write_float(*value, &format!("{value:?}"), out),
+        Value::String(text) => return quote(text, &mut out.text),
+        Value::Bytes(bytes) => write!(out.text, "\"{}\"", BASE64_STANDARD.encode(bytes)),
+        Value::EnumNumber(number) => match kind.as_enum().and_then(|kind| Some((kind, kind.get_value(*number)?))) {
+            Some((kind, _)) if kind.full_name() == "google.protobuf.NullValue" => write!(out.text, "null"),
+            Some((_, known)) => return quote(known.name(), &mut out.text),
+            None => write!(out.text, "{number}"),
+        },
+        Value::Message(inner) => return write_message(inner, out),
+        Value::List(items) => {
+            out.text.push('[');
+            for (index, item) in items.iter().enumerate() {
+                out.text.push_str(if index > 0 { "," } else { "" });
+                write_value(item, kind, out);
+            }
+            write!(out.text, "]")
+        }
+        Value::Map(entries) => {
+            let inner = kind.as_message().expect("a map's entries are messages").map_entry_value_field().kind();
+            let name = |key: &MapKey| match key {
+                MapKey::Bool(key) => key.to_string(),
+                MapKey::I32(key) => key.to_string(),
+                MapKey::I64(key) => key.to_string(),
+                MapKey::U32(key) => key.to_string(),
+                MapKey::U64(key) => key.to_string(),
+                MapKey::String(key) => key.clone(),
+            };
+            // Sorted, because a map has no order and a record needs one unique text.
+            let mut entries: Vec<_> = entries.iter().collect();
+            entries.sort_by_key(|(key, _)| *key);
+            out.text.push('{');
+            for (index, (key, item)) in entries.into_iter().enumerate() {
+                out.text.push_str(if index > 0 { "," } else { "" });
+                quote(&name(key), &mut out.text);
+                out.text.push(':');
+                write_value(item, &inner, out);
+            }
+            write!(out.text, "}}")
+        }
+    };
+}

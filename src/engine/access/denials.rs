@@ -1,0 +1,72 @@
+//! Reports refused clients with the principal and the missing right. A client that repeats its request is reported once
+//! in a while.
+
+use crate::engine::access::acl::{Operation, ResourceType};
+use crate::engine::access::login::ClientIdentity;
+use crate::engine::observe::EventKind;
+use crate::engine::time::Instant;
+use crate::sorted::LargeMap;
+
+/// The minimum time between two reports of the same refusal, in milliseconds.
+const REPORT_INTERVAL_MS: u64 = 60_000;
+/// The number of remembered refusals; above it new ones are not reported.
+const MAX_REMEMBERED: usize = 256;
+
+/// An operation that a client has no right to.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::engine) struct AccessDenial {
+    pub operation: Operation,
+    pub resource: ResourceType,
+    pub name: String,
+    /// An ACL denies it. Otherwise none allows it.
+    pub is_denied: bool,
+}
+
+/// Limits the events about denied operations: it remembers those that were reported recently.
+#[derive(Debug, Clone, Default)]
+pub(super) struct DenialReporter {
+    reported: LargeMap<(String, AccessDenial), Instant>,
+}
+
+impl DenialReporter {
+    /// The event for a refusal; `None` if it was reported recently.
+    pub fn report(&mut self, now: Instant, client: &ClientIdentity, denial: AccessDenial) -> Option<EventKind> {
+        let is_recent = |at: &Instant| now < at.plus_millis(REPORT_INTERVAL_MS);
+        let key = (client.principal.clone(), denial);
+        if self.reported.get(&key).is_some_and(is_recent) {
+            return None;
+        }
+        self.reported.retain(|_, at| is_recent(at));
+        if self.reported.len() >= MAX_REMEMBERED {
+            return None;
+        }
+        let AccessDenial { operation, resource, name, is_denied } = key.1.clone();
+        self.reported.insert(key, now);
+        let (principal, host) = (client.principal.clone(), client.host.clone());
+        Some(EventKind::AuthorizationFailed { principal, host, operation, resource, name, is_denied })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_denial_is_reported_once_a_minute_and_reports_are_bounded() {
+        let mut reporter = DenialReporter::default();
+        let client = ClientIdentity::anonymous(None);
+        let denial = |name: usize| AccessDenial {
+            operation: Operation::Write,
+            resource: ResourceType::Topic,
+            name: name.to_string(),
+            is_denied: false,
+        };
+        let at = Instant::from_millis;
+        assert!(reporter.report(at(0), &client, denial(0)).is_some());
+        assert_eq!(reporter.report(at(59_999), &client, denial(0)), None);
+        assert!(reporter.report(at(60_000), &client, denial(0)).is_some());
+        let reported = (1..1_000).filter(|name| reporter.report(at(60_001), &client, denial(*name)).is_some()).count();
+        assert_eq!(reported, MAX_REMEMBERED - 1);
+        assert!(reporter.report(at(200_000), &client, denial(1_000)).is_some(), "the others are forgotten");
+    }
+}

@@ -1,0 +1,365 @@
+//! Signed tokens of OAUTHBEARER: a JWT whose signature is checked with the public keys of the identity provider
+//! (`BrokerJwtValidator`; RFC 7515, 7517 and 7518).
+//!
+//! Invariant: a token without a signature, or with an algorithm that does not match its key, is refused.
+//!
+//! Deviation: a key's `alg` always has to match (RFC 8725, 3.1). Kafka compares it only to choose among several keys.
+//!
+//! Not here: the source of the keys, which the host reads.
+
+use crate::engine::access::failure::{LoginError, LoginFailure};
+use crate::engine::access::oauthbearer::{Jwt, TokenIdentity, base64url};
+use crate::sorted::LargeSet;
+use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
+use serde::Deserialize;
+use serde_json::Value;
+
+/// The byte before the coordinates of a point on a curve.
+const UNCOMPRESSED: u8 = 4;
+
+/// The required claims of a token.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ExpectedClaims {
+    /// `sasl.oauthbearer.expected.issuer`; `None`: any.
+    pub issuer: Option<String>,
+    /// `sasl.oauthbearer.expected.audience`: one of these; empty: the token must not have an audience.
+    pub audiences: Vec<String>,
+    /// `sasl.oauthbearer.sub.claim.name`: the claim with the user's name; `None`: `sub`.
+    pub subject: Option<String>,
+    /// `sasl.oauthbearer.clock.skew.seconds`, in milliseconds: the tolerance for `exp` and `nbf`.
+    pub clock_skew_ms: i64,
+}
+
+/// The keys of an identity provider, and the required claims of its tokens.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JwtValidator {
+    keys: Vec<VerificationKey>,
+    expected: ExpectedClaims,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct VerificationKey {
+    id: Option<String>,
+    /// The only algorithm that it may be used with.
+    algorithm: Option<String>,
+    /// Whether `use` and `key_ops` allow to verify signatures.
+    may_verify: bool,
+    public: PublicKey,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum PublicKey {
+    Rsa { modulus: Vec<u8>, exponent: Vec<u8> },
+    P256(Vec<u8>),
+    P384(Vec<u8>),
+    Ed25519(Vec<u8>),
+}
+
+/// A supported value of the header `alg`.
+#[derive(Clone, Copy)]
+enum Algorithm {
+    Rsa(&'static RsaParameters),
+    Es256,
+    Es384,
+    EdDsa,
+}
+
+#[derive(Deserialize)]
+struct JwkSet {
+    keys: Vec<Value>,
+}
+
+impl Algorithm {
+    fn parse(name: &str) -> Result<Algorithm, LoginError> {
+        Ok(match name {
+            "RS256" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+            "RS384" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+            "RS512" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+            "PS256" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
+            "PS384" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
+            "PS512" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
+            "ES256" => Algorithm::Es256,
+            "ES384" => Algorithm::Es384,
+            "EdDSA" => Algorithm::EdDsa,
+            "none" => return Err(LoginError::UnsignedToken),
+            _ => return Err(LoginError::UnsupportedAlgorithm),
+        })
+    }
+}
+
+impl VerificationKey {
+    /// Reads a key of the set; `None` if no supported algorithm uses its type.
+    fn from_jwk(jwk: &Value) -> Option<VerificationKey> {
+        let text = |name: &str| jwk[name].as_str();
+        let decode_base64url = |name| base64url(text(name)?);
+        // Java's `BigInteger` writes a leading zero, which ring refuses.
+        let number =
+            |name| Some(decode_base64url(name)?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<u8>>());
+        let point = || Some([vec![UNCOMPRESSED], decode_base64url("x")?, decode_base64url("y")?].concat());
+        let public = match (text("kty")?, text("crv")) {
+            ("RSA", _) => PublicKey::Rsa { modulus: number("n")?, exponent: number("e")? },
+            ("EC", Some("P-256")) => PublicKey::P256(point()?),
+            ("EC", Some("P-384")) => PublicKey::P384(point()?),
+            ("OKP", Some("Ed25519")) => PublicKey::Ed25519(decode_base64url("x")?),
+            _ => return None,
+        };
+        let may_verify = text("use").is_none_or(|usage| usage == "sig")
+            && jwk["key_ops"].as_array().is_none_or(|operations| operations.iter().any(|one| one == "verify"));
+        Some(VerificationKey {
+            id: text("kid").map(str::to_owned),
+            algorithm: text("alg").map(str::to_owned),
+            may_verify,
+            public,
+        })
+    }
+
+    /// Whether a token's signature is this key's; `None` if the algorithm needs another type of key.
+    fn verify(&self, algorithm: Algorithm, jwt: &Jwt) -> Option<bool> {
+        let text = jwt.signed_text.as_bytes();
+        let (verifier, key): (&'static dyn VerificationAlgorithm, _) = match (algorithm, &self.public) {
+            (Algorithm::Rsa(parameters), PublicKey::Rsa { modulus, exponent }) => {
+                let key = RsaPublicKeyComponents { n: modulus, e: exponent };
+                return Some(key.verify(parameters, text, &jwt.signature).is_ok());
+            }
+            (Algorithm::Es256, PublicKey::P256(key)) => (&signature::ECDSA_P256_SHA256_FIXED, key),
+            (Algorithm::Es384, PublicKey::P384(key)) => (&signature::ECDSA_P384_SHA384_FIXED, key),
+            (Algorithm::EdDsa, PublicKey::Ed25519(key)) => (&signature::ED25519, key),
+            _ => return None,
+        };
+        Some(UnparsedPublicKey::new(verifier, key).verify(text, &jwt.signature).is_ok())
+    }
+}
+
+impl JwtValidator {
+    /// Reads a key set (JWKS). Keys of other types are left out.
+    ///
+    /// # Errors
+    /// If it is invalid.
+    pub fn from_jwks(key_set: &str, expected: ExpectedClaims) -> Result<JwtValidator, String> {
+        let set: JwkSet =
+            serde_json::from_str(key_set).map_err(|error| format!("this is no JSON Web Key Set: {error}"))?;
+        Ok(JwtValidator { keys: set.keys.iter().filter_map(VerificationKey::from_jwk).collect(), expected })
+    }
+
+    /// Whether the set has no key of a supported type.
+    pub fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+
+    /// The user of a token.
+    ///
+    /// # Errors
+    /// If the token is not valid now.
+    pub(super) fn validate(&self, jwt: &Jwt, now_ms: i64) -> Result<TokenIdentity, LoginFailure> {
+        self.check_signature(jwt)?;
+        let subject = self.expected.subject.as_deref();
+        let user = jwt.claims[subject.unwrap_or("sub")].as_str().map(trimmed).filter(|user| !user.is_empty());
+        let user =
+            user.ok_or(LoginError::InvalidClaim(subject.map_or("sub", |_| "of sasl.oauthbearer.sub.claim.name")))?;
+        let until_ms = self.check_times(jwt, now_ms).map_err(|error| error.of(user))?;
+        self.check_claims(&jwt.claims).map_err(|error| error.of(user))?;
+        Ok(TokenIdentity { user: user.to_owned(), until_ms })
+    }
+
+    fn check_signature(&self, jwt: &Jwt) -> Result<(), LoginError> {
+        let name = jwt.header["alg"].as_str().ok_or(LoginError::MalformedToken)?;
+        let algorithm = Algorithm::parse(name)?;
+        // Kafka knows one extension, `b64` (RFC 7797). A JWT needs its default.
+        let is_known = |header: &Value| header == "b64" && jwt.header["b64"] != false;
+        let critical = &jwt.header["crit"];
+        if !critical.is_null() && !critical.as_array().is_some_and(|headers| headers.iter().all(is_known)) {
+            return Err(LoginError::CriticalHeader);
+        }
+        let id = &jwt.header["kid"];
+        let fits = |key: &&VerificationKey| {
+            key.may_verify
+                && (id.is_null() || key.id.as_ref().is_some_and(|own| id == own))
+                && key.algorithm.as_ref().is_none_or(|own| own == name)
+        };
+        match self.keys.iter().filter(fits).filter_map(|key| key.verify(algorithm, jwt)).max() {
+            Some(true) => Ok(()),
+            Some(false) => Err(LoginError::WrongSignature),
+            None => Err(LoginError::UnknownKey),
+        }
+    }
+
+    /// Returns the expiry, in milliseconds of wall time. As in Kafka, `iat` is required and may be in the future.
+    fn check_times(&self, jwt: &Jwt, now_ms: i64) -> Result<i64, LoginError> {
+        let (expires_ms, issued_ms) = (jwt.required_time_ms("exp")?, jwt.required_time_ms("iat")?);
+        let not_before_ms = jwt.time_ms("nbf")?.unwrap_or(0);
+        let skew_ms = self.expected.clock_skew_ms;
+        if expires_ms.saturating_add(skew_ms) <= now_ms {
+            Err(LoginError::TokenExpired)
+        } else if expires_ms < issued_ms.max(not_before_ms) {
+            Err(LoginError::InvalidClaim("exp"))
+        } else if now_ms < not_before_ms.saturating_sub(skew_ms) {
+            Err(LoginError::TokenNotYetValid)
+        } else {
+            Ok(expires_ms)
+        }
+    }
+
+    fn check_claims(&self, claims: &Value) -> Result<(), LoginError> {
+        let ExpectedClaims { issuer, audiences, .. } = &self.expected;
+        if issuer.as_ref().is_some_and(|issuer| claims["iss"] != *issuer) {
+            return Err(LoginError::WrongIssuer);
+        }
+        if audiences.is_empty() && !claims["aud"].is_null() {
+            return Err(LoginError::UnexpectedAudience);
+        }
+        if !audiences.is_empty() && !strings(&claims["aud"]).any(|name| audiences.iter().any(|one| one == name)) {
+            return Err(LoginError::WrongAudience);
+        }
+        // Kafka refuses a scope that is blank or repeated (`ClaimValidationUtils.validateScopes`).
+        let mut scopes = LargeSet::new();
+        if !strings(&claims["scope"]).map(trimmed).all(|scope| !scope.is_empty() && scopes.insert(scope)) {
+            return Err(LoginError::InvalidClaim("scope"));
+        }
+        Ok(())
+    }
+}
+
+/// The values of a claim that is a string or a list of strings.
+fn strings(claim: &Value) -> impl Iterator<Item = &str> {
+    claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice).iter().filter_map(Value::as_str)
+}
+
+/// As Java's `String.trim`, which removes control characters and keeps Unicode's spaces.
+fn trimmed(text: &str) -> &str {
+    text.trim_matches(|character| character <= ' ')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::access::oauthbearer;
+    use base64::Engine as _;
+    use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+    use ring::signature::{Ed25519KeyPair, KeyPair};
+    use serde_json::json;
+
+    const NOW_S: i64 = 1_704_067_200;
+
+    /// A valid login, of which a test changes one part.
+    struct Case {
+        jwk: Value,
+        header: Value,
+        claims: Value,
+        expected: ExpectedClaims,
+    }
+
+    fn encoded(bytes: impl AsRef<[u8]>) -> String {
+        BASE64_URL_SAFE_NO_PAD.encode(bytes)
+    }
+
+    fn key_pair(seed: u8) -> Ed25519KeyPair {
+        Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).expect("a key")
+    }
+
+    fn log_in(change: impl FnOnce(&mut Case)) -> Result<TokenIdentity, LoginFailure> {
+        let (issuer, audiences) = (Some("idp".to_owned()), vec!["kafka".to_owned()]);
+        let mut case = Case {
+            jwk: json!({"kty": "OKP", "crv": "Ed25519", "kid": "1", "x": encoded(key_pair(1).public_key())}),
+            header: json!({"alg": "EdDSA", "kid": "1"}),
+            claims: json!({"sub": "app", "iat": NOW_S, "exp": NOW_S + 60, "iss": "idp", "aud": ["x", "kafka"]}),
+            expected: ExpectedClaims { issuer, audiences, subject: None, clock_skew_ms: 30_000 },
+        };
+        change(&mut case);
+        let key_set = json!({"keys": [{"kty": "oct", "k": "AA"}, case.jwk]}).to_string();
+        let keys = JwtValidator::from_jwks(&key_set, case.expected).expect("a key set");
+        let text = format!("{}.{}", encoded(case.header.to_string()), encoded(case.claims.to_string()));
+        let signature = encoded(key_pair(1).sign(text.as_bytes()));
+        oauthbearer::authenticate(
+            format!("n,,\x01auth=Bearer {text}.{signature}\x01\x01").as_bytes(),
+            Some(&keys),
+            NOW_S * 1_000,
+        )
+    }
+
+    #[test]
+    fn a_token_names_its_user() {
+        let identity = |user: &str| Ok(TokenIdentity { user: user.to_owned(), until_ms: (NOW_S + 60) * 1_000 });
+        assert_eq!(log_in(|_| ()), identity("app"));
+        assert_eq!(log_in(|case| case.claims["sub"] = json!(" app\n")), identity("app"));
+        assert_eq!(log_in(|case| case.expected.subject = Some("iss".to_owned())), identity("idp"));
+    }
+
+    #[test]
+    fn the_header_and_the_key_have_to_fit() {
+        use LoginError::{CriticalHeader, UnknownKey, UnsignedToken, UnsupportedAlgorithm, WrongSignature};
+        for (name, value, error) in [
+            ("kid", Value::Null, None),
+            ("kid", json!("2"), Some(UnknownKey)),
+            ("typ", json!("at+jwt"), None),
+            ("alg", json!("none"), Some(UnsignedToken)),
+            ("alg", json!("HS256"), Some(UnsupportedAlgorithm)),
+            ("alg", json!("RS256"), Some(UnknownKey)),
+            ("crit", json!(["b64"]), None),
+            ("crit", json!(["exp"]), Some(CriticalHeader)),
+            ("crit", json!("b64"), Some(CriticalHeader)),
+        ] {
+            let failure = log_in(|case| case.header[name] = value.clone()).err();
+            assert_eq!(failure, error.map(LoginFailure::from), "header {name}: {value}");
+        }
+        for (name, value, error) in [
+            ("kid", Value::Null, Some(UnknownKey)),
+            ("use", json!("sig"), None),
+            ("use", json!("enc"), Some(UnknownKey)),
+            ("key_ops", json!(["verify"]), None),
+            ("key_ops", json!(["encrypt"]), Some(UnknownKey)),
+            ("alg", json!("EdDSA"), None),
+            ("alg", json!("ES256"), Some(UnknownKey)),
+            ("x", json!(encoded(key_pair(2).public_key())), Some(WrongSignature)),
+        ] {
+            let failure = log_in(|case| case.jwk[name] = value.clone()).err();
+            assert_eq!(failure, error.map(LoginFailure::from), "key {name}: {value}");
+        }
+    }
+
+    #[test]
+    fn claims_are_checked_as_in_kafka() {
+        use LoginError::{InvalidClaim, TokenExpired, TokenNotYetValid, WrongAudience, WrongIssuer};
+        for (claims, error) in [
+            (json!({"aud": "kafka"}), None),
+            (json!({"aud": "other"}), Some(WrongAudience)),
+            (json!({"aud": null}), Some(WrongAudience)),
+            (json!({"iss": "other"}), Some(WrongIssuer)),
+            (json!({"iss": null}), Some(WrongIssuer)),
+            (json!({"sub": " "}), Some(InvalidClaim("sub"))),
+            (json!({"exp": null}), Some(InvalidClaim("exp"))),
+            (json!({"exp": "soon"}), Some(InvalidClaim("exp"))),
+            (json!({"iat": 0, "exp": NOW_S - 29}), None),
+            (json!({"iat": 0, "exp": NOW_S - 30}), Some(TokenExpired)),
+            (json!({"iat": null}), Some(InvalidClaim("iat"))),
+            (json!({"iat": -1}), Some(InvalidClaim("iat"))),
+            (json!({"iat": NOW_S + 60}), None),
+            (json!({"iat": NOW_S + 61}), Some(InvalidClaim("exp"))),
+            (json!({"nbf": NOW_S + 30}), None),
+            (json!({"nbf": NOW_S + 31}), Some(TokenNotYetValid)),
+            (json!({"scope": "a a"}), None),
+            (json!({"scope": ""}), Some(InvalidClaim("scope"))),
+            (json!({"scope": ["a", "a"]}), Some(InvalidClaim("scope"))),
+        ] {
+            let changes = claims.as_object().expect("an object").clone();
+            let failure = log_in(|case| case.claims.as_object_mut().expect("an object").extend(changes)).err();
+            assert_eq!(failure.map(|failure| failure.error), error, "{claims}");
+        }
+    }
+
+    #[test]
+    fn without_an_expected_audience_a_token_must_name_none() {
+        let with =
+            |audience: Value| log_in(|case| (case.expected.audiences, case.claims["aud"]) = (Vec::new(), audience));
+        assert!(with(Value::Null).is_ok());
+        assert_eq!(with(json!("another-service")), Err(LoginError::UnexpectedAudience.of("app")));
+    }
+
+    #[test]
+    fn a_key_set_keeps_its_supported_keys() {
+        let read = |text: &str| JwtValidator::from_jwks(text, ExpectedClaims::default());
+        assert!(read("").is_err() && read("{}").is_err());
+        assert!(read(r#"{"keys":[{"kty":"RSA"},7]}"#).expect("a key set").is_empty());
+        let padded = read(r#"{"keys":[{"kty":"RSA","n":"AIA","e":"AQAB"}]}"#).expect("a key set");
+        assert_eq!(padded.keys[0].public, PublicKey::Rsa { modulus: vec![0x80], exponent: vec![1, 0, 1] });
+    }
+}

@@ -1,0 +1,441 @@
+//! The broker's side of SASL: messages of the client go in, responses come out.
+//!
+//! | mechanism | source |
+//! |---|---|
+//! | PLAIN | RFC 4616, `PlainSaslServer`; the password is checked against the user's SCRAM credential |
+//! | SCRAM-SHA-256, SCRAM-SHA-512 | RFC 5802, RFC 7677, `ScramSaslServer`; without SASLprep |
+//! | the same with `tokenauth=true` | KIP-48: the name is a delegation token's id, the password its HMAC |
+//! | OAUTHBEARER | `oauthbearer.rs`, `jwt.rs` |
+//!
+//! Invariant: the message for a refused client does not reveal whether the user exists.
+
+use crate::engine::access::delegation::{DelegationTokens, TokenSecretKey};
+use crate::engine::access::failure::{LoginError, LoginFailure};
+use crate::engine::access::jwt::JwtValidator;
+use crate::engine::access::login::CredentialKind;
+use crate::engine::access::oauthbearer;
+use crate::engine::access::scram::{ScramCredential, ScramUsers};
+use crate::protocol::sasl::{SaslMechanism, ScramHash, scram_field};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+
+/// The credentials that a login is checked with.
+#[derive(Clone, Copy)]
+pub(super) struct CredentialStore<'a> {
+    /// Users with passwords.
+    pub users: &'a ScramUsers,
+    /// Delegation tokens; `None` if they are disabled.
+    pub tokens: Option<(&'a DelegationTokens, &'a TokenSecretKey)>,
+    /// The identity provider's keys; `None`: OAUTHBEARER tokens are unsigned.
+    pub jwt_validator: Option<&'a JwtValidator>,
+}
+
+/// The state of a SASL exchange on the broker: the message that it expects next.
+#[derive(Debug, Clone)]
+pub(super) enum SaslExchange {
+    /// The client has to send its name and password.
+    Plain,
+    /// The client has to send its name and a nonce.
+    Scram(SaslMechanism, ScramHash),
+    /// The client got a challenge, and has to prove that it knows the password.
+    ScramFinal(Box<ScramChallenge>),
+    /// The client has to send a token.
+    OauthBearer,
+}
+
+/// The data to check the client's proof.
+#[derive(Debug, Clone)]
+pub(super) struct ScramChallenge {
+    hash: ScramHash,
+    user: String,
+    credential: ScramCredential,
+    /// Both nonces, concatenated.
+    nonce: String,
+    /// The messages of both sides, which the proof signs.
+    auth_message: String,
+    /// When a token expires.
+    until_ms: Option<i64>,
+}
+
+/// The result of a message.
+#[derive(Debug)]
+pub(super) enum SaslStep {
+    /// The exchange continues with this message to the client.
+    Challenge(Vec<u8>, SaslExchange),
+    /// The client is authenticated.
+    Authenticated {
+        /// Its name.
+        user: String,
+        /// The last message to the client.
+        final_message: Vec<u8>,
+        /// When the credentials expire, in milliseconds of wall time, if they do.
+        until_ms: Option<i64>,
+        /// The type of its credentials.
+        proof: CredentialKind,
+    },
+}
+
+/// Kafka's message for a client that PLAIN or SCRAM refuses.
+pub(super) fn error_message(mechanism: SaslMechanism, error: LoginError, is_reauthentication: bool) -> String {
+    let message = match (mechanism, error) {
+        (_, LoginError::OtherAuthorizationId) => {
+            "Authentication failed: Client requested an authorization id that is different from username"
+        }
+        (SaslMechanism::Plain, LoginError::MalformedMessage) => "Invalid SASL/PLAIN response: expected 3 tokens",
+        (SaslMechanism::Plain, LoginError::EmptyUser) => "Authentication failed: username not specified",
+        (SaslMechanism::Plain, LoginError::EmptyPassword) => "Authentication failed: password not specified",
+        (SaslMechanism::Plain, _) => "Authentication failed: Invalid username or password",
+        _ => {
+            let what = if is_reauthentication { "re-authentication" } else { "authentication" };
+            return format!(
+                "Authentication failed during {what} due to invalid credentials with SASL mechanism {mechanism}"
+            );
+        }
+    };
+    message.to_owned()
+}
+
+impl SaslExchange {
+    /// Starts an exchange; `None` if the mechanism is not supported here.
+    pub fn new(mechanism: SaslMechanism) -> Option<SaslExchange> {
+        match mechanism {
+            SaslMechanism::Plain => Some(SaslExchange::Plain),
+            SaslMechanism::ScramSha256 | SaslMechanism::ScramSha512 => {
+                Some(SaslExchange::Scram(mechanism, mechanism.scram_hash()?))
+            }
+            SaslMechanism::OauthBearer => Some(SaslExchange::OauthBearer),
+        }
+    }
+
+    /// Handles a client's message. `nonce` has to be unpredictable, printable, without commas, and new each time.
+    ///
+    /// # Errors
+    /// If the client is refused.
+    pub fn evaluate(
+        self,
+        message: &[u8],
+        store: &CredentialStore,
+        nonce: &str,
+        now_ms: i64,
+    ) -> Result<SaslStep, LoginFailure> {
+        match self {
+            SaslExchange::Plain => authenticate_plain(message, store.users),
+            SaslExchange::Scram(mechanism, hash) => {
+                let first = ScramClientFirst::parse(message).ok_or(LoginError::MalformedMessage)?;
+                let found = if first.is_token { store.token_credential(&first.user, hash, now_ms) } else { None };
+                let own = store.users.get(&first.user).and_then(|credentials| credentials.get(&mechanism));
+                let own = own.filter(|credential| credential.has_min_iterations() && !first.is_token);
+                let found = found.or_else(|| Some((first.user.clone(), own?.clone(), None)));
+                let unknown = if first.is_token { LoginError::UnknownDelegationToken } else { LoginError::UnknownUser };
+                let (user, credential, until_ms) = found.ok_or(unknown)?;
+                if !first.authorization_id.is_empty() && first.authorization_id != first.user {
+                    return Err(LoginError::OtherAuthorizationId.of(&user));
+                }
+                let nonce = format!("{}{nonce}", first.nonce);
+                let salt = BASE64_STANDARD.encode(&credential.salt.0);
+                let challenge = format!("r={nonce},s={salt},i={}", credential.iterations);
+                let message = format!("{},{challenge}", first.bare);
+                let state = ScramChallenge { hash, user, credential, nonce, auth_message: message, until_ms };
+                Ok(SaslStep::Challenge(challenge.into_bytes(), SaslExchange::ScramFinal(Box::new(state))))
+            }
+            SaslExchange::ScramFinal(state) => state.verify_proof(message),
+            SaslExchange::OauthBearer => {
+                let oauthbearer::TokenIdentity { user, until_ms } =
+                    oauthbearer::authenticate(message, store.jwt_validator, now_ms)?;
+                Ok(SaslStep::Authenticated {
+                    user,
+                    final_message: Vec::new(),
+                    until_ms: Some(until_ms),
+                    proof: CredentialKind::Own,
+                })
+            }
+        }
+    }
+}
+
+impl CredentialStore<'_> {
+    /// The owner of a delegation token, the credential for its HMAC, and its expiry.
+    fn token_credential(
+        &self,
+        id: &str,
+        hash: ScramHash,
+        now_ms: i64,
+    ) -> Option<(String, ScramCredential, Option<i64>)> {
+        let (tokens, key) = self.tokens?;
+        let token = tokens.get(id).filter(|token| !token.is_expired(now_ms))?;
+        Some((token.owner_name().to_owned(), key.credential(id, hash), Some(token.expires_ms)))
+    }
+}
+
+/// `[identity] NUL user NUL password`.
+fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStep, LoginFailure> {
+    let parts = std::str::from_utf8(message).ok().map(|text| text.split('\0').collect::<Vec<_>>());
+    let [authorization_id, user, password] =
+        parts.as_deref().and_then(exactly_three).ok_or(LoginError::MalformedMessage)?;
+    if user.is_empty() {
+        return Err(LoginError::EmptyUser.into());
+    }
+    if password.is_empty() {
+        return Err(LoginError::EmptyPassword.into());
+    }
+    let credentials = users.get(user).ok_or(LoginError::UnknownUser)?.iter();
+    let mut hashes = credentials.filter_map(|(mechanism, credential)| Some((mechanism.scram_hash()?, credential)));
+    // One matching credential is enough: their passwords may differ, and each is valid for its own mechanism.
+    if !hashes.any(|(hash, credential)| credential.matches_password(hash, password)) {
+        return Err(LoginError::WrongPassword.of(user));
+    }
+    if !authorization_id.is_empty() && authorization_id != user {
+        return Err(LoginError::OtherAuthorizationId.of(user));
+    }
+    Ok(SaslStep::Authenticated {
+        user: user.to_owned(),
+        final_message: Vec::new(),
+        until_ms: None,
+        proof: CredentialKind::Own,
+    })
+}
+
+fn exactly_three<'a>(parts: &[&'a str]) -> Option<[&'a str; 3]> {
+    parts.try_into().ok()
+}
+
+/// The client's first message of SCRAM: `n,[a=IDENTITY],n=USER,r=NONCE`.
+struct ScramClientFirst {
+    authorization_id: String,
+    user: String,
+    nonce: String,
+    /// Whether the name is a delegation token's id.
+    is_token: bool,
+    /// The message without its header, which ends at the second comma.
+    bare: String,
+}
+
+impl ScramClientFirst {
+    fn parse(message: &[u8]) -> Option<ScramClientFirst> {
+        let text = std::str::from_utf8(message).ok()?;
+        // Without channel binding, which Kafka's clients do not support.
+        let (authorization_id, bare) = text.strip_prefix("n,")?.split_once(',')?;
+        let authorization_id = match authorization_id {
+            "" => String::new(),
+            identity => unescape_name(identity.strip_prefix("a=")?)?,
+        };
+        let user = unescape_name(scram_field(bare.as_bytes(), "n")?)?;
+        let nonce = scram_field(bare.as_bytes(), "r").filter(|nonce| !nonce.is_empty())?.to_owned();
+        let is_token = scram_field(bare.as_bytes(), "tokenauth").is_some_and(|is| is.eq_ignore_ascii_case("true"));
+        Some(ScramClientFirst { authorization_id, user, nonce, is_token, bare: bare.to_owned() })
+    }
+}
+
+/// A name without the escapes of RFC 5802, 5.1: `=2C` for a comma, `=3D` for an equals sign.
+fn unescape_name(name: &str) -> Option<String> {
+    let unescaped = name.replace("=2C", ",").replace("=3D", "=");
+    let has_other_escapes = name.replace("=2C", "").replace("=3D", "").contains('=');
+    (!has_other_escapes && !unescaped.is_empty()).then_some(unescaped)
+}
+
+impl ScramChallenge {
+    fn verify_proof(self, message: &[u8]) -> Result<SaslStep, LoginFailure> {
+        let invalid = || LoginError::MalformedMessage.of(&self.user);
+        let text = std::str::from_utf8(message).map_err(|_| invalid())?;
+        let (without_proof, proof) = text.rsplit_once(",p=").ok_or_else(invalid)?;
+        let proof = BASE64_STANDARD.decode(proof).map_err(|_| invalid())?;
+        // Only the end is compared, as in Kafka: librdkafka before 2.6.1 repeats its own nonce before both.
+        if !scram_field(without_proof.as_bytes(), "r").is_some_and(|nonce| nonce.ends_with(&self.nonce)) {
+            return Err(invalid());
+        }
+        let messages = format!("{},{without_proof}", self.auth_message);
+        if !self.credential.verify_proof(self.hash, &messages, &proof) {
+            return Err(LoginError::WrongPassword.of(&self.user));
+        }
+        let signature = self.credential.server_signature(self.hash, &messages);
+        let final_message = format!("v={}", BASE64_STANDARD.encode(signature)).into_bytes();
+        let proof = if self.until_ms.is_some() { CredentialKind::Delegated } else { CredentialKind::Own };
+        Ok(SaslStep::Authenticated { user: self.user, final_message, until_ms: self.until_ms, proof })
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use crate::engine::access::delegation::DelegationToken;
+    use crate::sorted::SortedMap;
+    use std::num::NonZeroU32;
+
+    /// `user` with the password `pencil`, salted as in RFC 7677, section 3.
+    fn users() -> ScramUsers {
+        let salt = BASE64_STANDARD.decode("W22ZaJ0SNY7soEsUEjb6gQ==").expect("base64");
+        let credential = |mechanism: SaslMechanism| {
+            let hash = mechanism.scram_hash().expect("one of SCRAM");
+            let salted = hash.salted_password("pencil", &salt, NonZeroU32::new(4_096).expect("not zero"));
+            (mechanism, ScramCredential::from_salted_password(hash, &salted, &salt, 4_096))
+        };
+        let credentials = [credential(SaslMechanism::ScramSha256), credential(SaslMechanism::ScramSha512)];
+        SortedMap::from([("user".to_owned(), SortedMap::from(credentials))])
+    }
+
+    /// The answer to a challenge from a client that knows the password.
+    pub fn client_final_message(hash: ScramHash, first: &str, challenge: &[u8], password: &str) -> String {
+        client_final_with_prefix("", hash, first, challenge, password)
+    }
+
+    /// The same with additional text before the nonces.
+    fn client_final_with_prefix(more: &str, hash: ScramHash, first: &str, challenge: &[u8], password: &str) -> String {
+        let field = |name| scram_field(challenge, name).expect("a challenge");
+        let message = format!("c=biws,r={more}{}", field("r"));
+        let messages = format!("{first},{},{message}", std::str::from_utf8(challenge).expect("text"));
+        let salt = BASE64_STANDARD.decode(field("s")).expect("base64");
+        let salted = hash.salted_password(password, &salt, field("i").parse().expect("a number"));
+        let client_key = hash.hmac(&salted, b"Client Key");
+        let signature = hash.hmac(hash.digest(client_key.as_ref()).as_ref(), messages.as_bytes());
+        let proof: Vec<u8> = client_key.as_ref().iter().zip(signature.as_ref()).map(|(key, sign)| key ^ sign).collect();
+        format!("{message},p={}", BASE64_STANDARD.encode(proof))
+    }
+
+    fn begin(mechanism: SaslMechanism) -> SaslExchange {
+        SaslExchange::new(mechanism).expect("it is spoken")
+    }
+
+    const INVALID: &str =
+        "Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-256";
+    const NONCE: &str = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
+    const PROOF: &str =
+        "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
+
+    fn send_client_first(first: &str) -> Result<(Vec<u8>, SaslExchange), LoginFailure> {
+        match begin(SaslMechanism::ScramSha256).evaluate(
+            first.as_bytes(),
+            &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
+            NONCE,
+            0,
+        )? {
+            SaslStep::Challenge(challenge, exchange) => Ok((challenge, exchange)),
+            SaslStep::Authenticated { user, .. } => panic!("{user} has shown nothing yet"),
+        }
+    }
+
+    #[test]
+    fn scram_matches_the_example_of_the_rfc() {
+        let (challenge, exchange) = send_client_first("n,,n=user,r=rOprNGfwEbeRWgbNEkqO").expect("a user");
+        assert_eq!(
+            std::str::from_utf8(&challenge),
+            Ok("r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096")
+        );
+        let next = exchange
+            .evaluate(PROOF.as_bytes(), &CredentialStore { users: &users(), tokens: None, jwt_validator: None }, "", 0)
+            .expect("the right proof");
+        let SaslStep::Authenticated { user, final_message, .. } = next else { panic!("nothing more is to be said") };
+        assert_eq!(
+            (user.as_str(), final_message.as_slice()),
+            ("user", &b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="[..])
+        );
+    }
+
+    #[test]
+    fn a_client_may_repeat_its_nonce() {
+        let (challenge, exchange) = send_client_first("n,,n=user,r=abc").expect("a user");
+        let hash = SaslMechanism::ScramSha256.scram_hash().expect("one of SCRAM");
+        let message = client_final_with_prefix("abc", hash, "n=user,r=abc", &challenge, "pencil");
+        assert!(message.starts_with("c=biws,r=abcabc%"), "{message}");
+        let next = exchange.evaluate(
+            message.as_bytes(),
+            &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
+            "",
+            0,
+        );
+        assert!(matches!(next, Ok(SaslStep::Authenticated { user, .. }) if user == "user"));
+    }
+
+    #[test]
+    fn wrong_proofs_and_other_nonces_are_refused() {
+        let (_, exchange) = send_client_first("n,,n=user,r=rOprNGfwEbeRWgbNEkqO").expect("a user");
+        for proof in [PROOF.replace("p=dH", "p=dI"), PROOF.replace("r=r", "r=s"), "c=biws".to_owned(), String::new()] {
+            let refused = exchange
+                .clone()
+                .evaluate(
+                    proof.as_bytes(),
+                    &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
+                    "",
+                    0,
+                )
+                .expect_err(&proof);
+            assert_eq!(error_message(SaslMechanism::ScramSha256, refused.error, false), INVALID, "{proof}");
+        }
+    }
+
+    #[test]
+    fn unknown_users_get_the_same_error_as_malformed_messages() {
+        for first in [
+            "n,,n=nobody,r=abc",
+            "",
+            "y,,n=user,r=abc",
+            "n,,n=user,r=",
+            "n,,n=a=b,r=abc",
+            "n,,n=user,r=abc,tokenauth=true",
+        ] {
+            let refused = send_client_first(first).expect_err(first);
+            assert_eq!(error_message(SaslMechanism::ScramSha256, refused.error, false), INVALID, "{first}");
+        }
+        assert_eq!(
+            send_client_first("n,a=admin,n=user,r=abc").expect_err("another"),
+            LoginError::OtherAuthorizationId.of("user")
+        );
+        assert!(send_client_first("n,a=user,n=user,r=abc").is_ok());
+        assert_eq!(unescape_name("a=2Cb=3D2C").as_deref(), Some("a,b=2C"));
+    }
+
+    #[test]
+    fn a_delegation_token_authenticates_its_owner_until_it_expires() {
+        let key = TokenSecretKey::new("secret").expect("a key");
+        let token = DelegationToken {
+            id: "7c0a".to_owned(),
+            owner: "User:app".to_owned(),
+            requester: "User:app".to_owned(),
+            renewers: Vec::new(),
+            issued_ms: 0,
+            expires_ms: 1_000,
+            max_ms: 2_000,
+        };
+        let (users, tokens) = (users(), SortedMap::from([(token.id.clone(), token)]));
+        let store = CredentialStore { users: &users, tokens: Some((&tokens, &key)), jwt_validator: None };
+        let first = |name, now_ms| {
+            let message = format!("n,,n={name},r=abc,tokenauth=true");
+            begin(SaslMechanism::ScramSha512).evaluate(message.as_bytes(), &store, NONCE, now_ms)
+        };
+        assert!(first("7c0a", 1_001).is_err() && first("user", 0).is_err(), "expired, and no token");
+        let Ok(SaslStep::Challenge(challenge, exchange)) = first("7c0a", 1_000) else { panic!("it holds") };
+        let password = BASE64_STANDARD.encode(key.hmac("7c0a"));
+        let last = client_final_message(ScramHash::Sha512, "n=7c0a,r=abc,tokenauth=true", &challenge, &password);
+        let step = exchange.evaluate(last.as_bytes(), &store, "", 1_000).expect("the right proof");
+        let SaslStep::Authenticated { user, until_ms, proof, .. } = step else { panic!("nothing more is to be said") };
+        assert_eq!((user.as_str(), until_ms, proof), ("app", Some(1_000), CredentialKind::Delegated));
+    }
+
+    #[test]
+    fn plain_checks_the_password_against_the_scram_credential() {
+        let evaluate = |said: &str| {
+            begin(SaslMechanism::Plain).evaluate(
+                said.as_bytes(),
+                &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
+                "",
+                0,
+            )
+        };
+        assert!(
+            matches!(evaluate("\0user\0pencil"), Ok(SaslStep::Authenticated { user, final_message, .. }) if user == "user" && final_message.is_empty())
+        );
+        assert!(evaluate("user\0user\0pencil").is_ok());
+        for (said, failure) in [
+            ("\0user\0pen", LoginError::WrongPassword.of("user")),
+            ("\0nobody\0pencil", LoginError::UnknownUser.into()),
+            ("\0\0pencil", LoginError::EmptyUser.into()),
+            ("\0user\0", LoginError::EmptyPassword.into()),
+            ("admin\0user\0pencil", LoginError::OtherAuthorizationId.of("user")),
+            ("user", LoginError::MalformedMessage.into()),
+            ("a\0b\0c\0d", LoginError::MalformedMessage.into()),
+        ] {
+            assert_eq!(evaluate(said).expect_err(said), failure, "{said:?}");
+        }
+        let message = |error| error_message(SaslMechanism::Plain, error, false);
+        assert_eq!(message(LoginError::UnknownUser), message(LoginError::WrongPassword));
+    }
+}

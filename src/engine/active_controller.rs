@@ -1,0 +1,206 @@
+//! The active controller on this broker. Its decisions are appended to the metadata log, and responses wait until they
+//! are committed (Kafka's `ControllerWriteEvent` and its purgatory). It exists only while this broker leads the quorum.
+//! When it stops leading, every waiting response becomes NOT_CONTROLLER, and the sender asks the next controller.
+
+use crate::engine::api::ControllerApi;
+use crate::engine::config::{BrokerConfig, ClusterConfig};
+use crate::engine::controller::admin::Requester;
+use crate::engine::controller::damaged::OrphanLog;
+use crate::engine::controller::image::MetadataImage;
+use crate::engine::controller::record::MetadataRecord;
+use crate::engine::controller::{BrokerRequest, Controller, ControllerDecision, ControllerEnv, ControllerReply};
+use crate::engine::io::{Ctx, RequestToken, Wake};
+use crate::engine::mutant::Mutant;
+use crate::engine::quorum::Quorum;
+use crate::engine::time::Instant;
+use crate::protocol::codec::Response;
+use crate::protocol::ids::BrokerId;
+use crate::sorted::LargeMap;
+
+/// The origin of a request to the controller.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RequestOrigin {
+    /// Another broker, for its own request.
+    Peer {
+        broker: BrokerId,
+        /// The id of its request.
+        correlation_id: u64,
+    },
+    /// Another broker, for a client's request.
+    PeerForward {
+        broker: BrokerId,
+        /// The id of its request.
+        correlation_id: u64,
+    },
+    /// A client of this broker.
+    Client(RequestToken),
+    /// This broker's own lifecycle.
+    Lifecycle,
+    /// This broker's own leaders.
+    AlterPartition,
+    /// This broker's own producer ids.
+    ProducerIds,
+    /// An automatic topic creation, which needs no response.
+    AutoCreate,
+}
+
+/// A response that can be sent.
+#[derive(Debug, Clone, PartialEq)]
+pub struct ReadyResponse {
+    pub origin: RequestOrigin,
+    /// The response; `None` if this broker is no longer the controller.
+    pub reply: Option<ControllerReply>,
+}
+
+/// Runs the controller while this broker leads the quorum: appends its records to the metadata log, and holds each
+/// response until its records are committed.
+#[derive(Debug, Clone)]
+pub struct ActiveController {
+    controller: Controller,
+    /// By the offset that has to be committed first, in order of arrival.
+    waiting: LargeMap<(i64, u64), (RequestOrigin, ControllerReply)>,
+    next_sequence: u64,
+}
+
+impl ActiveController {
+    /// Starts the controller when this broker leads the quorum and has committed a record of its epoch.
+    pub fn activate(
+        cx: &mut Ctx,
+        quorum: &mut Quorum,
+        image: MetadataImage,
+        config: &ClusterConfig,
+    ) -> ActiveController {
+        let (controller, decision) = Controller::activate(image, &mut controller_env(cx, quorum, config));
+        let mut active = ActiveController { controller, waiting: LargeMap::new(), next_sequence: 0 };
+        active.apply_decision(cx, quorum, decision, None);
+        active
+    }
+
+    /// The metadata log has lost records permanently: creates topics again whose logs this broker still has.
+    pub(in crate::engine) fn restore(
+        &mut self,
+        cx: &mut Ctx,
+        quorum: &mut Quorum,
+        config: &BrokerConfig,
+        found: &[OrphanLog],
+    ) {
+        let decision =
+            self.controller.restore_topics(&mut controller_env(cx, quorum, &config.cluster), config.broker, found);
+        self.apply_decision(cx, quorum, decision, None);
+    }
+
+    /// Handles a request of a broker, which can be this one.
+    pub(in crate::engine) fn on_request(
+        &mut self,
+        cx: &mut Ctx,
+        quorum: &mut Quorum,
+        config: &ClusterConfig,
+        origin: RequestOrigin,
+        request: &BrokerRequest,
+    ) {
+        let decision = self.controller.handle_broker_request(&mut controller_env(cx, quorum, config), request);
+        self.apply_decision(cx, quorum, decision, Some(origin));
+    }
+
+    /// Handles a client's request.
+    pub(in crate::engine) fn on_admin(
+        &mut self,
+        cx: &mut Ctx,
+        quorum: &mut Quorum,
+        config: &ClusterConfig,
+        origin: RequestOrigin,
+        requester: Requester,
+        request: &dyn ControllerApi,
+    ) {
+        let decision =
+            self.controller.handle_admin_request(&mut controller_env(cx, quorum, config), requester, request);
+        self.apply_decision(cx, quorum, decision, Some(origin));
+    }
+
+    /// Makes decisions that depend on time: expired sessions, and the balance of leaders.
+    pub fn on_wake(&mut self, cx: &mut Ctx, quorum: &mut Quorum, config: &ClusterConfig) {
+        if self.controller.next_wake().is_some_and(|wake| wake.at <= cx.now) {
+            let decision = self.controller.tick(&mut controller_env(cx, quorum, config));
+            self.apply_decision(cx, quorum, decision, None);
+        }
+    }
+
+    fn apply_decision(
+        &mut self,
+        cx: &mut Ctx,
+        quorum: &mut Quorum,
+        decision: ControllerDecision,
+        origin: Option<RequestOrigin>,
+    ) {
+        for event in decision.events {
+            cx.emit(event);
+        }
+        if !decision.records.is_empty() {
+            self.append(cx, quorum, decision.records);
+        }
+        let (Some(origin), Some(reply)) = (origin, decision.reply) else { return };
+        let at_once = decision.responds_at_once || cx.has_mutant(Mutant::ControllerAnswersBeforeCommit);
+        let after = if at_once { 0 } else { quorum.log_end() };
+        self.next_sequence += 1;
+        self.waiting.insert((after, self.next_sequence), (origin, reply));
+    }
+
+    fn append(&mut self, cx: &mut Ctx, quorum: &mut Quorum, records: Vec<MetadataRecord>) {
+        // A former leader decides nothing; `abandon` follows in the same step.
+        if let Ok(offsets) = quorum.append(cx, &records) {
+            self.controller.apply_records(offsets.start, quorum.epoch(), &records);
+            quorum.cache_records(offsets.start, records);
+        }
+    }
+
+    /// Holds the response to a client until the metadata log is committed and applied up to an offset.
+    pub(in crate::engine) fn defer_response(&mut self, after: i64, origin: RequestOrigin, response: Response) {
+        self.next_sequence += 1;
+        self.waiting.insert((after, self.next_sequence), (origin, ControllerReply::Client(response)));
+    }
+
+    /// The responses whose records are committed and applied.
+    pub fn take_committed(&mut self, applied_end: i64) -> Vec<ReadyResponse> {
+        let mut responses = Vec::new();
+        while let Some(entry) = self.waiting.first_entry() {
+            if entry.key().0 > applied_end {
+                break;
+            }
+            let (origin, reply) = entry.remove();
+            responses.push(ReadyResponse { origin, reply: Some(reply) });
+        }
+        responses
+    }
+
+    /// This broker no longer leads the quorum: all senders have to retry with the next controller.
+    pub fn resign(self) -> Vec<ReadyResponse> {
+        self.waiting.into_values().map(|(origin, _)| ReadyResponse { origin, reply: None }).collect()
+    }
+
+    /// The unfenced brokers, each with the expiry of its session.
+    pub fn sessions(&self) -> Vec<(BrokerId, Instant)> {
+        self.controller.sessions().collect()
+    }
+
+    /// The number of responses that wait for the metadata log.
+    pub fn waiting(&self) -> usize {
+        self.waiting.len()
+    }
+
+    /// When the next decision is due.
+    pub fn next_wake(&self) -> Option<Wake> {
+        self.controller.next_wake()
+    }
+}
+
+fn controller_env<'a>(cx: &'a mut Ctx, quorum: &Quorum, config: &'a ClusterConfig) -> ControllerEnv<'a> {
+    ControllerEnv {
+        now: cx.now,
+        wall_ms: cx.wall.0,
+        next_offset: quorum.log_end(),
+        epoch: quorum.epoch(),
+        rng: cx.rng,
+        config,
+        committed: quorum.high_watermark(),
+    }
+}

@@ -1,0 +1,163 @@
+//! Configurations in responses (DescribeConfigs, CreateTopics from version 5 on): each with its value, its source, and
+//! the values that would apply without it.
+//!
+//! Invariant: a secret has no value in any response (`ConfigHelper.createBrokerConfigEntry`).
+
+use crate::engine::api::describe_log_dirs::log_dir_path;
+use crate::engine::config::ClusterConfig;
+use crate::engine::controller::config_ignored::IGNORED_CONFIGS;
+use crate::engine::controller::config_table::{
+    self, BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, ConfigDef, ConfigScope, ConfigType, GROUP_CONFIGS, TOPIC_CONFIGS,
+    UpdateMode,
+};
+use crate::engine::controller::configs::{ConfigSource, ConfigValue, resolve_layers};
+use crate::engine::controller::image::MetadataImage;
+use crate::engine::controller::record::ConfigResource;
+use crate::engine::controller::secrets;
+use crate::engine::telemetry::subscriptions;
+use crate::protocol::ids::{BrokerId, LogDir};
+use crate::sorted::SortedMap;
+
+/// One configuration in a response.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConfigEntry {
+    pub name: String,
+    /// Its value; `None` for null.
+    pub value: Option<String>,
+    /// Where the value comes from.
+    pub source: ConfigSource,
+    /// Whether it cannot be changed while brokers run.
+    pub is_read_only: bool,
+    /// Whether it is a secret, which is returned without its value.
+    pub is_sensitive: bool,
+    /// All its values, the effective one first.
+    pub synonyms: Vec<(String, Option<String>, ConfigSource)>,
+    /// Its definition; `None` for a name that is not Kafka's.
+    pub def: Option<&'static ConfigDef>,
+}
+
+impl ConfigEntry {
+    fn new(def: &'static ConfigDef, is_read_only: bool, found: &[ConfigValue]) -> ConfigEntry {
+        let is_own = |one: &&ConfigValue| one.source == ConfigSource::Topic;
+        let rest = found.iter().skip_while(|one| is_own(one) || is_omitted_synonym(def, one));
+        let synonyms = found.iter().take_while(is_own).chain(rest);
+        let effective = found.first();
+        let is_sensitive = def.kind == ConfigType::Password;
+        let redact = |value: Option<String>| value.filter(|_| !is_sensitive);
+        ConfigEntry {
+            name: def.name.to_owned(),
+            value: redact(effective.and_then(ConfigValue::scaled_value)),
+            source: effective.map_or(ConfigSource::Default, |found| found.source),
+            is_read_only,
+            is_sensitive,
+            synonyms: synonyms.map(|one| (one.name.to_owned(), redact(one.value.clone()), one.source)).collect(),
+            def: Some(def),
+        }
+    }
+
+    /// A dynamic configuration of one broker, or of all.
+    fn custom(name: &str, value: &str, source: ConfigSource) -> ConfigEntry {
+        let is_sensitive = secrets::is_secret(name);
+        let value = (!is_sensitive).then(|| value.to_owned());
+        let synonyms = vec![(name.to_owned(), value.clone(), source)];
+        ConfigEntry { name: name.to_owned(), value, source, is_read_only: false, is_sensitive, synonyms, def: None }
+    }
+}
+
+/// Whether Kafka omits a default from the synonyms: it lists only that of the first synonym (for `retention.ms`, not that of `log.retention.hours`;
+/// `ConfigHelper.configSynonyms`).
+fn is_omitted_synonym(def: &ConfigDef, found: &ConfigValue) -> bool {
+    let first = def.synonyms.first().map(|synonym| synonym.name);
+    let may_be = matches!(def.scope, ConfigScope::Topic | ConfigScope::ClientMetrics);
+    may_be && found.source == ConfigSource::Default && first != Some(found.name)
+}
+
+/// A topic's configurations on a broker; `own` are those set for the topic.
+pub fn topic_entries(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    broker: Option<BrokerId>,
+    own: &SortedMap<String, String>,
+) -> Vec<ConfigEntry> {
+    let entry = |def: &'static ConfigDef| {
+        let own = own.get(def.name).map(String::as_str);
+        ConfigEntry::new(def, false, &resolve_layers(&image.configs, cluster, broker, own, def))
+    };
+    TOPIC_CONFIGS.iter().map(entry).collect()
+}
+
+/// A group's configurations, whether or not it exists (`ConfigHelper.createGroupConfigEntry`).
+pub fn group_entries(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> Vec<ConfigEntry> {
+    let own = image.configs.get(&ConfigResource::Group(group.to_owned()));
+    let entry = |def: &'static ConfigDef| {
+        let own = own.and_then(|own| own.get(def.name)).map(String::as_str);
+        ConfigEntry::new(def, false, &resolve_layers(&image.configs, cluster, None, own, def))
+    };
+    GROUP_CONFIGS.iter().map(entry).collect()
+}
+
+/// The configurations of a subscription of clients' metrics.
+pub fn client_metrics_entries(image: &MetadataImage, name: &str) -> Vec<ConfigEntry> {
+    let entry = |def: &'static ConfigDef| {
+        let is_own = image.config(&ConfigResource::ClientMetrics(name.to_owned()), def.name).is_some();
+        let source = if is_own { ConfigSource::ClientMetrics } else { ConfigSource::Default };
+        let value = Some(subscriptions::value(image, name, def.name));
+        ConfigEntry::new(def, false, &[ConfigValue { name: def.name, value, source, factor: 1 }])
+    };
+    CLIENT_METRICS_CONFIGS.iter().map(entry).collect()
+}
+
+/// A broker's configurations, including its id, address and rack.
+pub fn broker_entries(image: &MetadataImage, cluster: &ClusterConfig, broker: BrokerId) -> Vec<ConfigEntry> {
+    let assigned = assigned_values(image, cluster, broker);
+    let mut entries: Vec<ConfigEntry> = Vec::with_capacity(BROKER_CONFIGS.len() + IGNORED_CONFIGS.len());
+    for def in BROKER_CONFIGS.iter().chain(IGNORED_CONFIGS) {
+        let mut found = resolve_layers(&image.configs, cluster, Some(broker), None, def);
+        if let Some(value) = assigned.get(def.name) {
+            let value = Some(value.clone());
+            found.insert(0, ConfigValue { name: def.name, value, source: ConfigSource::Static, factor: 1 });
+        }
+        entries.push(ConfigEntry::new(def, def.update == UpdateMode::ReadOnly, &found));
+    }
+    for (resource, source) in
+        [(ConfigResource::Broker(broker), ConfigSource::Broker), (ConfigResource::Cluster, ConfigSource::Cluster)]
+    {
+        for (name, value) in image.configs.get(&resource).into_iter().flatten() {
+            let is_listed = entries.iter().any(|entry| entry.name == *name);
+            if !is_listed {
+                entries.push(ConfigEntry::custom(name, value, source));
+            }
+        }
+    }
+    entries
+}
+
+/// Only what is set dynamically for all brokers.
+pub fn cluster_entries(image: &MetadataImage) -> Vec<ConfigEntry> {
+    let set = image.configs.get(&ConfigResource::Cluster).into_iter().flatten();
+    set.map(|(name, value)| ConfigEntry {
+        def: config_table::find(ConfigScope::Broker, name),
+        ..ConfigEntry::custom(name, value, ConfigSource::Cluster)
+    })
+    .collect()
+}
+
+fn assigned_values(image: &MetadataImage, config: &ClusterConfig, broker: BrokerId) -> SortedMap<&'static str, String> {
+    let log_dirs = LogDir::all(config.log_dirs).map(|dir| log_dir_path(broker, dir));
+    let mut assigned = SortedMap::from([("broker.id", broker.to_string()), ("node.id", broker.to_string())]);
+    if let Some(registration) = image.brokers.get(&broker) {
+        // As Kafka writes it: an IPv6 address in brackets.
+        let is_ipv6 = registration.host.contains(':');
+        let host = if is_ipv6 { format!("[{}]", registration.host) } else { registration.host.clone() };
+        let listener = format!("PLAINTEXT://{host}:{}", registration.port);
+        let roles = if registration.is_controller { "broker,controller" } else { "broker" };
+        assigned.insert("advertised.listeners", listener.clone());
+        assigned.insert("listeners", listener);
+        assigned.insert("process.roles", roles.to_owned());
+        if let Some(rack) = &registration.rack {
+            assigned.insert("broker.rack", rack.clone());
+        }
+    }
+    assigned.insert("log.dirs", log_dirs.collect::<Vec<_>>().join(","));
+    assigned
+}

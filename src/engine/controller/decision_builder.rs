@@ -1,0 +1,240 @@
+//! A decision in progress: its records and events, and the parts of the resulting state that later steps of the same
+//! decision need (partitions and active brokers). So a decision that changes a partition twice, or fences two brokers,
+//! is consistent when its records are applied in order.
+//!
+//! It does not copy the whole image, because a copy of 10,000 partitions for each heartbeat would be too slow.
+
+use crate::engine::config::ClusterConfig;
+use crate::engine::controller::configs;
+use crate::engine::controller::image::MetadataImage;
+use crate::engine::controller::leaders::PartitionSweep;
+use crate::engine::controller::partition_change::{PartitionChangeBuilder, PartitionChangeResult, TopicRules};
+use crate::engine::controller::record::{MetadataRecord, PartitionState};
+use crate::engine::controller::{ControllerDecision, ControllerReply, features};
+use crate::engine::observe::{ElectionReason, EventKind};
+use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
+use crate::sorted::{LargeMap, SortedMap};
+use std::collections::VecDeque;
+
+/// Collects the records and events of one decision of the controller, and tracks the resulting partitions and active
+/// brokers.
+pub(super) struct DecisionBuilder<'a> {
+    /// The image at the end of the log, before this decision.
+    pub image: &'a MetadataImage,
+    /// The static configuration.
+    pub config: &'a ClusterConfig,
+    next_offset: i64,
+    partitions: LargeMap<PartitionId, PartitionState>,
+    active: SortedMap<BrokerId, bool>,
+    /// The sweeps that earlier decisions have left.
+    pending: &'a VecDeque<PartitionSweep>,
+    records: Vec<MetadataRecord>,
+    events: Vec<EventKind>,
+    unfinished: Vec<PartitionSweep>,
+}
+
+impl<'a> DecisionBuilder<'a> {
+    /// An empty decision. Brokers that are about to leave count as absent.
+    pub fn new(
+        image: &'a MetadataImage,
+        pending: &'a VecDeque<PartitionSweep>,
+        config: &'a ClusterConfig,
+        next_offset: i64,
+    ) -> DecisionBuilder<'a> {
+        DecisionBuilder {
+            image,
+            config,
+            next_offset,
+            partitions: LargeMap::new(),
+            active: pending.iter().flat_map(PartitionSweep::leaving_brokers).map(|broker| (*broker, false)).collect(),
+            pending,
+            records: Vec::new(),
+            events: Vec::new(),
+            unfinished: Vec::new(),
+        }
+    }
+
+    /// Whether a broker is leaving the ISRs, and has not left all of them.
+    pub fn is_leaving(&self, broker: BrokerId) -> bool {
+        self.sweeps_of(broker).next().is_some()
+    }
+
+    /// The same, for a broker that is fenced afterwards.
+    pub fn is_being_fenced(&self, broker: BrokerId) -> bool {
+        self.sweeps_of(broker).any(PartitionSweep::fences)
+    }
+
+    fn sweeps_of(&self, broker: BrokerId) -> impl Iterator<Item = &PartitionSweep> {
+        let all = self.pending.iter().chain(&self.unfinished);
+        all.filter(move |sweep| sweep.leaving_brokers().contains(&broker))
+    }
+
+    /// Later steps decide the rest.
+    pub fn defer_sweep(&mut self, sweep: PartitionSweep) {
+        self.unfinished.push(sweep);
+    }
+
+    /// The offset that the next record will get.
+    pub fn next_offset(&self) -> i64 {
+        self.next_offset + i64::try_from(self.records.len()).expect("a decision has few records")
+    }
+
+    /// Adds a record that changes neither a partition nor which brokers are active.
+    pub fn push(&mut self, record: MetadataRecord) {
+        self.records.push(record);
+    }
+
+    /// Adds an event to report.
+    pub fn emit(&mut self, event: EventKind) {
+        self.events.push(event);
+    }
+
+    /// Whether a broker may lead and be in sync, after this decision.
+    pub fn is_active(&self, broker: BrokerId) -> bool {
+        self.active.get(&broker).copied().unwrap_or_else(|| self.image.is_active(broker))
+    }
+
+    /// From here on the broker counts as active, or not.
+    pub fn set_active(&mut self, broker: BrokerId, is_active: bool) {
+        self.active.insert(broker, is_active);
+    }
+
+    /// A partition's state after this decision.
+    pub fn partition(&self, id: PartitionId) -> Option<&PartitionState> {
+        self.partitions.get(&id).or_else(|| self.image.partition(id))
+    }
+
+    /// The rules for the partitions of a topic.
+    pub fn topic_rules(&self, topic: &str) -> TopicRules {
+        TopicRules {
+            min_insync_replicas: configs::min_insync_replicas(self.image, self.config, topic),
+            unclean_election: configs::allows_unclean_election(self.image, self.config, topic),
+            has_elr: self.image.feature(features::ELIGIBLE_LEADER_REPLICAS) >= 1,
+            mutant: self.config.mutant,
+        }
+    }
+
+    /// Changes a partition as `edit` requests, with all consequences. The new state, or `None` if nothing changes.
+    pub fn change_partition(
+        &mut self,
+        id: PartitionId,
+        rules: TopicRules,
+        edit: impl FnOnce(&mut PartitionChangeBuilder),
+    ) -> Option<&PartitionState> {
+        let before = self.partition(id)?;
+        let may_lead = |broker| self.is_active(broker);
+        let mut change = PartitionChangeBuilder::new(before, rules, &may_lead);
+        edit(&mut change);
+        let changed = change.build()?;
+        let before = before.clone();
+        self.record_change(id, &before, changed);
+        self.partitions.get(&id)
+    }
+
+    fn emit_change_events(&mut self, id: PartitionId, before: &PartitionState, changed: &PartitionChangeResult) {
+        let after = &changed.state;
+        if let Some(reason) = changed.election {
+            let reason = if after.leader.is_none() { ElectionReason::NoneEligible } else { reason };
+            let (leader, leader_epoch) = (after.leader, after.leader_epoch);
+            self.events.push(EventKind::LeaderElected { partition: id, leader, leader_epoch, reason });
+        }
+        if before.isr != after.isr || before.elr != after.elr {
+            let shrunk = before.isr.iter().any(|member| !after.isr.contains(member));
+            let (isr, elr) = (after.isr.clone(), after.elr.clone());
+            self.events.push(EventKind::IsrChanged { partition: id, isr, elr, shrunk });
+        }
+        if changed.is_reassigned {
+            self.events.push(EventKind::ReassignmentDone { partition: id, replicas: after.replicas.clone() });
+        }
+    }
+
+    /// Combines several changes of a partition into one.
+    pub fn change_combined(&mut self, id: PartitionId, apply: impl FnOnce(&mut DecisionBuilder)) {
+        let Some(before) = self.partition(id).cloned() else { return };
+        let (records, events) = (self.records.len(), self.events.len());
+        apply(self);
+        if self.records.len() <= records + 1 {
+            return;
+        }
+        let after = self.partition(id).expect("it was just changed").clone();
+        let has_new_leader = after.leader != before.leader;
+        let state = PartitionState {
+            leader_epoch: before.leader_epoch + i32::from(has_new_leader),
+            partition_epoch: before.partition_epoch + 1,
+            ..after
+        };
+        let reasons = self.events.drain(events..).filter_map(|event| match event {
+            EventKind::LeaderElected { reason, .. } => Some(reason),
+            _ => None,
+        });
+        let election = reasons.reduce(|_, last| last).filter(|_| has_new_leader);
+        self.records.truncate(records);
+        self.record_change(id, &before, PartitionChangeResult { state, election, is_reassigned: false });
+    }
+
+    fn record_change(&mut self, id: PartitionId, before: &PartitionState, changed: PartitionChangeResult) {
+        self.emit_change_events(id, before, &changed);
+        let (topic, partition) = (id.topic, id.partition);
+        self.records.push(MetadataRecord::PartitionChange { topic, partition, state: changed.state.clone() });
+        self.partitions.insert(id, changed.state);
+    }
+
+    /// Changes up to a portion of the partitions that `affected` selects, starting at `from`. Returns where to continue, or `None`.
+    pub fn change_next_batch(
+        &mut self,
+        from: Option<PartitionId>,
+        affected: impl Fn(&PartitionState) -> bool,
+        apply: impl Fn(&mut DecisionBuilder, PartitionId, TopicRules),
+    ) -> Option<PartitionId> {
+        self.change_up_to(self.config.partitions_per_step, from, affected, apply)
+    }
+
+    fn change_up_to(
+        &mut self,
+        limit: usize,
+        from: Option<PartitionId>,
+        affected: impl Fn(&PartitionState) -> bool,
+        apply: impl Fn(&mut DecisionBuilder, PartitionId, TopicRules),
+    ) -> Option<PartitionId> {
+        let image = self.image;
+        let mut left = limit;
+        let from = from.unwrap_or(PartitionId::new(TopicId::NONE, i32::MIN));
+        for topic in image.topics.range(from.topic..).map(|(_, topic)| topic) {
+            let mut rules = None;
+            let first = if topic.id == from.topic { from.partition } else { i32::MIN };
+            for (number, committed) in topic.partitions.range(first..) {
+                let id = PartitionId::new(topic.id, *number);
+                if affected(self.partitions.get(&id).unwrap_or(committed)) {
+                    if left == 0 {
+                        return Some(id);
+                    }
+                    left -= 1;
+                    let rules = *rules.get_or_insert_with(|| self.topic_rules(&topic.name));
+                    apply(self, id, rules);
+                }
+            }
+        }
+        None
+    }
+
+    /// Changes every partition that `affected` selects.
+    pub fn change_all(
+        &mut self,
+        affected: impl Fn(&PartitionState) -> bool,
+        edit: impl Fn(&PartitionState, &mut PartitionChangeBuilder),
+    ) {
+        let rest = self.change_up_to(usize::MAX, None, affected, |draft, id, rules| {
+            let Some(before) = draft.partition(id).cloned() else { return };
+            draft.change_partition(id, rules, |change| edit(&before, change));
+        });
+        assert_eq!(rest, None, "there is no limit");
+    }
+
+    /// The decision, and what it leaves for later.
+    pub fn finish(self, reply: Option<ControllerReply>) -> (ControllerDecision, Vec<PartitionSweep>) {
+        (
+            ControllerDecision { records: self.records, reply, events: self.events, responds_at_once: false },
+            self.unfinished,
+        )
+    }
+}

@@ -1,0 +1,101 @@
+//! Calls the coordinators in each step of a broker.
+
+use crate::engine::broker::Broker;
+use crate::engine::group::GroupCoordinators;
+use crate::engine::io::{Ctx, Wake};
+use crate::engine::producer_ids::ProducerIdManager;
+use crate::engine::replica::{ReplicaEnv, ReplicaManager};
+use crate::engine::txn::TransactionCoordinators;
+
+/// What a coordinator can use in one step.
+pub struct CoordinatorContext<'a> {
+    pub(in crate::engine) replicas: &'a mut ReplicaManager,
+    /// The broker's metadata and configuration.
+    pub(in crate::engine) env: &'a ReplicaEnv<'a>,
+    /// The source of producer ids.
+    pub(in crate::engine) producer_ids: &'a mut ProducerIdManager,
+}
+
+impl Broker {
+    /// Calls the group coordinators.
+    pub(in crate::engine) fn with_groups<R>(
+        &mut self,
+        cx: &mut Ctx,
+        action: impl FnOnce(&mut GroupCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
+    ) -> R {
+        // Taken out of the broker, because the coordinators write to the replicas in it.
+        let mut groups = std::mem::take(&mut self.groups);
+        let result = self.with_coordinator_context(cx, |cx, context| action(&mut groups, cx, context));
+        self.groups = groups;
+        result
+    }
+
+    /// Calls the transaction coordinators.
+    pub(in crate::engine) fn with_txns<R>(
+        &mut self,
+        cx: &mut Ctx,
+        action: impl FnOnce(&mut TransactionCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
+    ) -> R {
+        let mut txns = std::mem::take(&mut self.txns);
+        let result = self.with_coordinator_context(cx, |cx, context| action(&mut txns, cx, context));
+        self.txns = txns;
+        result
+    }
+
+    /// Calls coordinators. Their records go to the followers at the end.
+    pub(in crate::engine) fn with_coordinator_context<R>(
+        &mut self,
+        cx: &mut Ctx,
+        action: impl FnOnce(&mut Ctx, &mut CoordinatorContext) -> R,
+    ) -> R {
+        let mut producer_ids = std::mem::take(&mut self.producer_ids);
+        let result = self.with_replicas(cx, |replicas, cx, rpc, env| {
+            let result = action(cx, &mut CoordinatorContext { replicas, env, producer_ids: &mut producer_ids });
+            replicas.after_coordinators(cx, rpc, env);
+            result
+        });
+        self.producer_ids = producer_ids;
+        result
+    }
+
+    /// The next timer of a coordinator or of a leader of share partitions.
+    pub(in crate::engine) fn next_coordinator_wake(&self) -> Option<Wake> {
+        let shares = Wake::earlier(self.share_states.next_wake(), self.share_calls.next_wake());
+        let coordinators = Wake::earlier(self.groups.next_wake(), self.txns.next_wake());
+        Wake::earlier(coordinators, Wake::earlier(shares, self.shares.next_wake()))
+    }
+
+    /// Handles expired timers.
+    pub(in crate::engine) fn wake_coordinators(&mut self, cx: &mut Ctx) {
+        let now = cx.now;
+        let is_due = |wake: Option<Wake>| wake.is_some_and(|wake| wake.at <= now);
+        let (groups_due, txns_due) = (is_due(self.groups.next_wake()), is_due(self.txns.next_wake()));
+        if groups_due {
+            self.with_groups(cx, |groups, cx, context| groups.on_wake(cx, context));
+        }
+        if txns_due {
+            self.with_txns(cx, |txns, cx, context| txns.on_wake(cx, context));
+        }
+        if is_due(self.share_states.next_wake()) {
+            self.with_share_states(cx, |states, cx, context| states.on_wake(cx, context));
+        }
+        self.wake_shares(cx);
+    }
+
+    /// Ends each step of a broker: notifies coordinators of changes in their replicas, and sends their requests, until
+    /// nothing is left.
+    pub(in crate::engine) fn flush_coordinators(&mut self, cx: &mut Ctx) {
+        loop {
+            let changed = self.replicas.take_coordinator_changes();
+            if !changed.is_empty() {
+                self.with_txns(cx, |txns, cx, context| txns.on_partitions_changed(cx, context, &changed));
+                self.with_groups(cx, |groups, cx, context| groups.on_partitions_changed(cx, context, &changed));
+                self.with_share_states(cx, |states, cx, context| states.on_partitions_changed(cx, context, &changed));
+            }
+            let is_any = self.send_transaction_messages(cx) | self.finish_share_step(cx);
+            if !is_any && !self.replicas.has_coordinator_changes() {
+                return;
+            }
+        }
+    }
+}

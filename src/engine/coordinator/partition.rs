@@ -1,0 +1,190 @@
+//! A partition of an internal topic in its coordinator: the loaded offset, and uncommitted writes.
+//!
+//! Invariants: a coordinator decides nothing before it has read its partition to the end. A write ends once: when it is
+//! committed, after a timeout, or when this broker is no longer the leader. After a timeout it can still be committed
+//! later.
+
+use crate::engine::coordinator::{Coordinator, CoordinatorContext};
+use crate::engine::io::Ctx;
+use crate::engine::mutant::Mutant;
+use crate::engine::time::Instant;
+use crate::protocol::batch::Batch;
+use crate::protocol::error::ErrorCode;
+use crate::protocol::ids::PartitionId;
+use std::collections::VecDeque;
+
+/// How much a loading coordinator reads in one step, in bytes, so that the broker can do other work too.
+const LOAD_CHUNK_BYTES: usize = 4 * 1024 * 1024;
+/// The pause after a failed read of the log, in milliseconds.
+const LOAD_RETRY_MS: u64 = 1_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum LoadState {
+    /// Reads the log: the next offset, and the time of the next step.
+    Loading { from: i64, at: Instant },
+    /// Has read the log up to this offset.
+    Loaded { end: i64 },
+}
+
+#[derive(Debug, Clone)]
+struct PendingWrite<A> {
+    /// The high watermark that commits it.
+    end: i64,
+    /// When the write times out.
+    deadline: Instant,
+    follow_up: A,
+}
+
+/// A partition of an internal topic in its coordinator: how far it is loaded, and the writes that wait for their
+/// commit.
+#[derive(Debug, Clone)]
+pub struct CoordinatorPartition<A> {
+    id: PartitionId,
+    leader_epoch: i32,
+    load_state: LoadState,
+    writes: VecDeque<PendingWrite<A>>,
+}
+
+impl<A> CoordinatorPartition<A> {
+    /// A partition whose log is to be read from an offset on.
+    pub(super) fn new(cx: &Ctx, id: PartitionId, leader_epoch: i32, log_start: i64) -> CoordinatorPartition<A> {
+        CoordinatorPartition {
+            id,
+            leader_epoch,
+            load_state: LoadState::Loading { from: log_start, at: cx.now },
+            writes: VecDeque::new(),
+        }
+    }
+
+    pub fn id(&self) -> PartitionId {
+        self.id
+    }
+
+    /// The leader epoch of this broker.
+    pub fn leader_epoch(&self) -> i32 {
+        self.leader_epoch
+    }
+
+    /// The leader epoch has risen while this broker remained the leader.
+    pub(super) fn set_leader_epoch(&mut self, leader_epoch: i32) {
+        self.leader_epoch = leader_epoch;
+    }
+
+    /// Whether the log is read to its end.
+    pub fn is_loaded(&self) -> bool {
+        matches!(self.load_state, LoadState::Loaded { .. })
+    }
+
+    /// Whether a record with this end offset was in the log before the coordinator became active.
+    pub fn is_inherited(&self, end: i64) -> bool {
+        matches!(self.load_state, LoadState::Loaded { end: loaded } if end <= loaded)
+    }
+
+    /// Appends all records or none. Returns the high watermark that commits them.
+    ///
+    /// # Errors
+    /// As [`ReplicaManager::append_as_coordinator`](crate::engine::replica::ReplicaManager).
+    pub fn append(
+        &self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        batches: Vec<Batch>,
+    ) -> Result<i64, ErrorCode> {
+        context.replicas.append_as_coordinator(cx, context.env, self.id, self.leader_epoch, batches)
+    }
+
+    /// Adds a follow-up for a write. It runs when the high watermark reaches `end`, or at the deadline.
+    pub fn await_commit(&mut self, end: i64, deadline: Instant, follow_up: A) {
+        self.writes.push_back(PendingWrite { end, deadline, follow_up });
+    }
+
+    /// The follow-ups of all waiting writes, for a coordinator that is unloaded.
+    pub fn take_waiting(&mut self) -> Vec<A> {
+        self.take_while(|_| true)
+    }
+
+    fn take_while(&mut self, is_done: impl Fn(&PendingWrite<A>) -> bool) -> Vec<A> {
+        let mut done = Vec::new();
+        while self.writes.front().is_some_and(&is_done) {
+            done.extend(self.writes.pop_front().map(|write| write.follow_up));
+        }
+        done
+    }
+}
+
+/// When the next timer of a coordinator expires, and why.
+pub(super) fn next_due<C: Coordinator>(coordinator: &C) -> Option<(Instant, &'static str)> {
+    let partition = coordinator.partition();
+    match partition.load_state {
+        LoadState::Loading { at, .. } => Some((at, C::LOADING_REASON)),
+        LoadState::Loaded { .. } => {
+            let write = partition.writes.front().map(|write| (write.deadline, C::WRITE_TIMEOUT_REASON));
+            [write, coordinator.next_due()].into_iter().flatten().min()
+        }
+    }
+}
+
+/// Reads the next part of the log.
+pub(super) fn load<C: Coordinator>(coordinator: &mut C, cx: &mut Ctx, context: &mut CoordinatorContext) {
+    let (id, LoadState::Loading { from, .. }) = (coordinator.partition().id, coordinator.partition().load_state) else {
+        return;
+    };
+    let Some(log) = context.replicas.leader_log_info(id) else { return };
+    let mut next = from.max(log.log_start);
+    let mut resume_at = cx.now;
+    match context.replicas.read_as_coordinator(cx, id, next, LOAD_CHUNK_BYTES) {
+        Ok(mut batches) => {
+            if cx.has_mutant(Mutant::CoordinatorLoadsHalf) && C::TOPIC == crate::engine::group::OFFSETS_TOPIC {
+                batches.truncate(batches.len().div_ceil(2));
+                next = log.log_end;
+            }
+            for batch in &batches {
+                coordinator.replay(batch);
+                next = next.max(batch.header.next_offset());
+            }
+            if batches.is_empty() {
+                next = log.log_end;
+            }
+        }
+        Err(_) => resume_at = cx.now.plus_millis(LOAD_RETRY_MS),
+    }
+    coordinator.partition_mut().load_state = LoadState::Loading { from: next, at: resume_at };
+    coordinator.commit(cx, log.high_watermark);
+    if next >= log.log_end {
+        coordinator.partition_mut().load_state = LoadState::Loaded { end: log.log_end };
+        coordinator.activate(cx, context);
+    }
+}
+
+/// The high watermark may have moved: runs the follow-ups of committed writes.
+pub(super) fn advance_high_watermark<C: Coordinator>(
+    coordinator: &mut C,
+    cx: &mut Ctx,
+    context: &mut CoordinatorContext,
+    high_watermark: i64,
+) {
+    coordinator.commit(cx, high_watermark);
+    for follow_up in coordinator.partition_mut().take_while(|write| write.end <= high_watermark) {
+        coordinator.on_write_complete(cx, context, follow_up, Ok(()));
+    }
+}
+
+/// Handles expired timers.
+pub(super) fn on_due<C: Coordinator>(coordinator: &mut C, cx: &mut Ctx, context: &mut CoordinatorContext) {
+    let now = cx.now;
+    match coordinator.partition().load_state {
+        LoadState::Loading { at, .. } if at > now => return,
+        LoadState::Loading { .. } => load(coordinator, cx, context),
+        LoadState::Loaded { .. } => {
+            for follow_up in coordinator.partition_mut().take_while(|write| write.deadline <= now) {
+                coordinator.on_write_complete(cx, context, follow_up, Err(ErrorCode::RequestTimedOut));
+            }
+            coordinator.on_due(cx, context);
+        }
+    }
+    if coordinator.partition().is_loaded()
+        && let Some(log) = context.replicas.leader_log_info(coordinator.partition().id)
+    {
+        advance_high_watermark(coordinator, cx, context, log.high_watermark);
+    }
+}

@@ -1,0 +1,68 @@
+//! A set of timers with fast access to the next one.
+
+use crate::engine::time::Instant;
+use crate::sorted::{LargeMap, LargeSet};
+
+/// At most one timer for each key, ordered by deadline.
+#[derive(Debug, Clone)]
+pub struct TimerQueue<K> {
+    order: LargeSet<(Instant, K)>,
+    set: LargeMap<K, Instant>,
+}
+
+impl<K> Default for TimerQueue<K> {
+    fn default() -> TimerQueue<K> {
+        TimerQueue { order: LargeSet::new(), set: LargeMap::new() }
+    }
+}
+
+impl<K: Ord + Clone> TimerQueue<K> {
+    /// Sets or cancels the timer of a key.
+    pub fn set(&mut self, key: &K, deadline: Option<Instant>) {
+        let before = self.set.get(key).copied();
+        if deadline == before {
+            return;
+        }
+        if let Some(at) = before {
+            self.order.remove(&(at, key.clone()));
+            self.set.remove(key);
+        }
+        if let Some(at) = deadline {
+            self.order.insert((at, key.clone()));
+            self.set.insert(key.clone(), at);
+        }
+    }
+
+    /// The earliest timer.
+    pub fn first(&self) -> Option<&(Instant, K)> {
+        self.order.first()
+    }
+
+    /// The next key whose timer has expired. The timer stays set.
+    pub fn first_due(&self, now: Instant) -> Option<K> {
+        self.first().filter(|(at, _)| *at <= now).map(|(_, key)| key.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_key_has_one_timer_and_the_earliest_is_first() {
+        let at = Instant::from_millis;
+        let mut timers = TimerQueue::default();
+        timers.set(&"a", Some(at(20)));
+        timers.set(&"b", Some(at(10)));
+        assert_eq!(
+            (timers.first(), timers.first_due(at(9)), timers.first_due(at(10))),
+            (Some(&(at(10), "b")), None, Some("b"))
+        );
+        timers.set(&"b", Some(at(30)));
+        assert_eq!(timers.first_due(at(99)), Some("a"));
+        timers.set(&"a", None);
+        assert_eq!(timers.first_due(at(99)), Some("b"));
+        timers.set(&"b", None);
+        assert_eq!(timers.first(), None);
+    }
+}

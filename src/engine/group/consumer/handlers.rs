@@ -1,0 +1,538 @@
+//! The coordinator's loop for consumer groups: requests and timers come in, decisions are appended to the log, and
+//! responses wait until they are committed (KIP-848).
+
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::classic::{CONSUMER_PROTOCOL_TYPE, Rebalance};
+use crate::engine::group::consumer::heartbeat::{self, ConsumerHeartbeat, HeartbeatResult, LEAVE_EPOCH};
+use crate::engine::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
+use crate::engine::group::consumer::record::{ConsumerRecord, MemberState, Partitions};
+use crate::engine::group::consumer::timers::{GroupTimers, MemberTimer};
+use crate::engine::group::consumer::update::{ConsumerGroupUpdate, GroupEnv, GroupError};
+use crate::engine::group::consumer::{classic, classic_conversion, migration};
+use crate::engine::group::member::JoinParams;
+use crate::engine::group::record::GroupRecord;
+use crate::engine::group::responses::{self, JoinResult, join_error_response, text};
+use crate::engine::group::session::SyncParams;
+use crate::engine::group::shard::GroupShard;
+use crate::engine::group::{GroupFollowUp, GroupOutcome};
+use crate::engine::io::{Ctx, RequestToken};
+use crate::engine::observe::GroupEvent;
+use crate::engine::time::Instant;
+use crate::protocol::error::ErrorCode;
+use bytes::Bytes;
+use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
+use kafka_protocol::messages::{ConsumerGroupHeartbeatResponse, LeaveGroupResponse, SyncGroupResponse};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// How long to wait before another attempt to remove a member whose tombstones could not be written, in milliseconds.
+const RETRY_MS: u64 = 500;
+
+impl GroupShard {
+    /// A consumer group with all appended changes.
+    pub fn consumer_group(&self, id: &str) -> Option<&ConsumerGroupImage> {
+        if !self.consumers.contains_key(id) {
+            return None;
+        }
+        self.appended.group(id).map(|group| &group.consumer)
+    }
+
+    /// The part of a consumer group's state that is not in its records.
+    pub fn consumer_timers(&self, id: &str) -> Option<&GroupTimers> {
+        self.consumers.get(id)
+    }
+
+    fn consumer_update<'a>(
+        &'a self,
+        cx: &Ctx,
+        context: &CoordinatorContext<'a>,
+        id: &Arc<str>,
+    ) -> ConsumerGroupUpdate<'a> {
+        let env = GroupEnv { config: context.env.config, metadata: context.env.image, wall_ms: cx.wall.0 };
+        let image = match self.appended.group(id) {
+            Some(group) => Cow::Borrowed(&group.consumer),
+            None => Cow::Owned(ConsumerGroupImage::default()),
+        };
+        ConsumerGroupUpdate::new(id, env, image)
+    }
+
+    fn has_consumer_protocol_member(&self, id: &str) -> bool {
+        let image = self.consumer_group(id);
+        image.is_some_and(|image| image.members().any(|(_, member)| member.classic.is_none()))
+    }
+
+    fn has_new_topics(&self, context: &CoordinatorContext, id: &str) -> bool {
+        self.consumers.get(id).is_none_or(|group| group.has_new_topics(context.env.image.end_offset))
+    }
+
+    /// Handles a ConsumerGroupHeartbeat.
+    pub(in crate::engine) fn consumer_heartbeat(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &ConsumerHeartbeat,
+        token: RequestToken,
+    ) {
+        let result = match heartbeat.epoch {
+            LEAVE_EPOCH | STATIC_LEAVE_EPOCH => self.on_consumer_leave(cx, context, id, heartbeat, token),
+            _ => self.on_consumer_heartbeat(cx, context, id, heartbeat, token),
+        };
+        if let Err(rejection) = result {
+            cx.respond(token, heartbeat_error_response(&rejection));
+        }
+    }
+
+    fn on_consumer_heartbeat(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &ConsumerHeartbeat,
+        token: RequestToken,
+    ) -> Result<(), GroupError> {
+        let has_new_topics = self.has_new_topics(context, id);
+        let mut update = self.consumer_update(cx, context, id);
+        let is_new = update.image().member(&heartbeat.member).is_none();
+        if self.shares.contains_key(id) {
+            let message = format!("Group {id} is not a consumer group.");
+            return Err(GroupError::new(ErrorCode::GroupIdNotFound, message));
+        }
+        if !self.consumers.contains_key(id) {
+            self.replace_classic_group(&mut update, id, heartbeat)?;
+        }
+        let before = (update.image().epoch(), update.image().state());
+        let has_waited = self.consumers.get(id).is_some_and(|group| group.is_acquiring(&heartbeat.member));
+        let result = heartbeat::handle_heartbeat(&mut update, heartbeat, has_new_topics, has_waited)?;
+        let cause = match (is_new, has_new_topics) {
+            (true, _) => format!("{} joined", heartbeat.member),
+            (false, false) => format!("{} subscribes to something else", heartbeat.member),
+            (false, true) => "subscriptions or topics have changed".to_owned(),
+        };
+        let after = (update.image().epoch(), update.image().state(), update.image().size());
+        let mut outcome = GroupOutcome {
+            records: update.into_records(),
+            follow_ups: vec![GroupFollowUp::Respond {
+                token,
+                response: heartbeat_response(context, id, heartbeat, &result).into(),
+            }],
+            waits_for_earlier: true,
+            ..GroupOutcome::default()
+        };
+        push_state_events(&mut outcome, id, before, after, &cause);
+        if let Some(waiting) = self.groups.get_mut(id).filter(|_| !outcome.records.is_empty()) {
+            // The group becomes a consumer group: classic members with waiting requests have to rejoin.
+            waiting.fail_waiting_requests(ErrorCode::RebalanceInProgress, &mut outcome);
+        }
+        self.apply_outcome(cx, context, outcome);
+        self.record_epoch_change(cx, context, id, (before.0, after.0), cause, Some(heartbeat));
+        self.reset_member_timers(cx, context, id, heartbeat, &result);
+        Ok(())
+    }
+
+    /// There is no consumer group yet: converts a classic group, or removes it if it is empty.
+    fn replace_classic_group(
+        &self,
+        update: &mut ConsumerGroupUpdate,
+        id: &Arc<str>,
+        heartbeat: &ConsumerHeartbeat,
+    ) -> Result<(), GroupError> {
+        let group = self.groups.get(id);
+        let is_streams = self.streams.contains_key(id);
+        if heartbeat.epoch != 0 || is_streams {
+            let reason = if group.is_some() || is_streams { "is not a consumer group" } else { "not found" };
+            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} {reason}.")));
+        }
+        match group {
+            Some(group) if group.members().next().is_some() => {
+                migration::check_upgrade(group, update.env().config)?;
+                migration::upgrade(update, group)
+            }
+            Some(_) => {
+                update.delete_classic_group();
+                Ok(())
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Sets a member's timers after a heartbeat.
+    fn reset_member_timers(
+        &mut self,
+        cx: &Ctx,
+        context: &CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &ConsumerHeartbeat,
+        result: &HeartbeatResult,
+    ) {
+        let found = self.appended.group(id).and_then(|group| group.consumer.member(&heartbeat.member));
+        let Some(member) = found.cloned() else { return };
+        let Some(group) = self.consumers.get_mut(id) else { return };
+        group.set(
+            &heartbeat.member,
+            MemberTimer::Session,
+            cx.now.plus_millis(context.group_timeouts(id).session_timeout_ms),
+        );
+        group.clear(&heartbeat.member, MemberTimer::Join);
+        group.clear(&heartbeat.member, MemberTimer::Sync);
+        group.set_acquiring(&heartbeat.member, result.is_acquiring);
+        if result.current.state == MemberState::UnrevokedPartitions {
+            let timeout_ms = u64::try_from(member.rebalance_timeout_ms).unwrap_or(0);
+            if result.has_state_changed {
+                // Each new revocation restarts the rebalance timeout.
+                group.clear(&heartbeat.member, MemberTimer::Revocation);
+            }
+            group.set_if_absent(&heartbeat.member, MemberTimer::Revocation, cx.now.plus_millis(timeout_ms));
+        } else {
+            group.clear(&heartbeat.member, MemberTimer::Revocation);
+        }
+        self.reschedule(id);
+    }
+
+    fn on_consumer_leave(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &ConsumerHeartbeat,
+        token: RequestToken,
+    ) -> Result<(), GroupError> {
+        let Some(image) = self.consumer_group(id) else {
+            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} not found.")));
+        };
+        let member = heartbeat::leaving_member(image, heartbeat)?;
+        let response = ConsumerGroupHeartbeatResponse::default()
+            .with_member_id(Some(text(&heartbeat.member)))
+            .with_member_epoch(heartbeat.epoch);
+        let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+        if heartbeat.epoch == STATIC_LEAVE_EPOCH {
+            let mut update = self.consumer_update(cx, context, id);
+            heartbeat::leave_temporarily(&mut update, &member);
+            let records = update.into_records();
+            if let Some(group) = self.consumers.get_mut(id) {
+                group.clear(&member, MemberTimer::Revocation);
+            }
+            self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
+        } else {
+            let cause = format!("{member} left");
+            self.remove_members(cx, context, id, &[member], &cause, follow_ups);
+        }
+        Ok(())
+    }
+
+    /// Removes members. The group becomes a classic one if only classic members are left.
+    fn remove_members(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        members: &[Arc<str>],
+        cause: &str,
+        follow_ups: Vec<GroupFollowUp>,
+    ) {
+        let mut update = self.consumer_update(cx, context, id);
+        let before = (update.image().epoch(), update.image().state());
+        if migration::may_downgrade(update.image(), members, context.env.config) {
+            let records = migration::downgrade(id, update, members);
+            self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
+            let cause = format!("{cause}, the last member of the consumer protocol");
+            self.with_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
+            return;
+        }
+        heartbeat::fence_members(&mut update, members);
+        let now = (update.image().epoch(), update.image().state(), update.image().size());
+        let mut outcome = GroupOutcome { records: update.into_records(), follow_ups, ..GroupOutcome::default() };
+        push_state_events(&mut outcome, id, before, now, cause);
+        self.apply_outcome(cx, context, outcome);
+        self.record_epoch_change(cx, context, id, (before.0, now.0), cause.to_owned(), None);
+        let image = self.appended.group(id).map(|group| &group.consumer);
+        let is_in = |member: &Arc<str>| image.is_some_and(|image| image.member(member).is_some());
+        let removed: Vec<&Arc<str>> = members.iter().filter(|member| !is_in(member)).collect();
+        if let Some(group) = self.consumers.get_mut(id) {
+            removed.into_iter().for_each(|member| group.remove_member(member));
+        }
+        self.reschedule(id);
+    }
+
+    /// Notes that the topics were checked and the group epoch changed. If the records could not be written, the next
+    /// decision has to check the topics again.
+    fn record_epoch_change(
+        &mut self,
+        cx: &Ctx,
+        context: &CoordinatorContext,
+        id: &str,
+        (before, after): (i32, i32),
+        cause: String,
+        heartbeat: Option<&ConsumerHeartbeat>,
+    ) {
+        let is_written = self.consumer_group(id).is_some_and(|image| image.epoch() == after);
+        let Some(group) = self.consumers.get_mut(id).filter(|_| is_written) else { return };
+        // With ACLs only a heartbeat resolves regular expressions, so the next one still has to.
+        if heartbeat.is_some() || !context.env.config.has_authorizer {
+            group.mark_topics_checked(context.env.image.end_offset);
+        }
+        if after > before {
+            group.record_rebalance(Rebalance { at: cx.now, generation: before, cause });
+        }
+    }
+
+    /// Handles expired timers of a consumer group's members.
+    pub(in crate::engine::group) fn on_consumers_due(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+    ) {
+        while let Some((member, timer)) = self.consumers.get_mut(id).and_then(|group| group.take_due(cx.now)) {
+            if self.consumer_group(id).is_none_or(|image| image.member(&member).is_none()) {
+                continue;
+            }
+            let cause = format!("{member} {}", timer.cause());
+            self.remove_members(cx, context, id, &[Arc::clone(&member)], &cause, Vec::new());
+            let is_still_in = self.consumer_group(id).is_some_and(|image| image.member(&member).is_some());
+            if let Some(group) = self.consumers.get_mut(id).filter(|_| is_still_in) {
+                group.set(&member, timer, cx.now.plus_millis(RETRY_MS));
+            }
+        }
+        self.reschedule(id);
+    }
+
+    /// Handles a JoinGroup to a consumer group with members.
+    pub(in crate::engine::group) fn on_classic_join(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        join: &JoinParams,
+    ) {
+        let has_new_topics = self.has_new_topics(context, id);
+        let mut update = self.consumer_update(cx, context, id);
+        let before = (update.image().epoch(), update.image().state());
+        let member = if join.member.is_empty() { &join.new_member } else { &join.member };
+        let is_new = update.image().member(member).is_none();
+        let joined = classic::check_join(update.image(), join, context.env.config)
+            .and_then(|subscription| classic::join(&mut update, member, join, &subscription, has_new_topics));
+        let current = match joined {
+            Ok(current) => current,
+            Err(error) => {
+                let member_id = if error == ErrorCode::MemberIdRequired { member } else { &join.member };
+                return cx.respond(join.request.token, join_error_response(join.request, member_id, error));
+            }
+        };
+        let response = responses::join_response(
+            join.request,
+            JoinResult {
+                generation: current.epoch,
+                protocol_type: Some(CONSUMER_PROTOCOL_TYPE),
+                protocol: join.protocols.first().map(|(name, _)| &**name),
+                member,
+                ..JoinResult::default()
+            },
+        );
+        if migration::may_downgrade(update.image(), &[], context.env.config) && self.has_consumer_protocol_member(id) {
+            // A static member rejoined with the classic protocol, and was the last one with the consumer protocol.
+            let records = migration::downgrade(id, update, &[]);
+            let follow_ups = vec![GroupFollowUp::Respond { token: join.request.token, response: response.into() }];
+            self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
+            let cause = format!("{member} joined, and no member uses the consumer protocol any more");
+            self.with_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
+            return;
+        }
+        let follow_ups = (update.image().epoch(), update.image().state(), update.image().size());
+        let cause = format!("{member} {}", if is_new { "joined" } else { "joined again" });
+        let mut outcome = GroupOutcome {
+            records: update.into_records(),
+            follow_ups: vec![GroupFollowUp::Respond { token: join.request.token, response: response.into() }],
+            waits_for_earlier: true,
+            ..GroupOutcome::default()
+        };
+        push_state_events(&mut outcome, id, before, follow_ups, &cause);
+        self.apply_outcome(cx, context, outcome);
+        self.record_epoch_change(cx, context, id, (before.0, follow_ups.0), cause, None);
+        if let Some(group) = self.consumers.get_mut(id) {
+            group.clear(member, MemberTimer::Join);
+            group.clear(member, MemberTimer::Revocation);
+            group.set(member, MemberTimer::Session, cx.now.plus_millis(join.session_timeout_ms));
+            group.set(member, MemberTimer::Sync, cx.now.plus_millis(join.rebalance_timeout_ms));
+        }
+        self.reschedule(id);
+    }
+
+    /// Handles a SyncGroup to a consumer group.
+    ///
+    /// # Errors
+    /// The error for the member; otherwise the response is sent.
+    pub(in crate::engine) fn on_classic_sync(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        sync: &SyncParams,
+    ) -> Result<(), ErrorCode> {
+        let image = self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId)?;
+        let (member, classic_member) =
+            classic::check_member(image, &sync.member, sync.instance.as_deref(), sync.generation)?;
+        classic::check_sync(classic_member, sync)?;
+        let session = cx.now.plus_millis(non_negative_ms(classic_member.session_timeout_ms));
+        if classic::must_rejoin_before_sync(image, &sync.member) {
+            let until = cx.now.plus_millis(non_negative_ms(member.rebalance_timeout_ms));
+            self.set_timer(id, &sync.member, MemberTimer::Join, until);
+            return Err(ErrorCode::RebalanceInProgress);
+        }
+        let assigned = image.current(&sync.member).assigned;
+        let assignment = classic_conversion::write_assignment(&assigned, context.env.image);
+        let response = responses::sync_response(
+            sync.request.version,
+            ErrorCode::None,
+            sync.protocol_type.as_deref(),
+            sync.protocol.as_deref(),
+            assignment,
+        );
+        if let Some(group) = self.consumers.get_mut(id) {
+            group.clear(&sync.member, MemberTimer::Sync);
+            group.set(&sync.member, MemberTimer::Session, session);
+        }
+        self.reschedule(id);
+        let follow_ups = vec![GroupFollowUp::Respond { token: sync.request.token, response: response.into() }];
+        self.apply_outcome(
+            cx,
+            context,
+            GroupOutcome { follow_ups, waits_for_earlier: true, ..GroupOutcome::default() },
+        );
+        Ok(())
+    }
+
+    /// Handles a Heartbeat to a consumer group.
+    ///
+    /// # Errors
+    /// The error for the member.
+    pub(in crate::engine) fn on_classic_heartbeat(
+        &mut self,
+        cx: &Ctx,
+        id: &Arc<str>,
+        member: &Arc<str>,
+        instance: Option<&str>,
+        generation: i32,
+    ) -> Result<(), ErrorCode> {
+        let image = self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId)?;
+        let (consumer_member, classic_member) = classic::check_member(image, member, instance, generation)?;
+        let session = cx.now.plus_millis(non_negative_ms(classic_member.session_timeout_ms));
+        let until = cx.now.plus_millis(non_negative_ms(consumer_member.rebalance_timeout_ms));
+        let must_rejoin = classic::must_rejoin(image, member);
+        if let Some(group) = self.consumers.get_mut(id) {
+            group.set(member, MemberTimer::Session, session);
+        }
+        if must_rejoin {
+            self.set_timer(id, member, MemberTimer::Join, until);
+        }
+        self.reschedule(id);
+        if must_rejoin { Err(ErrorCode::RebalanceInProgress) } else { Ok(()) }
+    }
+
+    fn set_timer(&mut self, id: &Arc<str>, member: &Arc<str>, timer: MemberTimer, until: Instant) {
+        if let Some(group) = self.consumers.get_mut(id) {
+            group.set_if_absent(member, timer, until);
+        }
+        self.reschedule(id);
+    }
+
+    /// Handles a LeaveGroup to a consumer group: each member's error, in order. The response waits for the commit.
+    pub(in crate::engine) fn on_leave_group(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        members: &[(Arc<str>, Option<Arc<str>>)],
+        build_response: impl FnOnce(&[ErrorCode]) -> (RequestToken, LeaveGroupResponse),
+    ) {
+        let mut removed: Vec<Arc<str>> = Vec::new();
+        let mut errors = Vec::new();
+        for (member, instance) in members {
+            let found = self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId).and_then(|image| {
+                let holder = instance.as_deref().filter(|_| member.is_empty());
+                let named = holder.and_then(|instance| image.static_member(instance)).unwrap_or(member);
+                classic::find_member(image, named, instance.as_deref()).map(|_| Arc::clone(named))
+            });
+            errors.push(found.as_ref().err().copied().unwrap_or(ErrorCode::None));
+            removed.extend(found.ok().filter(|found| !removed.contains(found)));
+        }
+        let (token, response) = build_response(&errors);
+        let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+        if removed.is_empty() {
+            return self.apply_outcome(cx, context, GroupOutcome { follow_ups, ..GroupOutcome::default() });
+        }
+        let cause = format!("{} left", removed.iter().map(|member| &**member).collect::<Vec<_>>().join(", "));
+        self.remove_members(cx, context, id, &removed, &cause, follow_ups);
+    }
+
+    /// The tombstones of an empty consumer group that a classic one replaces.
+    pub(in crate::engine::group) fn consumer_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
+        let image = self.appended.group(id).map(|group| &group.consumer).filter(|image| !image.has_no_records());
+        let consumer = |record: ConsumerRecord| GroupRecord::Consumer { group: Arc::clone(id), record };
+        image.map(ConsumerGroupImage::tombstones).unwrap_or_default().into_iter().map(consumer).collect()
+    }
+}
+
+fn non_negative_ms(milliseconds: i32) -> u64 {
+    u64::try_from(milliseconds).unwrap_or(0)
+}
+
+/// Adds events for a change of epoch and state.
+fn push_state_events(
+    outcome: &mut GroupOutcome,
+    id: &Arc<str>,
+    before: (i32, ConsumerGroupState),
+    (epoch, state, members): (i32, ConsumerGroupState, usize),
+    cause: &str,
+) {
+    let group = id.to_string();
+    if epoch > before.0 {
+        outcome.events.push(GroupEvent::Rebalancing {
+            group: group.clone(),
+            generation: before.0,
+            cause: cause.to_owned(),
+        });
+    }
+    match state {
+        ConsumerGroupState::Stable if (epoch, state) != before => {
+            outcome.events.push(GroupEvent::Stable { group, generation: epoch, members });
+        }
+        ConsumerGroupState::Empty if state != before.1 => {
+            outcome.events.push(GroupEvent::Empty { group, generation: epoch });
+        }
+        _ => {}
+    }
+}
+
+fn heartbeat_response(
+    context: &CoordinatorContext,
+    group: &str,
+    heartbeat: &ConsumerHeartbeat,
+    result: &HeartbeatResult,
+) -> ConsumerGroupHeartbeatResponse {
+    let heartbeat_interval_ms = context.group_timeouts(group).heartbeat_interval_ms;
+    ConsumerGroupHeartbeatResponse::default()
+        .with_member_id(Some(text(&heartbeat.member)))
+        .with_member_epoch(result.epoch)
+        .with_heartbeat_interval_ms(i32::try_from(heartbeat_interval_ms).unwrap_or(i32::MAX))
+        .with_assignment(result.assignment.as_ref().map(assignment_to_wire))
+}
+
+fn assignment_to_wire(partitions: &Partitions) -> Assignment {
+    let topics = partitions.iter().map(|(topic, numbers)| {
+        TopicPartitions::default().with_topic_id(topic.0).with_partitions(numbers.iter().copied().collect())
+    });
+    Assignment::default().with_topic_partitions(topics.collect())
+}
+
+/// The response to a rejected heartbeat.
+pub fn heartbeat_error_response(rejection: &GroupError) -> ConsumerGroupHeartbeatResponse {
+    ConsumerGroupHeartbeatResponse::default()
+        .with_error_code(rejection.error.code())
+        .with_error_message(Some(text(&rejection.message)).filter(|_| !rejection.message.is_empty()))
+}
+
+/// The response to a rejected SyncGroup.
+pub fn sync_error_response(sync: &SyncParams, error: ErrorCode) -> SyncGroupResponse {
+    responses::sync_response(sync.request.version, error, None, None, Bytes::new())
+}

@@ -1,0 +1,255 @@
+//! A decision about a consumer group in progress (KIP-848): the resulting group, and its records. Nothing of it is
+//! valid before the records are appended.
+//!
+//! The steps are those of Kafka's `GroupMetadataManager`: a change of members, subscriptions or topics raises the group
+//! epoch and computes target assignments, and each member moves to its target with its heartbeats.
+
+use crate::engine::access::acl::Operation;
+use crate::engine::access::rules::Authorizer;
+use crate::engine::config::ClusterConfig;
+use crate::engine::controller::image::MetadataImage;
+use crate::engine::group::consumer::assignor::{Assignor, MemberSpec};
+use crate::engine::group::consumer::heartbeat::ConsumerHeartbeat;
+use crate::engine::group::consumer::image::ConsumerGroupImage;
+use crate::engine::group::consumer::reconcile::ReconcileStep;
+use crate::engine::group::consumer::record::{
+    ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, Partitions, ResolvedRegex,
+};
+use crate::engine::group::consumer::regex;
+use crate::engine::group::image::metadata_hash;
+use crate::engine::group::record::GroupRecord;
+use crate::engine::mutant::Mutant;
+use crate::protocol::error::ErrorCode;
+use crate::protocol::ids::TopicId;
+use crate::sorted::{SortedMap, SortedSet};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// An error for a client.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupError {
+    /// The error code.
+    pub error: ErrorCode,
+    /// The error message.
+    pub message: String,
+}
+
+impl GroupError {
+    /// An error with its message.
+    pub fn new(error: ErrorCode, message: impl Into<String>) -> GroupError {
+        GroupError { error, message: message.into() }
+    }
+}
+
+/// The configuration and metadata that a decision uses.
+#[derive(Debug, Clone, Copy)]
+pub struct GroupEnv<'a> {
+    /// The configuration that all brokers share.
+    pub config: &'a ClusterConfig,
+    /// The topics.
+    pub metadata: &'a MetadataImage,
+    /// Wall time, in milliseconds, for records.
+    pub wall_ms: i64,
+}
+
+/// A change of a consumer group that is being built: the resulting group, and the records that are not appended yet.
+#[derive(Debug)]
+pub struct ConsumerGroupUpdate<'a> {
+    group: Arc<str>,
+    env: GroupEnv<'a>,
+    image: Cow<'a, ConsumerGroupImage>,
+    records: Vec<GroupRecord>,
+}
+
+impl<'a> ConsumerGroupUpdate<'a> {
+    /// An update without changes.
+    pub fn new(group: &Arc<str>, env: GroupEnv<'a>, image: Cow<'a, ConsumerGroupImage>) -> ConsumerGroupUpdate<'a> {
+        ConsumerGroupUpdate { group: Arc::clone(group), env, image, records: Vec::new() }
+    }
+
+    /// The group with the changes so far.
+    pub fn image(&self) -> &ConsumerGroupImage {
+        &self.image
+    }
+
+    /// The configuration and metadata that the decision uses.
+    pub fn env(&self) -> GroupEnv<'a> {
+        self.env
+    }
+
+    /// The records with the changes.
+    pub fn into_records(self) -> Vec<GroupRecord> {
+        self.records
+    }
+
+    /// Adds a record and applies it.
+    pub fn push(&mut self, record: ConsumerRecord) {
+        self.image.to_mut().apply(&record);
+        self.records.push(GroupRecord::Consumer { group: Arc::clone(&self.group), record });
+    }
+
+    /// Removes the classic group with the same name.
+    pub fn delete_classic_group(&mut self) {
+        self.records.push(GroupRecord::Group { group: Arc::clone(&self.group), value: None });
+    }
+
+    /// Updates a member. Returns whether the group's members or subscriptions change.
+    pub fn update_member(&mut self, id: &Arc<str>, member: ConsumerMember) -> bool {
+        let before = self.image.member(id);
+        if before.is_some_and(|before| **before == member) {
+            return false;
+        }
+        let has_changed = before.is_none_or(|before| before.topics != member.topics || before.regex != member.regex);
+        self.push(ConsumerRecord::Member(Arc::clone(id), Some(member)));
+        has_changed
+    }
+
+    /// Removes a member and its assignments.
+    pub fn remove_member(&mut self, id: &Arc<str>) {
+        self.push(ConsumerRecord::Current(Arc::clone(id), None));
+        self.push(ConsumerRecord::Target(Arc::clone(id), None));
+        self.push(ConsumerRecord::Member(Arc::clone(id), None));
+    }
+
+    /// Gives a static member another id. It keeps its partitions and restarts at epoch 0 (KIP-345).
+    pub fn replace_static_member(&mut self, old: &Arc<str>, new: &Arc<str>) {
+        let Some(member) = self.image.member(old).map(|member| (**member).clone()) else { return };
+        let (target, current) = (self.image.target(old), self.image.current(old));
+        self.remove_member(old);
+        self.push(ConsumerRecord::Member(Arc::clone(new), Some(member)));
+        self.push(ConsumerRecord::Target(Arc::clone(new), Some(target)));
+        let current = CurrentAssignment { epoch: 0, previous_epoch: 0, ..current };
+        self.push(ConsumerRecord::Current(Arc::clone(new), Some(current)));
+    }
+
+    /// Resolves regular expressions and checks the topics' partitions. Raises the group epoch if they or, with
+    /// `has_changed`, something else changed, and returns whether it did. An expression finds only topics that the
+    /// member with the heartbeat may describe. Without a heartbeat, earlier results remain.
+    ///
+    /// # Errors
+    /// `INVALID_REGULAR_EXPRESSION`.
+    pub fn refresh_subscriptions(
+        &mut self,
+        has_changed: bool,
+        heartbeat: Option<&ConsumerHeartbeat>,
+    ) -> Result<bool, GroupError> {
+        self.resolve_regexes(heartbeat)?;
+        let metadata_hash = self.metadata_hash();
+        let rises = has_changed || metadata_hash != self.image.metadata_hash();
+        if rises {
+            let epoch = self.image.epoch() + 1;
+            self.push(ConsumerRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash })));
+        }
+        Ok(rises)
+    }
+
+    /// Resolves expressions in use, and removes others.
+    fn resolve_regexes(&mut self, heartbeat: Option<&ConsumerHeartbeat>) -> Result<(), GroupError> {
+        let used: SortedSet<Arc<str>> =
+            self.image.members().filter_map(|(_, member)| member.regex.as_ref()).map(Arc::clone).collect();
+        let unused: Vec<Arc<str>> =
+            self.image.regexes().map(|(regex, _)| regex).filter(|regex| !used.contains(*regex)).cloned().collect();
+        for regex in unused {
+            self.push(ConsumerRecord::Regex(regex, None));
+        }
+        let version = self.env.metadata.end_offset - 1;
+        for expression in used {
+            let before = self.image.regex(&expression);
+            let keeps_previous = heartbeat.is_none() && self.env.config.has_authorizer;
+            if before.is_some_and(|before| before.version == version || keeps_previous) {
+                continue;
+            }
+            let mut topics = regex::resolve(&expression, self.env.metadata).map_err(|message| {
+                let message =
+                    format!("SubscribedTopicRegex `{expression}` is not a valid regular expression: {message}");
+                GroupError::new(ErrorCode::InvalidRegularExpression, message)
+            })?;
+            if let Some(authorizer) = Authorizer::for_client(
+                self.env.metadata,
+                self.env.config,
+                heartbeat.and_then(|heartbeat| heartbeat.client.as_deref()),
+            ) {
+                topics.retain(|topic| authorizer.allows_topic(Operation::Describe, topic));
+            }
+            if before.is_none_or(|before| before.topics != topics) {
+                let resolved = ResolvedRegex { topics, version, at_ms: self.env.wall_ms };
+                self.push(ConsumerRecord::Regex(expression, Some(resolved)));
+            }
+        }
+        Ok(())
+    }
+
+    /// The existing topics that members subscribe to, with their numbers of partitions.
+    fn partition_counts(&self) -> SortedMap<TopicId, i32> {
+        let names: SortedSet<&Arc<str>> =
+            self.image.members().flat_map(|(_, member)| self.image.subscribed_topics(member)).collect();
+        let topics = names.into_iter().filter_map(|name| self.env.metadata.topic_by_name(name));
+        topics.map(|topic| (topic.id, i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))).collect()
+    }
+
+    /// A hash of the topics and their numbers of partitions; 0 for none.
+    fn metadata_hash(&self) -> i64 {
+        let counts = self.partition_counts();
+        if counts.is_empty() {
+            return 0;
+        }
+        metadata_hash(
+            counts.iter().flat_map(|(topic, count)| topic.0.into_bytes().into_iter().chain(count.to_be_bytes())),
+        )
+    }
+
+    /// Computes the target assignments for the group epoch, if that has not happened yet.
+    pub fn update_target_assignment(&mut self) {
+        let epoch = self.image.epoch();
+        if self.image.target_epoch() >= epoch {
+            return;
+        }
+        let candidate = |(id, member): (&Arc<str>, &Arc<ConsumerMember>)| {
+            let topics = self.image.subscribed_topics(member).filter_map(|name| self.env.metadata.topic_by_name(name));
+            MemberSpec {
+                member: Arc::clone(id),
+                instance: member.instance.clone(),
+                topics: topics.map(|topic| topic.id).collect(),
+                target: self.image.target(id),
+            }
+        };
+        let candidates: Vec<MemberSpec> = self.image.members().map(candidate).collect();
+        let targets = select_assignor(&self.image, self.env.config).assign(&candidates, &self.partition_counts());
+        let before: SortedMap<Arc<str>, Partitions> =
+            self.image.targets().map(|(id, target)| (Arc::clone(id), target.clone())).collect();
+        for (id, target) in targets {
+            if before.get(&id) != Some(&target) {
+                self.push(ConsumerRecord::Target(id, Some(target)));
+            }
+        }
+        self.push(ConsumerRecord::TargetEpoch(Some(epoch)));
+    }
+
+    /// Moves a member one step towards its target.
+    pub fn reconcile(&mut self, id: &Arc<str>, owned: Option<&Partitions>) -> CurrentAssignment {
+        let before = self.image.current(id);
+        let target = self.image.target(id);
+        let gives_at_once = self.env.config.has_mutant(Mutant::AssignedBeforeRevoked);
+        let is_held = |topic, number| self.image.owner(topic, number).is_some() && !gives_at_once;
+        let step = ReconcileStep { target_epoch: self.image.target_epoch(), target: &target, owned, is_held: &is_held };
+        let after = step.apply(&before);
+        if after != before {
+            self.push(ConsumerRecord::Current(Arc::clone(id), Some(after.clone())));
+        }
+        after
+    }
+}
+
+/// The supported assignor that most members request, or the first supported one (`group.consumer.assignors`).
+pub fn select_assignor(image: &ConsumerGroupImage, config: &ClusterConfig) -> Assignor {
+    let supported = &config.group_consumer_assignors;
+    let mut votes: SortedMap<Assignor, usize> = SortedMap::new();
+    for (_, member) in image.members() {
+        let requested = member.assignor.as_deref().and_then(Assignor::from_name);
+        if let Some(requested) = requested.filter(|requested| supported.contains(requested)) {
+            *votes.entry(requested).or_default() += 1;
+        }
+    }
+    let favourite = votes.into_iter().max_by_key(|(_, count)| *count).map(|(assignor, _)| assignor);
+    favourite.or_else(|| supported.first().copied()).unwrap_or(Assignor::Uniform)
+}

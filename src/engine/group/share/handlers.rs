@@ -1,0 +1,257 @@
+//! The coordinator's loop for share groups: members join, send heartbeats, leave or time out. Responses wait until they
+//! are committed (KIP-932).
+
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::classic::Rebalance;
+use crate::engine::group::consumer::heartbeat::LEAVE_EPOCH;
+use crate::engine::group::consumer::record::Partitions;
+use crate::engine::group::consumer::timers::{GroupTimers, MemberTimer};
+use crate::engine::group::consumer::update::GroupError;
+use crate::engine::group::responses::text;
+use crate::engine::group::shard::GroupShard;
+use crate::engine::group::share::image::ShareGroupImage;
+use crate::engine::group::share::update::{ShareGroupUpdate, ShareHeartbeat};
+use crate::engine::group::{GroupFollowUp, GroupOutcome};
+use crate::engine::io::{Ctx, RequestToken};
+use crate::engine::observe::GroupEvent;
+use crate::engine::share::settings::share_group_config;
+use crate::engine::time::Instant;
+use crate::protocol::error::ErrorCode;
+use kafka_protocol::messages::ShareGroupHeartbeatResponse;
+use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
+use std::sync::Arc;
+
+/// How long to wait before another attempt to remove a member whose tombstones could not be written, in milliseconds.
+const RETRY_MS: u64 = 500;
+
+/// The part of a share group's state that is not in its records.
+#[derive(Debug, Clone, Default)]
+pub struct ShareGroup {
+    /// Its members' timers, and its last rebalances.
+    pub timers: GroupTimers,
+    /// Whether share coordinators are initializing states of its partitions.
+    pub is_initializing: bool,
+}
+
+impl ShareGroup {
+    /// The group of an image: its members' sessions start now.
+    pub fn load(image: &ShareGroupImage, now: Instant, session_timeout_ms: u64) -> ShareGroup {
+        let mut group = ShareGroup::default();
+        for (id, _) in image.members() {
+            group.timers.set(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
+        }
+        group
+    }
+}
+
+impl GroupShard {
+    /// A share group with all appended changes.
+    pub fn share_group(&self, id: &str) -> Option<&ShareGroupImage> {
+        if !self.shares.contains_key(id) {
+            return None;
+        }
+        self.appended.group(id).map(|group| &group.share)
+    }
+
+    /// The timers and rebalances of a share group.
+    pub fn share_timers(&self, id: &str) -> Option<&GroupTimers> {
+        self.shares.get(id).map(|group| &group.timers)
+    }
+
+    pub(super) fn share_update<'a>(&self, context: &CoordinatorContext<'a>, id: &Arc<str>) -> ShareGroupUpdate<'a> {
+        let image = self.appended.group(id).map(|group| group.share.clone()).unwrap_or_default();
+        ShareGroupUpdate::new(id, context.env.image, image)
+    }
+
+    /// Handles a ShareGroupHeartbeat.
+    pub(in crate::engine) fn share_heartbeat(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &ShareHeartbeat,
+        token: RequestToken,
+    ) {
+        let result = match heartbeat.epoch {
+            LEAVE_EPOCH => self.on_share_leave(cx, context, id, heartbeat, token),
+            _ => self.on_share_heartbeat(cx, context, id, heartbeat, token),
+        };
+        if let Err(rejection) = result {
+            cx.respond(token, heartbeat_error_response(&rejection));
+        }
+    }
+
+    fn on_share_heartbeat(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &ShareHeartbeat,
+        token: RequestToken,
+    ) -> Result<(), GroupError> {
+        let settings = share_group_config(context.env.image, context.env.config, id);
+        let mut update = self.share_update(context, id);
+        if !self.shares.contains_key(id) {
+            let is_taken = self.is_other_kind(id);
+            if is_taken || heartbeat.epoch != 0 {
+                let reason = if is_taken { "is not a share group" } else { "not found" };
+                return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} {reason}.")));
+            }
+            if self.groups.contains_key(id) {
+                update.delete_classic_group();
+            }
+        }
+        let (before, is_new) = (update.image().epoch(), update.image().member(&heartbeat.member).is_none());
+        let (current, sends_assignment) = update.handle_heartbeat(heartbeat, context.env.config.share.max_size)?;
+        let missing = if self.is_initializing_states(id) { Vec::new() } else { update.start_missing_states() };
+        let epoch = update.image().epoch();
+        let cause = match is_new {
+            true => format!("{} joined", heartbeat.member),
+            false => "subscriptions or partitions have changed".to_owned(),
+        };
+        let heartbeat_ms = i32::try_from(settings.heartbeat_interval_ms).unwrap_or(i32::MAX);
+        let response = ShareGroupHeartbeatResponse::default()
+            .with_member_id(Some(text(&heartbeat.member)))
+            .with_member_epoch(current.epoch)
+            .with_heartbeat_interval_ms(heartbeat_ms)
+            .with_assignment(sends_assignment.then(|| assignment_to_wire(&current.assigned)));
+        let members = update.image().members().len();
+        let outcome = GroupOutcome {
+            records: update.into_records(),
+            follow_ups: vec![GroupFollowUp::Respond { token, response: response.into() }],
+            waits_for_earlier: true,
+            events: epoch_change_events(id, (before, epoch), members, &cause),
+            ..GroupOutcome::default()
+        };
+        self.apply_outcome(cx, context, outcome);
+        self.record_share_rebalance(cx, id, (before, epoch), cause);
+        self.initialize_states(cx, context, id, missing);
+        let is_in = self.share_group(id).is_some_and(|image| image.member(&heartbeat.member).is_some());
+        if let Some(group) = self.shares.get_mut(id).filter(|_| is_in) {
+            group.timers.set(&heartbeat.member, MemberTimer::Session, cx.now.plus_millis(settings.session_timeout_ms));
+        }
+        self.reschedule(id);
+        Ok(())
+    }
+
+    /// Whether the name belongs to a group of another type.
+    pub(super) fn is_other_kind(&self, id: &str) -> bool {
+        self.consumers.contains_key(id)
+            || self.streams.contains_key(id)
+            || self.groups.get(id).is_some_and(|group| group.members().next().is_some() || !self.has_no_offsets(id))
+    }
+
+    /// Whether a group has no committed offsets.
+    fn has_no_offsets(&self, id: &str) -> bool {
+        self.appended.group(id).is_none_or(|group| group.offsets.is_empty())
+    }
+
+    fn on_share_leave(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &ShareHeartbeat,
+        token: RequestToken,
+    ) -> Result<(), GroupError> {
+        let Some(image) = self.share_group(id) else {
+            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} not found.")));
+        };
+        if image.member(&heartbeat.member).is_none() {
+            let message = format!("Member {} is not a member of the group.", heartbeat.member);
+            return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
+        }
+        let response = ShareGroupHeartbeatResponse::default()
+            .with_member_id(Some(text(&heartbeat.member)))
+            .with_member_epoch(LEAVE_EPOCH);
+        let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+        let cause = format!("{} left", heartbeat.member);
+        self.remove_share_members(cx, context, id, &[Arc::clone(&heartbeat.member)], cause, follow_ups);
+        Ok(())
+    }
+
+    fn remove_share_members(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        members: &[Arc<str>],
+        cause: String,
+        follow_ups: Vec<GroupFollowUp>,
+    ) {
+        let mut update = self.share_update(context, id);
+        let before = update.image().epoch();
+        update.remove_members(members);
+        let (epoch, left) = (update.image().epoch(), update.image().members().len());
+        let events = epoch_change_events(id, (before, epoch), left, &cause);
+        self.apply_outcome(
+            cx,
+            context,
+            GroupOutcome { records: update.into_records(), follow_ups, events, ..GroupOutcome::default() },
+        );
+        self.record_share_rebalance(cx, id, (before, epoch), cause);
+        let image = self.appended.group(id).map(|group| &group.share);
+        let is_out = |member: &&Arc<str>| image.is_none_or(|image| image.member(member).is_none());
+        let removed: Vec<&Arc<str>> = members.iter().filter(is_out).collect();
+        if let Some(group) = self.shares.get_mut(id) {
+            removed.into_iter().for_each(|member| group.timers.remove_member(member));
+        }
+        self.reschedule(id);
+    }
+
+    fn record_share_rebalance(&mut self, cx: &Ctx, id: &str, (before, after): (i32, i32), cause: String) {
+        let is_written = self.share_group(id).is_some_and(|image| image.epoch() == after);
+        if let Some(group) = self.shares.get_mut(id).filter(|_| is_written && after > before) {
+            group.timers.record_rebalance(Rebalance { at: cx.now, generation: before, cause });
+        }
+    }
+
+    /// Handles expired timers of a share group's members.
+    pub(in crate::engine::group) fn on_shares_due(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+    ) {
+        while let Some((member, timer)) = self.shares.get_mut(id).and_then(|group| group.timers.take_due(cx.now)) {
+            if self.share_group(id).is_none_or(|image| image.member(&member).is_none()) {
+                continue;
+            }
+            let cause = format!("{member} {}", timer.cause());
+            self.remove_share_members(cx, context, id, &[Arc::clone(&member)], cause, Vec::new());
+            let is_still_in = self.share_group(id).is_some_and(|image| image.member(&member).is_some());
+            if let Some(group) = self.shares.get_mut(id).filter(|_| is_still_in) {
+                group.timers.set(&member, timer, cx.now.plus_millis(RETRY_MS));
+            }
+        }
+        self.reschedule(id);
+    }
+}
+
+/// The events for a change of the group epoch.
+fn epoch_change_events(id: &Arc<str>, (before, epoch): (i32, i32), members: usize, cause: &str) -> Vec<GroupEvent> {
+    if epoch == before {
+        return Vec::new();
+    }
+    let group = id.to_string();
+    let begins = GroupEvent::Rebalancing { group: group.clone(), generation: before, cause: cause.to_owned() };
+    let ends = match members {
+        0 => GroupEvent::Empty { group, generation: epoch },
+        _ => GroupEvent::Stable { group, generation: epoch, members },
+    };
+    vec![begins, ends]
+}
+
+fn assignment_to_wire(partitions: &Partitions) -> Assignment {
+    let topics = partitions.iter().map(|(topic, numbers)| {
+        TopicPartitions::default().with_topic_id(topic.0).with_partitions(numbers.iter().copied().collect())
+    });
+    Assignment::default().with_topic_partitions(topics.collect())
+}
+
+/// The response to a rejected heartbeat.
+pub fn heartbeat_error_response(rejection: &GroupError) -> ShareGroupHeartbeatResponse {
+    ShareGroupHeartbeatResponse::default()
+        .with_error_code(rejection.error.code())
+        .with_error_message(Some(text(&rejection.message)).filter(|_| !rejection.message.is_empty()))
+}

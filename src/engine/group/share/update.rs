@@ -1,0 +1,221 @@
+//! A decision about a share group in progress: the resulting group, and its records (Kafka's
+//! `GroupMetadataManager.shareGroupHeartbeat`). Nothing of it is valid before the records are appended.
+
+use crate::engine::controller::image::MetadataImage;
+use crate::engine::group::consumer::record::{GroupEpoch, Partitions};
+use crate::engine::group::consumer::update::GroupError;
+use crate::engine::group::image::metadata_hash;
+use crate::engine::group::record::GroupRecord;
+use crate::engine::group::share::assignor::{self, ShareMemberSpec};
+use crate::engine::group::share::image::ShareGroupImage;
+use crate::engine::group::share::record::{
+    ShareAssignment, ShareGroupRecord, ShareMember, StatePartitionMetadata, StateTopic,
+};
+use crate::protocol::error::ErrorCode;
+use crate::protocol::ids::{PartitionId, TopicId};
+use crate::sorted::SortedSet;
+use std::sync::Arc;
+
+/// A ShareGroupHeartbeat request. `None` means unchanged.
+#[derive(Debug, Clone, Default)]
+pub struct ShareHeartbeat {
+    pub member: Arc<str>,
+    /// Its epoch: 0 to join, −1 to leave.
+    pub epoch: i32,
+    pub rack: Option<Arc<str>>,
+    /// Names of topics.
+    pub topics: Option<SortedSet<Arc<str>>>,
+    pub client_id: Arc<str>,
+    pub client_host: Arc<str>,
+}
+
+/// A change of a share group that is being built: the resulting group, and the records that are not appended yet.
+#[derive(Debug)]
+pub struct ShareGroupUpdate<'a> {
+    group: Arc<str>,
+    metadata: &'a MetadataImage,
+    image: ShareGroupImage,
+    records: Vec<GroupRecord>,
+}
+
+impl<'a> ShareGroupUpdate<'a> {
+    /// An update without changes.
+    pub fn new(group: &Arc<str>, metadata: &'a MetadataImage, image: ShareGroupImage) -> ShareGroupUpdate<'a> {
+        ShareGroupUpdate { group: Arc::clone(group), metadata, image, records: Vec::new() }
+    }
+
+    /// The group with the changes so far.
+    pub fn image(&self) -> &ShareGroupImage {
+        &self.image
+    }
+
+    /// The records with the changes.
+    pub fn into_records(self) -> Vec<GroupRecord> {
+        self.records
+    }
+
+    /// Adds a record and applies it.
+    pub fn push(&mut self, record: ShareGroupRecord) {
+        self.image.apply(&record);
+        self.records.push(GroupRecord::Share { group: Arc::clone(&self.group), record });
+    }
+
+    /// Removes the empty classic group with the same name.
+    pub fn delete_classic_group(&mut self) {
+        self.records.push(GroupRecord::Group { group: Arc::clone(&self.group), value: None });
+    }
+
+    /// A member joins or sends a heartbeat: its assignment, and whether the response contains it.
+    ///
+    /// # Errors
+    /// The error for the client.
+    pub fn handle_heartbeat(
+        &mut self,
+        heartbeat: &ShareHeartbeat,
+        max_size: usize,
+    ) -> Result<(ShareAssignment, bool), GroupError> {
+        let existing = self.image.member(&heartbeat.member).cloned();
+        if heartbeat.epoch > 0 {
+            self.check_epoch(heartbeat)?;
+        } else if existing.is_none() && self.image.members().len() >= max_size {
+            let message = format!("The share group has reached its maximum capacity of {max_size} members.");
+            return Err(GroupError::new(ErrorCode::GroupMaxSizeReached, message));
+        }
+        let mut member = existing.as_deref().cloned().unwrap_or_default();
+        member.client_id = Arc::clone(&heartbeat.client_id);
+        member.client_host = Arc::clone(&heartbeat.client_host);
+        if let Some(rack) = &heartbeat.rack {
+            member.rack = Some(Arc::clone(rack));
+        }
+        if let Some(topics) = &heartbeat.topics {
+            member.topics.clone_from(topics);
+        }
+        let has_changed = existing.as_deref().is_none_or(|existing| existing.topics != member.topics);
+        if existing.as_deref() != Some(&member) {
+            self.push(ShareGroupRecord::Member(Arc::clone(&heartbeat.member), Some(member)));
+        }
+        self.update_target_assignment(has_changed);
+        let before = self.image.current(&heartbeat.member);
+        let (epoch, assigned) = (self.image.target_epoch(), self.image.target(&heartbeat.member));
+        // A member with an older epoch has not received the response with the new one.
+        let is_behind = heartbeat.epoch == 0 || heartbeat.epoch != before.epoch;
+        let sends_assignment = is_behind || heartbeat.topics.is_some() || before.assigned != assigned;
+        if before.epoch != epoch || before.assigned != assigned {
+            let current = ShareAssignment { epoch, previous_epoch: before.epoch, assigned };
+            self.push(ShareGroupRecord::Current(Arc::clone(&heartbeat.member), Some(current)));
+        }
+        Ok((self.image.current(&heartbeat.member), sends_assignment))
+    }
+
+    /// Checks a member's epoch. The previous one is valid too, because the response with the new one may be lost.
+    fn check_epoch(&self, heartbeat: &ShareHeartbeat) -> Result<(), GroupError> {
+        if self.image.member(&heartbeat.member).is_none() {
+            let message = format!("Member {} is not a member of the group.", heartbeat.member);
+            return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
+        }
+        let current = self.image.current(&heartbeat.member);
+        if heartbeat.epoch == current.epoch || heartbeat.epoch == current.previous_epoch {
+            return Ok(());
+        }
+        let message = format!(
+            "The share group member has another member epoch ({}) than the one known by the group coordinator ({}). The \
+             member must abandon all its partitions and rejoin.",
+            heartbeat.epoch, current.epoch
+        );
+        Err(GroupError::new(ErrorCode::FencedMemberEpoch, message))
+    }
+
+    /// Removes members.
+    pub fn remove_members(&mut self, ids: &[Arc<str>]) {
+        for id in ids {
+            self.push(ShareGroupRecord::Current(Arc::clone(id), None));
+            self.push(ShareGroupRecord::Target(Arc::clone(id), None));
+            self.push(ShareGroupRecord::Member(Arc::clone(id), None));
+        }
+        self.update_target_assignment(true);
+    }
+
+    /// The subscribed partitions that have a state.
+    fn assignable_partitions(&self) -> Partitions {
+        let states = self.image.states();
+        let exists = |id: &TopicId, number: &i32| self.metadata.partition(PartitionId::new(*id, *number)).is_some();
+        let subscribed = self.subscribed_topics();
+        let topics = states.initialized.iter().filter(|(id, _)| subscribed.contains(*id));
+        let of = |(id, topic): (&TopicId, &StateTopic)| {
+            (*id, topic.partitions.iter().copied().filter(|number| exists(id, number)).collect::<SortedSet<i32>>())
+        };
+        topics.map(of).filter(|(_, partitions)| !partitions.is_empty()).collect()
+    }
+
+    /// The existing topics that members subscribe to.
+    fn subscribed_topics(&self) -> SortedSet<TopicId> {
+        let names: SortedSet<&Arc<str>> = self.image.members().flat_map(|(_, member)| &member.topics).collect();
+        names.into_iter().filter_map(|name| self.metadata.topic_by_name(name)).map(|topic| topic.id).collect()
+    }
+
+    /// Raises the group epoch if the group `has_changed` or other partitions can be assigned. Then all members get new
+    /// targets.
+    fn update_target_assignment(&mut self, has_changed: bool) {
+        let partitions = self.assignable_partitions();
+        let metadata_hash = hash_partitions(&partitions);
+        if !has_changed && metadata_hash == self.image.metadata_hash() {
+            return;
+        }
+        let epoch = self.image.epoch() + 1;
+        self.push(ShareGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash })));
+        let candidate = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
+            let topics = member.topics.iter().filter_map(|name| self.metadata.topic_by_name(name));
+            ShareMemberSpec {
+                member: Arc::clone(id),
+                topics: topics.map(|topic| topic.id).collect(),
+                target: self.image.target(id),
+            }
+        };
+        let candidates: Vec<ShareMemberSpec> = self.image.members().map(candidate).collect();
+        let targets = assignor::assign(&candidates, &partitions);
+        for (candidate, (id, target)) in candidates.iter().zip(targets) {
+            if candidate.target != target {
+                self.push(ShareGroupRecord::Target(id, Some(target)));
+            }
+        }
+        self.push(ShareGroupRecord::TargetEpoch(Some(epoch)));
+    }
+
+    /// Marks subscribed partitions without a state as initializing, and returns all that are to be initialized now.
+    pub fn start_missing_states(&mut self) -> Vec<PartitionId> {
+        let mut states = self.image.states();
+        let mut missing = Vec::new();
+        for id in self.subscribed_topics() {
+            let topic = &self.metadata.topics[&id];
+            for number in topic.partitions.keys() {
+                let is_there = states.initialized.get(&id).is_some_and(|of| of.partitions.contains(number));
+                if !is_there && !states.deleting.contains_key(&id) {
+                    let name = || StateTopic { name: Arc::from(topic.name.as_str()), partitions: SortedSet::new() };
+                    states.initializing.entry(id).or_insert_with(name).partitions.insert(*number);
+                    missing.push(PartitionId::new(id, *number));
+                }
+            }
+        }
+        self.set_states(states);
+        missing
+    }
+
+    /// Records which partitions have a state, if that has changed.
+    pub fn set_states(&mut self, mut states: StatePartitionMetadata) {
+        states.initializing.retain(|_, of| !of.partitions.is_empty());
+        states.initialized.retain(|_, of| !of.partitions.is_empty());
+        if states != self.image.states() {
+            self.push(ShareGroupRecord::States(Some(states)));
+        }
+    }
+}
+
+/// A hash of partitions; 0 for none.
+fn hash_partitions(partitions: &Partitions) -> i64 {
+    if partitions.is_empty() {
+        return 0;
+    }
+    metadata_hash(partitions.iter().flat_map(|(topic, numbers)| {
+        topic.0.into_bytes().into_iter().chain(numbers.iter().flat_map(|number| number.to_be_bytes()))
+    }))
+}

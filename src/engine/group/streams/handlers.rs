@@ -1,0 +1,442 @@
+//! The coordinator's loop for Streams groups: requests and timers come in, decisions are appended to the log, and
+//! responses wait until they are committed.
+
+use crate::engine::controller::configs::{StreamsGroupSettings, streams_group_settings};
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::group::classic::GroupState;
+use crate::engine::group::consumer::record::MemberState;
+use crate::engine::group::consumer::timers::{GroupTimers, MemberTimer};
+use crate::engine::group::consumer::update::{GroupEnv, GroupError};
+use crate::engine::group::record::GroupRecord;
+use crate::engine::group::responses::text;
+use crate::engine::group::shard::GroupShard;
+use crate::engine::group::streams::image::{StreamsGroupImage, StreamsGroupState};
+use crate::engine::group::streams::record::{StreamsMember, StreamsRecord, TaskSet, Tasks};
+use crate::engine::group::streams::topics::ConfiguredTopology;
+use crate::engine::group::streams::update::{StreamsGroupUpdate, StreamsHeartbeat, StreamsHeartbeatResult};
+use crate::engine::group::{GroupFollowUp, GroupOutcome};
+use crate::engine::io::{Ctx, RequestToken};
+use crate::engine::observe::GroupEvent;
+use crate::engine::time::Instant;
+use crate::protocol::error::ErrorCode;
+use crate::protocol::messages::StreamsGroupHeartbeatResponse;
+use crate::protocol::messages::streams::{Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition};
+use crate::sorted::{SortedMap, SortedSet};
+use kafka_protocol::messages::create_topics_request::CreatableTopic;
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// The epoch of a member that leaves.
+pub const LEAVE_EPOCH: i32 = -1;
+/// How long to wait before another attempt to remove a member whose tombstones could not be written, in milliseconds.
+const RETRY_MS: u64 = 500;
+/// The statuses that are not about topics (`StreamsGroupHeartbeatResponse.Status`).
+const STALE_TOPOLOGY: i8 = 0;
+const SHUTDOWN_APPLICATION: i8 = 4;
+const ASSIGNMENT_DELAYED: i8 = 5;
+
+/// The part of a Streams group's state that is not in its records. It is lost with the coordinator.
+#[derive(Debug, Clone, Default)]
+pub struct StreamsGroup {
+    /// Its members' timers, and when the topics were last checked.
+    pub timers: GroupTimers,
+    /// The result of the last check of the topics.
+    topology: Option<Arc<ConfiguredTopology>>,
+    /// The first member that requested a shutdown of the application.
+    shut_down_by: Option<Arc<str>>,
+    /// When the initial rebalance delay of a new group ends.
+    initial_delay_until: Option<Instant>,
+    /// Rises when the tasks of a member with an endpoint change.
+    endpoint_epoch: i32,
+}
+
+impl StreamsGroup {
+    /// The group of an image: its members' sessions start now.
+    pub fn load(image: &StreamsGroupImage, now: Instant, session_timeout_ms: u64) -> StreamsGroup {
+        let mut group = StreamsGroup::default();
+        for (id, member) in image.members() {
+            group.timers.set(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
+            if image.current(id).state == MemberState::UnrevokedPartitions {
+                group.timers.set(id, MemberTimer::Revocation, now.plus_millis(rebalance_timeout_ms(member)));
+            }
+        }
+        group
+    }
+
+    /// Notes a member's request to shut down the application. It may send that when it leaves.
+    fn record_shutdown_request(&mut self, heartbeat: &StreamsHeartbeat) {
+        if heartbeat.shuts_down {
+            self.shut_down_by.get_or_insert_with(|| Arc::clone(&heartbeat.member));
+        }
+    }
+}
+
+fn rebalance_timeout_ms(member: &StreamsMember) -> u64 {
+    u64::try_from(member.rebalance_timeout_ms).unwrap_or(0)
+}
+
+impl GroupShard {
+    /// A Streams group with all appended changes.
+    pub fn streams_group(&self, id: &str) -> Option<&StreamsGroupImage> {
+        if !self.streams.contains_key(id) {
+            return None;
+        }
+        self.appended.group(id).map(|group| &group.streams)
+    }
+
+    /// The timers and rebalances of a Streams group.
+    pub fn streams_timers(&self, id: &str) -> Option<&GroupTimers> {
+        self.streams.get(id).map(|group| &group.timers)
+    }
+
+    fn streams_update<'a>(
+        &'a self,
+        cx: &Ctx,
+        context: &CoordinatorContext<'a>,
+        id: &Arc<str>,
+    ) -> StreamsGroupUpdate<'a> {
+        let env = GroupEnv { config: context.env.config, metadata: context.env.image, wall_ms: cx.wall.0 };
+        let image = match self.appended.group(id) {
+            Some(group) => Cow::Borrowed(&group.streams),
+            None => Cow::Owned(StreamsGroupImage::default()),
+        };
+        StreamsGroupUpdate::new(id, env, settings(context, id).standbys, image)
+    }
+
+    /// Handles a StreamsGroupHeartbeat. Returns the missing topics, if the member may create them all.
+    pub(in crate::engine) fn streams_heartbeat(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &StreamsHeartbeat,
+        token: RequestToken,
+    ) -> Vec<CreatableTopic> {
+        let result = match heartbeat.epoch {
+            LEAVE_EPOCH => self.on_streams_leave(cx, context, id, heartbeat, token).map(|()| Vec::new()),
+            _ => self.on_streams_heartbeat(cx, context, id, heartbeat, token),
+        };
+        result.unwrap_or_else(|rejection| {
+            cx.respond(token, heartbeat_error_response(&rejection));
+            Vec::new()
+        })
+    }
+
+    /// Until when a new group assigns no tasks, so that more members can join (`group.streams.initial.rebalance.delay.ms`).
+    fn initial_delay_end(&self, cx: &Ctx, context: &CoordinatorContext, id: &Arc<str>) -> Option<Instant> {
+        let known = self.streams.get(id).and_then(|group| group.initial_delay_until).filter(|until| *until > cx.now);
+        let is_empty = self.streams_group(id).is_none_or(|image| image.members().len() == 0);
+        let delay_ms = settings(context, id).initial_delay_ms;
+        known.or_else(|| (is_empty && delay_ms > 0).then(|| cx.now.plus_millis(delay_ms)))
+    }
+
+    fn check_streams_group(
+        &self,
+        context: &CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &StreamsHeartbeat,
+    ) -> Result<(), GroupError> {
+        let other = self.groups.get(id).filter(|group| group.state() != GroupState::Empty || heartbeat.epoch != 0);
+        let image = self.streams_group(id);
+        if other.is_some() || self.consumer_group(id).is_some() || self.shares.contains_key(id) {
+            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} is not a streams group.")));
+        }
+        if image.is_none() && heartbeat.epoch != 0 {
+            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Streams group {id} not found.")));
+        }
+        let max_size = context.env.config.streams.max_size;
+        let is_full =
+            image.is_some_and(|image| image.members().len() >= max_size && image.member(&heartbeat.member).is_none());
+        if heartbeat.epoch == 0 && is_full {
+            let message = format!("The streams group has reached its maximum capacity of {max_size} members.");
+            return Err(GroupError::new(ErrorCode::GroupMaxSizeReached, message));
+        }
+        Ok(())
+    }
+
+    fn on_streams_heartbeat(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &StreamsHeartbeat,
+        token: RequestToken,
+    ) -> Result<Vec<CreatableTopic>, GroupError> {
+        self.check_streams_group(context, id, heartbeat)?;
+        let metadata_end = context.env.image.end_offset;
+        let known = self.streams.get(id).filter(|group| !group.timers.has_new_topics(metadata_end));
+        let known = known.and_then(|group| group.topology.clone());
+        let initial_delay_until = self.initial_delay_end(cx, context, id);
+        let mut update = self.streams_update(cx, context, id);
+        if self.groups.contains_key(id) {
+            update.delete_classic_group();
+        }
+        if initial_delay_until.is_some() {
+            update.delay_assignment();
+        }
+        let before = (update.image().epoch(), update.image().state());
+        let result = update.handle_heartbeat(heartbeat, known)?;
+        let after = (update.image().epoch(), update.image().state(), update.image().members().len());
+        let settings = settings(context, id);
+        let response = self.streams_response(&settings, id, heartbeat, &result, update.image());
+        let mut outcome = GroupOutcome {
+            records: update.into_records(),
+            follow_ups: vec![GroupFollowUp::Respond { token, response: response.into() }],
+            waits_for_earlier: true,
+            ..GroupOutcome::default()
+        };
+        push_state_events(&mut outcome, id, before, after, &format!("{} showed itself", heartbeat.member));
+        self.apply_outcome(cx, context, outcome);
+        let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after.0);
+        let session = cx.now.plus_millis(settings.timeouts.session_timeout_ms);
+        let revocation = self
+            .streams_group(id)
+            .and_then(|image| image.member(&heartbeat.member).map(|one| rebalance_timeout_ms(one)));
+        if let Some(group) = self.streams.get_mut(id) {
+            if is_written {
+                group.timers.mark_topics_checked(metadata_end);
+                group.topology = Some(Arc::clone(&result.topology));
+            }
+            group.initial_delay_until = initial_delay_until;
+            group.record_shutdown_request(heartbeat);
+            group.endpoint_epoch += i32::from(result.moves_endpoint);
+            group.timers.set(&heartbeat.member, MemberTimer::Session, session);
+            if result.current.state == MemberState::UnrevokedPartitions {
+                let until = cx.now.plus_millis(revocation.unwrap_or(0));
+                group.timers.set_if_absent(&heartbeat.member, MemberTimer::Revocation, until);
+            } else {
+                group.timers.clear(&heartbeat.member, MemberTimer::Revocation);
+            }
+        }
+        self.reschedule(id);
+        Ok(if result.unauthorized_topics.is_empty() { result.topology.missing.clone() } else { Vec::new() })
+    }
+
+    fn streams_response(
+        &self,
+        settings: &StreamsGroupSettings,
+        id: &Arc<str>,
+        heartbeat: &StreamsHeartbeat,
+        result: &StreamsHeartbeatResult,
+        image: &StreamsGroupImage,
+    ) -> StreamsGroupHeartbeatResponse {
+        let group = self.streams.get(id);
+        let mut status: Vec<Status> = Vec::new();
+        let mut add_status =
+            |code: i8, detail: &str| status.push(Status { status_code: code, status_detail: text(detail) });
+        if result.is_stale {
+            add_status(STALE_TOPOLOGY, "The member's topology epoch is behind the group's topology epoch.");
+        }
+        if result.is_delayed {
+            add_status(ASSIGNMENT_DELAYED, "Assignment delayed due to the configured initial rebalance delay.");
+        }
+        if let Some((code, detail)) = result.topology.status.as_ref().map(|topic_status| topic_status.code_and_detail())
+        {
+            match result.unauthorized_topics.as_slice() {
+                [] => add_status(code, detail),
+                topics => {
+                    add_status(code, &format!("{detail}; Unauthorized to CREATE on topics {}.", topics.join(", ")))
+                }
+            }
+        }
+        let requester = heartbeat.shuts_down.then_some(&heartbeat.member);
+        if let Some(member) = group.and_then(|group| group.shut_down_by.as_ref()).or(requester) {
+            let what = "encountered a fatal error and requested a shutdown for the entire application.";
+            add_status(SHUTDOWN_APPLICATION, &format!("Streams group member {member} {what}"));
+        }
+        let tasks = |tasks: &Tasks| result.has_new_tasks.then(|| task_ids(tasks));
+        let endpoint_epoch = group.map_or(0, |group| group.endpoint_epoch) + i32::from(result.moves_endpoint);
+        let endpoints = || endpoints(image, &result.topology);
+        StreamsGroupHeartbeatResponse {
+            member_id: text(&heartbeat.member),
+            member_epoch: result.current.epoch,
+            heartbeat_interval_ms: i32::try_from(settings.timeouts.heartbeat_interval_ms).unwrap_or(i32::MAX),
+            status: (!status.is_empty()).then_some(status),
+            active_tasks: tasks(&result.current.assigned.active),
+            standby_tasks: tasks(&result.current.assigned.standby),
+            warmup_tasks: tasks(&result.current.assigned.warmup),
+            endpoint_information_epoch: endpoint_epoch,
+            partitions_by_user_endpoint: (endpoint_epoch != heartbeat.endpoint_epoch).then(endpoints),
+            ..StreamsGroupHeartbeatResponse::default()
+        }
+    }
+
+    fn on_streams_leave(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        heartbeat: &StreamsHeartbeat,
+        token: RequestToken,
+    ) -> Result<(), GroupError> {
+        let Some(image) = self.streams_group(id) else {
+            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Streams group {id} not found.")));
+        };
+        if image.member(&heartbeat.member).is_none() {
+            let message = format!("Member {} is not a member of group {id}.", heartbeat.member);
+            return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
+        }
+        if let Some(group) = self.streams.get_mut(id) {
+            group.record_shutdown_request(heartbeat);
+        }
+        let member_id = text(&heartbeat.member);
+        let response = StreamsGroupHeartbeatResponse { member_id, member_epoch: LEAVE_EPOCH, ..Default::default() };
+        let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+        self.remove_streams_member(
+            cx,
+            context,
+            id,
+            &heartbeat.member,
+            &format!("{} left", heartbeat.member),
+            follow_ups,
+        );
+        Ok(())
+    }
+
+    fn remove_streams_member(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        member: &Arc<str>,
+        cause: &str,
+        follow_ups: Vec<GroupFollowUp>,
+    ) {
+        let mut update = self.streams_update(cx, context, id);
+        let before = (update.image().epoch(), update.image().state());
+        update.remove_members(&[Arc::clone(member)]);
+        let now = (update.image().epoch(), update.image().state(), update.image().members().len());
+        let mut outcome = GroupOutcome { records: update.into_records(), follow_ups, ..GroupOutcome::default() };
+        push_state_events(&mut outcome, id, before, now, cause);
+        self.apply_outcome(cx, context, outcome);
+        let is_in = self.streams_group(id).is_some_and(|image| image.member(member).is_some());
+        if let Some(group) = self.streams.get_mut(id).filter(|_| !is_in) {
+            group.timers.remove_member(member);
+            if now.2 == 0 {
+                // A shutdown request ends with its group.
+                group.shut_down_by = None;
+            }
+        }
+        self.reschedule(id);
+    }
+
+    /// Handles expired timers of a Streams group's members.
+    pub(in crate::engine::group) fn on_streams_due(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+    ) {
+        while let Some((member, timer)) = self.streams.get_mut(id).and_then(|group| group.timers.take_due(cx.now)) {
+            let is_in =
+                |shard: &GroupShard| shard.streams_group(id).is_some_and(|image| image.member(&member).is_some());
+            if !is_in(self) {
+                continue;
+            }
+            let cause = format!("{member} {}", timer.cause());
+            self.remove_streams_member(cx, context, id, &member, &cause, Vec::new());
+            if is_in(self)
+                && let Some(group) = self.streams.get_mut(id)
+            {
+                group.timers.set(&member, timer, cx.now.plus_millis(RETRY_MS));
+            }
+        }
+        self.reschedule(id);
+    }
+
+    /// The tombstones of an empty Streams group that another group replaces.
+    pub(in crate::engine::group) fn streams_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
+        let image = self.appended.group(id).map(|group| &group.streams).filter(|image| !image.has_no_records());
+        let of_streams = |record: StreamsRecord| GroupRecord::Streams { group: Arc::clone(id), record };
+        image.map(StreamsGroupImage::tombstones).unwrap_or_default().into_iter().map(of_streams).collect()
+    }
+}
+
+/// The settings of a group.
+fn settings(context: &CoordinatorContext, id: &str) -> StreamsGroupSettings {
+    streams_group_settings(context.env.image, context.env.config, id)
+}
+
+/// Tasks in the form of the protocol.
+pub fn task_ids(tasks: &Tasks) -> Vec<TaskIds> {
+    let ids = |(id, numbers): (&Arc<str>, &SortedSet<i32>)| TaskIds {
+        subtopology_id: text(id),
+        partitions: numbers.iter().copied().collect(),
+    };
+    tasks.iter().map(ids).collect()
+}
+
+/// The partitions that tasks read: in each source topic of their subtopology, the one with the task's number.
+pub fn task_partitions<'a>(
+    image: &StreamsGroupImage,
+    partitions_in: impl Fn(&str) -> Option<i32>,
+    sets: impl IntoIterator<Item = &'a Tasks>,
+) -> SortedMap<Arc<str>, SortedSet<i32>> {
+    let mut partitions: SortedMap<Arc<str>, SortedSet<i32>> = SortedMap::new();
+    let subtopologies = image.topology().map(|topology| topology.subtopologies.as_slice()).unwrap_or_default();
+    for (id, numbers) in sets.into_iter().flat_map(|tasks| tasks.iter()) {
+        let Some(one) = subtopologies.iter().find(|one| one.subtopology_id.as_str() == &**id) else { continue };
+        let between = one.repartition_source_topics.iter().map(|info| &info.name);
+        for topic in one.source_topics.iter().chain(between) {
+            let count = partitions_in(topic).unwrap_or(0);
+            let there = numbers.iter().copied().filter(|number| *number < count);
+            partitions.entry(Arc::from(topic.as_str())).or_default().extend(there);
+        }
+    }
+    partitions
+}
+
+/// The partitions of each process that answers interactive queries.
+fn endpoints(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<EndpointToPartitions> {
+    let to_wire = |sets: &[&Tasks]| {
+        let found = task_partitions(image, |topic| topology.partitions.get(topic).copied(), sets.iter().copied());
+        let one = |(topic, numbers): (Arc<str>, SortedSet<i32>)| TopicPartition {
+            topic: text(&topic),
+            partitions: numbers.iter().copied().collect(),
+        };
+        found.into_iter().map(one).collect()
+    };
+    let endpoint = |(id, member): (&Arc<str>, &Arc<StreamsMember>)| {
+        let (host, port) = member.endpoint.as_ref()?;
+        let TaskSet { active, standby, warmup } = image.current(id).assigned;
+        Some(EndpointToPartitions {
+            user_endpoint: Endpoint { host: text(host), port: *port },
+            active_partitions: to_wire(&[&active]),
+            standby_partitions: to_wire(&[&standby, &warmup]),
+        })
+    };
+    image.members().filter_map(endpoint).collect()
+}
+
+/// Adds events for a change of epoch and state.
+fn push_state_events(
+    outcome: &mut GroupOutcome,
+    id: &Arc<str>,
+    before: (i32, StreamsGroupState),
+    (epoch, state, members): (i32, StreamsGroupState, usize),
+    cause: &str,
+) {
+    let group = id.to_string();
+    if epoch > before.0 {
+        let (group, cause) = (group.clone(), cause.to_owned());
+        outcome.events.push(GroupEvent::Rebalancing { group, generation: before.0, cause });
+    }
+    match state {
+        StreamsGroupState::Stable if (epoch, state) != before => {
+            outcome.events.push(GroupEvent::Stable { group, generation: epoch, members });
+        }
+        StreamsGroupState::Empty if state != before.1 => {
+            outcome.events.push(GroupEvent::Empty { group, generation: epoch });
+        }
+        _ => {}
+    }
+}
+
+/// The response to a rejected heartbeat.
+pub fn heartbeat_error_response(rejection: &GroupError) -> StreamsGroupHeartbeatResponse {
+    StreamsGroupHeartbeatResponse {
+        error_code: rejection.error.code(),
+        error_message: Some(text(&rejection.message)).filter(|_| !rejection.message.is_empty()),
+        ..StreamsGroupHeartbeatResponse::default()
+    }
+}

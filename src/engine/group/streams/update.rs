@@ -1,0 +1,323 @@
+//! Decisions about a Streams group in progress (KIP-1071; `GroupMetadataManager.streamsGroupHeartbeat`): a change of
+//! members, topology, topics or settings raises the group epoch and computes target assignments, and each member moves
+//! to its target with its heartbeats.
+
+use crate::engine::access::acl::Operation::{Create, Describe};
+use crate::engine::access::login::ClientIdentity;
+use crate::engine::access::rules::Authorizer;
+use crate::engine::group::consumer::update::{GroupEnv, GroupError};
+use crate::engine::group::record::GroupRecord;
+use crate::engine::group::streams::assignor::{StreamsMemberSpec, assign};
+use crate::engine::group::streams::image::StreamsGroupImage;
+use crate::engine::group::streams::reconcile::{OtherMembersTasks, iter_tasks, reconcile_step};
+use crate::engine::group::streams::record::{
+    NOT_VALIDATED, StreamsAssignment, StreamsEpoch, StreamsMember, StreamsRecord, TaskRole, TaskSet,
+};
+use crate::engine::group::streams::topics::{ConfiguredTopology, configure_topics, topic_names};
+use crate::protocol::error::ErrorCode;
+use crate::protocol::messages::streams::Topology;
+use crate::sorted::SortedMap;
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// The only setting of an assignment (`AssignmentConfigs`).
+const NUM_STANDBY_REPLICAS: &str = "num.standby.replicas";
+
+/// A StreamsGroupHeartbeat request. `None` means unchanged.
+#[derive(Debug, Clone, Default)]
+pub struct StreamsHeartbeat {
+    pub member: Arc<str>,
+    /// 0 to join, −1 to leave.
+    pub epoch: i32,
+    pub rack: Option<Arc<str>>,
+    pub rebalance_timeout_ms: Option<i32>,
+    pub topology: Option<Topology>,
+    pub owned: Option<TaskSet>,
+    pub process: Option<Arc<str>>,
+    pub endpoint: Option<(Arc<str>, u16)>,
+    pub tags: Option<SortedMap<Arc<str>, Arc<str>>>,
+    /// Whether it requests a shutdown of all members.
+    pub shuts_down: bool,
+    /// The endpoint epoch that it last received.
+    pub endpoint_epoch: i32,
+    pub client_id: Arc<str>,
+    pub client_host: Arc<str>,
+    /// The client, if its access is limited.
+    pub client: Option<Arc<ClientIdentity>>,
+}
+
+/// The result of a heartbeat.
+#[derive(Debug, Clone)]
+pub struct StreamsHeartbeatResult {
+    pub current: StreamsAssignment,
+    /// Whether the member has other tasks than before, or has just joined.
+    pub has_new_tasks: bool,
+    /// Its tasks have changed, and its process answers interactive queries.
+    pub moves_endpoint: bool,
+    pub topology: Arc<ConfiguredTopology>,
+    /// The missing topics that it may not create. If there is one, no topic is created.
+    pub unauthorized_topics: Vec<String>,
+    /// Its topology is older than the group's.
+    pub is_stale: bool,
+    /// The initial rebalance delay is not over: tasks are assigned later.
+    pub is_delayed: bool,
+}
+
+/// A change of a Streams group that is being built: the resulting group, and the records that are not appended yet.
+#[derive(Debug)]
+pub struct StreamsGroupUpdate<'a> {
+    group: Arc<str>,
+    env: GroupEnv<'a>,
+    standbys: usize,
+    is_delayed: bool,
+    image: Cow<'a, StreamsGroupImage>,
+    records: Vec<GroupRecord>,
+}
+
+impl<'a> StreamsGroupUpdate<'a> {
+    /// An update without changes. `standbys` is the number of standby replicas of each stateful task.
+    pub fn new(
+        group: &Arc<str>,
+        env: GroupEnv<'a>,
+        standbys: usize,
+        image: Cow<'a, StreamsGroupImage>,
+    ) -> StreamsGroupUpdate<'a> {
+        StreamsGroupUpdate { group: Arc::clone(group), env, standbys, is_delayed: false, image, records: Vec::new() }
+    }
+
+    /// Postpones the assignment of tasks.
+    pub fn delay_assignment(&mut self) {
+        self.is_delayed = true;
+    }
+
+    /// The group with the changes so far.
+    pub fn image(&self) -> &StreamsGroupImage {
+        &self.image
+    }
+
+    /// The records with the changes.
+    pub fn into_records(self) -> Vec<GroupRecord> {
+        self.records
+    }
+
+    /// Removes the empty classic group with the same name.
+    pub fn delete_classic_group(&mut self) {
+        self.records.push(GroupRecord::Group { group: Arc::clone(&self.group), value: None });
+    }
+
+    fn push(&mut self, record: StreamsRecord) {
+        self.image.to_mut().apply(&record);
+        self.records.push(GroupRecord::Streams { group: Arc::clone(&self.group), record });
+    }
+
+    /// A member joins or sends a heartbeat. `known` is the result of a check of the current topics, if there was one.
+    ///
+    /// # Errors
+    /// The error for the client.
+    pub fn handle_heartbeat(
+        &mut self,
+        heartbeat: &StreamsHeartbeat,
+        known: Option<Arc<ConfiguredTopology>>,
+    ) -> Result<StreamsHeartbeatResult, GroupError> {
+        let authorizer = Authorizer::for_client(self.env.metadata, self.env.config, heartbeat.client.as_deref());
+        // The response names topics of the group's topology, which may differ from the request's.
+        if let Some((authorizer, topology)) = authorizer.zip(self.image.topology())
+            && !topic_names(topology).all(|topic| authorizer.allows_topic(Describe, topic))
+        {
+            return Err(GroupError::new(ErrorCode::TopicAuthorizationFailed, ""));
+        }
+        self.check_member_epoch(heartbeat)?;
+        let before = self.image.current(&heartbeat.member);
+        let is_new = self.image.member(&heartbeat.member).is_none();
+        let updated = self.updated_member(heartbeat);
+        let mut rises = self.image.member(&heartbeat.member).is_none_or(|member| **member != updated);
+        if rises {
+            self.push(StreamsRecord::Member(Arc::clone(&heartbeat.member), Some(updated)));
+        }
+        let is_new_topology = self.accept_topology(heartbeat)?;
+        let topology = match known.filter(|_| !is_new_topology) {
+            Some(known) => known,
+            None => {
+                let topology = self.image.topology().expect("it was just settled");
+                let found = configure_topics(topology, self.env.metadata);
+                Arc::new(found.map_err(|reason| GroupError::new(ErrorCode::StreamsInvalidTopology, reason))?)
+            }
+        };
+        self.check_tasks(heartbeat, &topology)?;
+        rises |= is_new_topology;
+        self.raise_epoch(rises, &topology);
+        self.update_target_assignment(&topology);
+        let current = self.reconcile(&heartbeat.member, heartbeat.owned.as_ref());
+        let newest = self.image.topology().map_or(0, |topology| topology.epoch);
+        let is_stale = self.image.member(&heartbeat.member).is_some_and(|member| member.topology_epoch < newest);
+        let has_new_tasks = is_new || heartbeat.epoch == 0 || current.assigned != before.assigned;
+        let has_endpoint = self.image.member(&heartbeat.member).is_some_and(|member| member.endpoint.is_some());
+        let moves_endpoint = has_new_tasks && has_endpoint;
+        let may_create = |topic: &str| {
+            authorizer
+                .is_none_or(|authorizer| authorizer.allows_cluster(Create) || authorizer.allows_topic(Create, topic))
+        };
+        let missing = topology.missing.iter().map(|topic| topic.name.as_str());
+        let unauthorized_topics = missing.filter(|topic| !may_create(topic)).map(str::to_owned).collect();
+        Ok(StreamsHeartbeatResult {
+            current,
+            has_new_tasks,
+            moves_endpoint,
+            topology,
+            unauthorized_topics,
+            is_stale,
+            is_delayed: self.is_delayed,
+        })
+    }
+
+    /// Checks a member's epoch. The previous epoch is valid if all owned tasks are still assigned: then the response
+    /// with the new epoch was lost.
+    fn check_member_epoch(&self, heartbeat: &StreamsHeartbeat) -> Result<(), GroupError> {
+        if heartbeat.epoch == 0 {
+            return Ok(());
+        }
+        if self.image.member(&heartbeat.member).is_none() {
+            let message = format!("Member {} is not a member of group {}.", heartbeat.member, self.group);
+            return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
+        }
+        let current = self.image.current(&heartbeat.member);
+        let has_lost_response = || {
+            let has_it = |owned: &TaskSet, role: TaskRole| {
+                iter_tasks(owned.by_role(role)).all(|(id, number)| {
+                    current.assigned.by_role(role).get(&id).is_some_and(|numbers| numbers.contains(&number))
+                })
+            };
+            let owned = heartbeat.owned.as_ref();
+            heartbeat.epoch == current.previous_epoch
+                && owned.is_some_and(|owned| TaskRole::ALL.iter().all(|role| has_it(owned, *role)))
+        };
+        let which = match heartbeat.epoch.cmp(&current.epoch) {
+            std::cmp::Ordering::Equal => return Ok(()),
+            std::cmp::Ordering::Less if has_lost_response() => return Ok(()),
+            std::cmp::Ordering::Less => "smaller",
+            std::cmp::Ordering::Greater => "greater",
+        };
+        let message = format!(
+            "The streams group member has a {which} member epoch ({}) than the one known by the group coordinator ({}). \
+             The member must abandon all its partitions and rejoin.",
+            heartbeat.epoch, current.epoch
+        );
+        Err(GroupError::new(ErrorCode::FencedMemberEpoch, message))
+    }
+
+    /// The member with the changes of a heartbeat.
+    fn updated_member(&self, heartbeat: &StreamsHeartbeat) -> StreamsMember {
+        let before = self.image.member(&heartbeat.member).map(|member| (**member).clone());
+        let before = before.unwrap_or(StreamsMember { rebalance_timeout_ms: -1, ..StreamsMember::default() });
+        StreamsMember {
+            instance: before.instance,
+            rack: heartbeat.rack.clone().or(before.rack),
+            client_id: Arc::clone(&heartbeat.client_id),
+            client_host: Arc::clone(&heartbeat.client_host),
+            rebalance_timeout_ms: heartbeat.rebalance_timeout_ms.unwrap_or(before.rebalance_timeout_ms),
+            topology_epoch: heartbeat.topology.as_ref().map_or(before.topology_epoch, |topology| topology.epoch),
+            process: heartbeat.process.clone().unwrap_or(before.process),
+            endpoint: heartbeat.endpoint.clone().or(before.endpoint),
+            tags: heartbeat.tags.clone().unwrap_or(before.tags),
+        }
+    }
+
+    /// Takes the topology from the first member. Returns whether it is new.
+    fn accept_topology(&mut self, heartbeat: &StreamsHeartbeat) -> Result<bool, GroupError> {
+        let Some(requested) = &heartbeat.topology else { return Ok(false) };
+        match self.image.topology() {
+            None => {
+                self.push(StreamsRecord::Topology(Some(requested.clone())));
+                Ok(true)
+            }
+            // An older version of the application: its response has the status for that.
+            Some(known) if known.epoch > requested.epoch => Ok(false),
+            Some(known) if **known == *requested => Ok(false),
+            Some(_) => Err(GroupError::new(ErrorCode::InvalidRequest, "Topology updates are not supported yet.")),
+        }
+    }
+
+    /// Checks that the tasks that a member reports exist.
+    fn check_tasks(&self, heartbeat: &StreamsHeartbeat, topology: &ConfiguredTopology) -> Result<(), GroupError> {
+        let Some(owned) = heartbeat.owned.as_ref().filter(|_| topology.is_ready()) else { return Ok(()) };
+        for (id, number) in TaskRole::ALL.iter().flat_map(|role| iter_tasks(owned.by_role(*role))) {
+            let message = match topology.tasks.get(&id) {
+                None => format!("Subtopology {id} does not exist in the topology."),
+                Some(count) if !(0..*count).contains(&number) => format!(
+                    "Task {number} for subtopology {id} is invalid. Number of tasks for this subtopology: {count}"
+                ),
+                Some(_) => continue,
+            };
+            return Err(GroupError::new(ErrorCode::InvalidRequest, message));
+        }
+        Ok(())
+    }
+
+    /// Raises the group epoch if the group, its topology, topics or settings have changed.
+    fn raise_epoch(&mut self, has_changed: bool, topology: &ConfiguredTopology) {
+        let newest = self.image.topology().map_or(0, |topology| topology.epoch);
+        let epoch_metadata = StreamsEpoch {
+            epoch: self.image.epoch(),
+            metadata_hash: topology.metadata_hash,
+            validated_topology_epoch: if topology.is_ready() { newest } else { NOT_VALIDATED },
+            configs: SortedMap::from([(Arc::from(NUM_STANDBY_REPLICAS), Arc::from(self.standbys.to_string()))]),
+        };
+        if has_changed || self.image.epoch_metadata() != Some(&epoch_metadata) {
+            self.push(StreamsRecord::Epoch(Some(StreamsEpoch { epoch: epoch_metadata.epoch + 1, ..epoch_metadata })));
+        }
+    }
+
+    /// Computes the target assignments for the group epoch, if that has not happened yet.
+    fn update_target_assignment(&mut self, topology: &ConfiguredTopology) {
+        let epoch = self.image.epoch();
+        if self.is_delayed || self.image.target_epoch() >= epoch {
+            return;
+        }
+        let candidate = |(id, member): (&Arc<str>, &Arc<StreamsMember>)| StreamsMemberSpec {
+            member: Arc::clone(id),
+            process: Arc::clone(&member.process),
+            target: self.image.target(id),
+        };
+        let candidates: Vec<StreamsMemberSpec> = self.image.members().map(candidate).collect();
+        let mut targets = match topology.is_ready() {
+            true => assign(&candidates, topology, self.standbys),
+            false => SortedMap::new(),
+        };
+        for StreamsMemberSpec { member, target, .. } in candidates {
+            let new_target = targets.remove(&member).unwrap_or_default();
+            if new_target != target {
+                self.push(StreamsRecord::Target(member, Some(new_target)));
+            }
+        }
+        self.push(StreamsRecord::TargetEpoch(Some(epoch)));
+    }
+
+    /// Moves a member one step towards its target, if possible.
+    fn reconcile(&mut self, id: &Arc<str>, owned: Option<&TaskSet>) -> StreamsAssignment {
+        let current = self.image.current(id);
+        let process = self.image.member(id).map(|member| Arc::clone(&member.process)).unwrap_or_default();
+        let target_epoch = self.image.target_epoch();
+        let is_there = current.epoch == target_epoch && current.state == Default::default();
+        if is_there {
+            return current;
+        }
+        let others = OtherMembersTasks::collect(&self.image, id, &process);
+        let next = reconcile_step(&current, target_epoch, &self.image.target(id), owned, &others);
+        if next != current {
+            self.push(StreamsRecord::Current(Arc::clone(id), Some(next.clone())));
+        }
+        next
+    }
+
+    /// Removes members and their assignments, and raises the group epoch.
+    pub fn remove_members(&mut self, ids: &[Arc<str>]) {
+        for id in ids {
+            self.push(StreamsRecord::Current(Arc::clone(id), None));
+            self.push(StreamsRecord::Target(Arc::clone(id), None));
+            self.push(StreamsRecord::Member(Arc::clone(id), None));
+        }
+        if let Some(epoch_metadata) = self.image.epoch_metadata().cloned() {
+            self.push(StreamsRecord::Epoch(Some(StreamsEpoch { epoch: epoch_metadata.epoch + 1, ..epoch_metadata })));
+        }
+    }
+}

@@ -1,0 +1,254 @@
+//! A voter whose store has lost metadata records or votes. It does not vote and is no candidate, its position does not
+//! count for commits, and it follows like an observer.
+//!
+//! This ends when a record is committed that the leader wrote after this broker's request, and everything up to it is
+//! synced here. Then a majority of others follows that leader, so a forgotten vote cannot elect another one, and the
+//! leader has everything that this voter once acknowledged (“Protocol-Aware Recovery for Consensus-Based Storage”, FAST
+//! '18).
+//!
+//! If several disks were damaged, or the intact voters cannot reach each other, this could last forever. So after a
+//! long time without a leader it votes again, and somewhat later it can be a candidate: by then the intact voters had
+//! their chance. Its own log does not show what is committed, so it relies on the others: each has to have reported the
+//! end of its log since this broker started, and only a candidate that is as far as all of them gets the vote. At least
+//! one of them has acknowledged every record that this voter acknowledged, unless most disks were damaged; and a record
+//! that was committed without it is in the log of another voter whose vote is needed. It also does not vote in an epoch
+//! that any of them has already reached, because it may have voted there before.
+//!
+//! Invariant: this state ends when the removal of the store's notes is synced, so a restart never brings it back. It also
+//! ends when this broker leads with what it has.
+
+use crate::engine::data_loss::{self, LogLoss, StoreLosses};
+use crate::engine::io::{Ctx, ReadError};
+use crate::engine::mutant::Mutant;
+use crate::engine::observe::EventKind;
+use crate::engine::quorum::Quorum;
+use crate::engine::quorum::recovery::UnreadableData;
+use crate::engine::quorum::request::EpochAndPosition;
+use crate::engine::time::Instant;
+use crate::protocol::ids::{BrokerId, LogId, PartitionId};
+use crate::protocol::peer::VoteRequest;
+use crate::sorted::{LargeMap, SortedMap};
+
+/// After this many election timeouts without a leader it votes again.
+const VOTE_AFTER_TIMEOUTS: u64 = 20;
+/// After this many it can be a candidate.
+const CANDIDATE_AFTER_TIMEOUTS: u64 = 30;
+
+/// The state of a voter that has lost data: what is missing, and what other voters have reported.
+#[derive(Debug, Clone)]
+pub(super) struct RecoveringVoter {
+    /// The losses that have to be recorded and repaired at the start.
+    unrecorded: Option<UnreadableData>,
+    /// What is missing of the metadata log, as far as that is known.
+    loss: Option<LogLoss>,
+    /// It votes and can be a candidate although it may lack records: no other voter has more.
+    votes_despite_loss: bool,
+    /// What the other voters have reported since the start: the epoch of the first report, the position of the last.
+    reported: SortedMap<BrokerId, EpochAndPosition>,
+    leaderless_since: Instant,
+    /// The leader's epoch, and the end of its log at the first fetch.
+    first_fetch: Option<(i32, i64)>,
+    /// The persist that removes the store's loss markers, once it has caught up.
+    removal_seq: Option<u64>,
+}
+
+impl RecoveringVoter {
+    /// The recovery state for a store's loss markers and unreadable data; `None` if nothing is lost.
+    pub(super) fn from_losses(
+        losses: &StoreLosses,
+        unreadable: Option<UnreadableData>,
+        now: Instant,
+    ) -> Option<RecoveringVoter> {
+        let loss = losses.partitions.get(&PartitionId::METADATA).cloned();
+        let is_recorded = loss.is_some() || losses.values.is_some();
+        let everything =
+            losses.everything.clone().map(|reason| UnreadableData { reason, repairs: Vec::new(), is_reported: true });
+        let unrecorded = unreadable.or(everything.filter(|_| !is_recorded));
+        (is_recorded || unrecorded.is_some()).then(|| RecoveringVoter {
+            unrecorded,
+            loss,
+            votes_despite_loss: false,
+            reported: SortedMap::new(),
+            leaderless_since: now,
+            first_fetch: None,
+            removal_seq: None,
+        })
+    }
+}
+
+impl Quorum {
+    /// A part of the log that is committed but not applied cannot be read. The log now ends before it, and the rest is fetched from others. Returns false if
+    /// the error is another one.
+    pub fn on_damaged(&mut self, cx: &mut Ctx, error: &ReadError) -> bool {
+        let Some(range) = error.damaged.as_ref().filter(|_| error.log == LogId::METADATA) else { return false };
+        let end = range.start.max(self.applied);
+        if !(self.log.start()..self.log.end()).contains(&end) {
+            return false;
+        }
+        let reason = error.reason.clone();
+        let loss = LogLoss { from: end, until: Some(range.end), is_certain: true, reason };
+        let partitions = LargeMap::from([(PartitionId::METADATA, loss)]);
+        let losses = StoreLosses { partitions, ..StoreLosses::default() };
+        losses.to_ops().into_iter().for_each(|op| cx.write_synced(op));
+        self.recovering = RecoveringVoter::from_losses(&losses, None, cx.now);
+        self.begin_recovery(cx);
+        let sync = self.must_sync();
+        self.log.truncate(cx, end, sync);
+        self.recent_records.truncate(end);
+        self.high_watermark = self.high_watermark.min(end);
+        if self.voters.truncate(end) {
+            self.on_voters_changed(cx);
+        }
+        let reason = "its metadata log is damaged";
+        if self.is_voter && self.voters.current().len() == 1 {
+            self.become_candidate(cx, reason);
+        } else {
+            let epoch = self.epoch();
+            self.become_unattached(cx, epoch, reason);
+        }
+        true
+    }
+
+    /// Whether it has become the leader since the last call although records of the metadata log are lost.
+    pub fn take_led_with_loss(&mut self) -> bool {
+        std::mem::take(&mut self.has_led_with_loss)
+    }
+
+    /// Whether it may lack data.
+    pub fn is_recovering(&self) -> bool {
+        self.recovering.as_ref().is_some_and(|recovering| !recovering.votes_despite_loss)
+    }
+
+    /// Whether it takes part in elections; if not, it looks for the leader instead.
+    pub(super) fn takes_part_in_elections(&self) -> bool {
+        self.is_voter && (self.recovering.is_none() || !self.is_recovering() && self.has_longest_log())
+    }
+
+    /// At the start: records the losses, in case the broker restarts before they are repaired.
+    pub(super) fn begin_recovery(&mut self, cx: &mut Ctx) {
+        let Some(recovering) = &mut self.recovering else { return };
+        if let Some(UnreadableData { reason, repairs, is_reported }) = recovering.unrecorded.take() {
+            if !is_reported {
+                cx.emit(EventKind::StoreDamaged { everything: false, reason: reason.clone() });
+            }
+            let losses = StoreLosses { values: Some(reason), ..StoreLosses::default() };
+            losses.to_ops().into_iter().chain(repairs).for_each(|op| cx.write_synced(op));
+        }
+        if let Some(LogLoss { from, until, is_certain, reason }) = recovering.loss.clone() {
+            cx.emit(EventKind::LogDamaged { partition: PartitionId::METADATA, from, until, is_certain, reason });
+        }
+        if cx.has_mutant(Mutant::NoteRemovedTooEarly) {
+            clear_loss_markers(cx);
+        }
+        if cx.has_mutant(Mutant::VoterForgetsItsLoss) {
+            self.recovering = None;
+        }
+    }
+
+    /// Another voter reports its position. One that just returned may be intact: the wait for a leader restarts.
+    pub(super) fn record_voter_position(&mut self, from: BrokerId, reported: EpochAndPosition, now: Instant) {
+        let Some(recovering) = &mut self.recovering else { return };
+        match recovering.reported.get_mut(&from) {
+            Some(before) => before.position = reported.position,
+            None => {
+                recovering.reported.insert(from, reported);
+                recovering.leaderless_since = now;
+            }
+        }
+    }
+
+    /// The highest epoch and position of all other voters; `None` until each has reported its own.
+    fn max_of_other_voters(&self) -> Option<EpochAndPosition> {
+        let recovering = self.recovering.as_ref()?;
+        let others = self.voters.current().keys().filter(|id| **id != self.me);
+        others.into_iter().try_fold(EpochAndPosition::default(), |most, id| {
+            let one = recovering.reported.get(id)?;
+            Some(EpochAndPosition { epoch: most.epoch.max(one.epoch), position: most.position.max(one.position) })
+        })
+    }
+
+    /// Whether it has all records of every other voter, despite its loss.
+    fn has_longest_log(&self) -> bool {
+        let own = (self.log.last_epoch(), self.log.end());
+        self.max_of_other_voters().is_some_and(|others| self.epoch() >= others.epoch && own >= others.position)
+    }
+
+    /// Handles the leader's log end offset and high watermark: removes the loss markers when this voter has caught
+    /// up.
+    pub(super) fn advance_recovery(&mut self, cx: &mut Ctx, leader_end: i64, committed: i64) {
+        let (epoch, persisted_end) = (self.epoch(), self.log.persisted_end());
+        let is_of_this_leader = self.log.epoch_before(committed) == epoch;
+        let Some(recovering) = &mut self.recovering else { return };
+        recovering.leaderless_since = cx.now;
+        let (fetch_epoch, end) = *recovering.first_fetch.get_or_insert((epoch, leader_end));
+        // After a vote in doubt, any committed record of this leader is enough: it has all that is left.
+        let is_settled =
+            if recovering.votes_despite_loss { is_of_this_leader } else { fetch_epoch == epoch && committed > end };
+        if fetch_epoch != epoch {
+            recovering.first_fetch = Some((epoch, leader_end));
+        }
+        if is_settled && persisted_end >= committed && recovering.removal_seq.is_none() {
+            clear_loss_markers(cx);
+            recovering.removal_seq = Some(cx.persist_seq());
+        }
+    }
+
+    /// Ends the recovery if the removal of the loss markers is among the writes up to `seq`.
+    pub(super) fn end_recovery_if_persisted(&mut self, cx: &mut Ctx, seq: u64) {
+        let ended = self.recovering.take_if(|recovering| recovering.removal_seq.is_some_and(|removal| removal <= seq));
+        if ended.is_some_and(|recovering| recovering.loss.is_some()) {
+            cx.emit(EventKind::LogRepaired { partition: PartitionId::METADATA });
+        }
+    }
+
+    /// It becomes the leader although it may lack records.
+    pub(super) fn lead_with_loss(&mut self, cx: &mut Ctx) {
+        let Some(recovering) = self.recovering.take() else { return };
+        clear_loss_markers(cx);
+        self.has_led_with_loss = true;
+        let (from, until) = recovering.loss.as_ref().map_or((self.log.end(), None), |loss| (loss.from, loss.until));
+        let is_certain = recovering.loss.is_some_and(|loss| loss.is_certain);
+        cx.emit(EventKind::LeadsWithLoss { partition: PartitionId::METADATA, from, until, is_certain });
+    }
+
+    /// Whether its losses keep it from voting: until there was no leader for a long time, and then if another voter is ahead of the candidate, or if it may
+    /// have voted in that epoch.
+    pub(super) fn withholds_vote(&self, cx: &Ctx, request: &VoteRequest) -> bool {
+        let Some(recovering) = &self.recovering else { return false };
+        let Some(others) = self.max_of_other_voters() else { return true };
+        let is_new = request.epoch > others.epoch || request.pre_vote && request.epoch == others.epoch;
+        let is_furthest = (request.last_epoch, request.last_epoch_end_offset) >= others.position;
+        let is_safe = is_new && is_furthest || cx.has_mutant(Mutant::LossNotCompared);
+        !is_safe || !recovering.votes_despite_loss && !self.is_leaderless_for(cx.now, VOTE_AFTER_TIMEOUTS)
+    }
+
+    /// Takes part in elections again after a vote: a leader that is elected with this vote also needs this voter's
+    /// disk.
+    pub(super) fn resume_voting(&mut self) {
+        if let Some(recovering) = &mut self.recovering {
+            recovering.votes_despite_loss = true;
+        }
+    }
+
+    /// Whether it can now be a candidate, because its log has all remaining records. If so, it votes again.
+    pub(super) fn try_resume_candidacy(&mut self, cx: &Ctx) -> bool {
+        let is_safe =
+            self.has_longest_log() || cx.has_mutant(Mutant::LossNotCompared) && self.max_of_other_voters().is_some();
+        let is_due =
+            self.is_voter && !self.is_stopping && is_safe && self.is_leaderless_for(cx.now, CANDIDATE_AFTER_TIMEOUTS);
+        if let Some(recovering) = self.recovering.as_mut().filter(|_| is_due) {
+            recovering.votes_despite_loss = true;
+        }
+        is_due
+    }
+
+    fn is_leaderless_for(&self, now: Instant, timeouts: u64) -> bool {
+        let timeout_ms = self.settings.election_timeout_ms * timeouts;
+        self.recovering.as_ref().is_some_and(|recovering| now >= recovering.leaderless_since.plus_millis(timeout_ms))
+    }
+}
+
+fn clear_loss_markers(cx: &mut Ctx) {
+    cx.write_synced(data_loss::clear_values_loss());
+    cx.write_synced(data_loss::clear_partition_loss(PartitionId::METADATA));
+}

@@ -1,0 +1,244 @@
+//! A broker's report about its part in the quorum: the votes that others requested, its own requests, its next timer,
+//! and the newest records, decoded.
+//!
+//! Invariants: data that exists only for this report is in ring buffers. No decision depends on it.
+//!
+//! Not here: the combined view of all reports, and texts for people.
+
+use crate::engine::controller::record::MetadataRecord;
+use crate::engine::io::Wake;
+use crate::engine::observe::QuorumSnapshot;
+use crate::engine::quorum::follower::FetchState;
+use crate::engine::quorum::{Quorum, Role, SentRequest};
+use crate::engine::time::Instant;
+use crate::protocol::ids::BrokerId;
+use crate::sorted::LargeMap;
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+/// How many requested votes are kept.
+const VOTE_DECISIONS_MAX: usize = 16;
+/// How many decoded records are kept.
+const RECENT_MAX: usize = 32;
+/// How many of the newest leader epochs are reported.
+const EPOCHS_MAX: usize = 12;
+
+/// Why a vote is refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum VoteRejection {
+    /// The request is for a voter with another log directory (KIP-853).
+    OtherDirectory,
+    /// The candidate is not a voter.
+    NotAVoter,
+    /// The voter has lost data, and does not vote until it has caught up.
+    #[serde(rename = "InDoubt")]
+    Recovering,
+    /// The voter is in a later epoch.
+    StaleEpoch { epoch: i32 },
+    /// The candidate's log is behind the voter's (Raft §5.4.1): epoch of the last record and log end of each.
+    LogBehind {
+        /// The candidate's.
+        theirs: (i32, i64),
+        /// The voter's.
+        ours: (i32, i64),
+    },
+    /// The voter has voted for this broker.
+    VotedFor(BrokerId),
+    /// The epoch has a leader, or the voter can reach the one it follows (KIP-996).
+    HasLeader(BrokerId),
+}
+
+/// A vote request, and the voter's decision.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VoteDecision {
+    /// When, by the voter's clock.
+    pub at: Instant,
+    pub epoch: i32,
+    pub candidate: BrokerId,
+    /// It was a pre-vote (KIP-996).
+    pub is_pre_vote: bool,
+    /// The reason for a refusal; `None` if the vote was granted.
+    #[serde(rename = "refusal")]
+    pub rejection: Option<VoteRejection>,
+}
+
+/// A pending request to another broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum PendingQuorumRequest {
+    /// Requests a vote.
+    Vote {
+        /// The candidate's epoch.
+        epoch: i32,
+        /// It is a pre-vote.
+        is_pre_vote: bool,
+    },
+    /// Announces its epoch (BeginQuorumEpoch).
+    Begin,
+    /// Announces the end of its epoch (EndQuorumEpoch).
+    End,
+    /// Fetches records.
+    Fetch {
+        /// From this offset on.
+        offset: i64,
+    },
+    /// Fetches a snapshot.
+    Snapshot,
+}
+
+/// A record of the metadata log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecentRecord {
+    pub offset: i64,
+    /// The epoch of the leader that wrote it.
+    pub epoch: i32,
+    pub record: Arc<MetadataRecord>,
+}
+
+/// The newest records: a leader's when it writes them, all others' when they are committed.
+#[derive(Debug, Clone, Default)]
+pub(super) struct RecentRecords(LargeMap<i64, (i32, Arc<MetadataRecord>)>);
+
+impl RecentRecords {
+    /// Adds consecutive records from an offset on.
+    pub(super) fn add(&mut self, base_offset: i64, epoch: i32, records: &[MetadataRecord]) {
+        let skipped = records.len().saturating_sub(RECENT_MAX);
+        for (offset, record) in (base_offset..).zip(records).skip(skipped) {
+            if self.0.get(&offset).is_none_or(|(known, _)| *known != epoch) {
+                self.0.insert(offset, (epoch, Arc::new(record.clone())));
+            }
+        }
+        while self.0.len() > RECENT_MAX {
+            self.0.pop_first();
+        }
+    }
+
+    /// Removes everything from an offset on.
+    pub(super) fn truncate(&mut self, end: i64) {
+        self.0.split_off(&end);
+    }
+
+    fn to_vec(&self) -> Vec<RecentRecord> {
+        let to_record = |(offset, (epoch, record)): (&i64, &(i32, Arc<MetadataRecord>))| RecentRecord {
+            offset: *offset,
+            epoch: *epoch,
+            record: Arc::clone(record),
+        };
+        self.0.iter().map(to_record).collect()
+    }
+}
+
+/// The last requested votes, the newest last. A repeated request is one entry.
+#[derive(Debug, Clone, Default)]
+pub(super) struct VoteDecisions(VecDeque<VoteDecision>);
+
+impl VoteDecisions {
+    pub(super) fn record(&mut self, decision: VoteDecision) {
+        let is_same = |old: &VoteDecision| VoteDecision { at: decision.at, ..*old } == decision;
+        self.0.retain(|old| !is_same(old));
+        if self.0.len() == VOTE_DECISIONS_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(decision);
+    }
+}
+
+impl Quorum {
+    /// This broker's report.
+    pub fn snapshot(&self) -> QuorumSnapshot {
+        let candidate = match &self.role {
+            Role::Prospective(candidate) | Role::Candidate(candidate) => Some(candidate),
+            _ => None,
+        };
+        let votes = |select: fn(&super::CandidateState) -> Vec<BrokerId>| candidate.map(select).unwrap_or_default();
+        QuorumSnapshot {
+            role: self.quorum_role(),
+            epoch: self.epoch(),
+            leader: self.leader(),
+            voted_for: self.election.voted_for.map(|key| key.broker),
+            log_start: self.log.start(),
+            log_end: self.log.end(),
+            persisted_end: self.log.persisted_end(),
+            high_watermark: self.high_watermark,
+            epochs: self.log.newest_epochs(EPOCHS_MAX).to_vec(),
+            snapshot_end: self.snapshots.last().map(|snapshot| snapshot.end_offset),
+            voters: self.voters.current().keys().copied().collect(),
+            votes_granted: votes(|candidate| candidate.granted.iter().copied().collect()),
+            votes_refused: votes(|candidate| candidate.rejected.iter().copied().collect()),
+            failed_elections: self.failed_elections,
+            vote_decisions: self.vote_decisions.0.iter().copied().collect(),
+            requests: self.sent.values().map(|(to, sent)| (*to, to_pending_request(*sent))).collect(),
+            timer: self.election_timer(),
+            recent_records: self.recent_records.to_vec(),
+            followers: match &self.role {
+                Role::Leader(leader) => leader.followers(),
+                _ => Vec::new(),
+            },
+        }
+    }
+
+    /// When it starts an election, gives up or resigns if nothing happens before, with the timer's name.
+    fn election_timer(&self) -> Option<Wake> {
+        let can_be_candidate = self.takes_part_in_elections() && !self.is_stopping;
+        match &self.role {
+            Role::Unattached(unattached) => {
+                can_be_candidate.then_some(Wake { at: unattached.deadline, reason: "election timeout" })
+            }
+            Role::Prospective(candidate) | Role::Candidate(candidate) => Some(candidate.timer()),
+            Role::Follower(follower) => {
+                let runs = can_be_candidate && follower.fetch != FetchState::AwaitsPersist;
+                runs.then_some(Wake { at: follower.deadline, reason: "fetch timeout" })
+            }
+            Role::Leader(leader) => leader.check_quorum_timer(self.me, &self.voters, &self.settings),
+            Role::Resigned(resigned) => {
+                can_be_candidate.then_some(Wake { at: resigned.deadline, reason: "election timeout" })
+            }
+        }
+    }
+}
+
+fn to_pending_request(sent: SentRequest) -> PendingQuorumRequest {
+    match sent {
+        SentRequest::Vote { epoch, pre_vote } => PendingQuorumRequest::Vote { epoch, is_pre_vote: pre_vote },
+        SentRequest::Begin => PendingQuorumRequest::Begin,
+        SentRequest::End => PendingQuorumRequest::End,
+        SentRequest::Fetch { offset, .. } => PendingQuorumRequest::Fetch { offset },
+        SentRequest::Snapshot { .. } => PendingQuorumRequest::Snapshot,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn decision(at_ms: u64, epoch: i32, rejection: Option<VoteRejection>) -> VoteDecision {
+        VoteDecision { at: Instant::from_millis(at_ms), epoch, candidate: BrokerId(2), is_pre_vote: true, rejection }
+    }
+
+    #[test]
+    fn the_newest_records_are_retained_until_they_are_truncated() {
+        let mut recent = RecentRecords::default();
+        recent.add(0, 1, &vec![MetadataRecord::NoOp; 100]);
+        let offsets = |recent: &RecentRecords| recent.to_vec().iter().map(|one| one.offset).collect::<Vec<_>>();
+        assert_eq!(offsets(&recent), (68..100).collect::<Vec<_>>());
+        recent.truncate(98);
+        recent.add(98, 2, &[MetadataRecord::LeaderChange { leader: BrokerId(3), epoch: 2 }]);
+        let last = recent.to_vec().pop().expect("there is one");
+        assert_eq!((last.offset, last.epoch), (98, 2));
+        // Another leader wrote at the same offset.
+        recent.add(97, 2, &[MetadataRecord::NoOp]);
+        assert_eq!(recent.to_vec()[29].epoch, 2);
+    }
+
+    #[test]
+    fn a_repeated_vote_request_is_one_entry_and_the_ring_is_bounded() {
+        let mut decisions = VoteDecisions::default();
+        decisions.record(decision(10, 1, Some(VoteRejection::HasLeader(BrokerId(1)))));
+        decisions.record(decision(20, 1, Some(VoteRejection::HasLeader(BrokerId(1)))));
+        decisions.record(decision(30, 1, None));
+        let times: Vec<u64> = decisions.0.iter().map(|one| one.at.as_millis()).collect();
+        assert_eq!(times, [20, 30]);
+        (0..100).for_each(|epoch| decisions.record(decision(40, epoch, None)));
+        assert_eq!(decisions.0.len(), VOTE_DECISIONS_MAX);
+    }
+}

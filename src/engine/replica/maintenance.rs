@@ -1,0 +1,257 @@
+//! Regular work on logs: retention, checkpoints, expired producers, and the choice of logs for compaction.
+//!
+//! Invariants: a change of a log, its high watermark or its settings marks it, and a round handles only marked logs and
+//! those whose time has come, so idle partitions cost nothing. A step handles a limited number of them.
+
+use super::partition::Replica;
+use super::timers::ReplicaTimer;
+use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaEnv, ReplicaManager};
+use crate::engine::io::Ctx;
+use crate::engine::log::LogToClean;
+use crate::engine::time::{Instant, WallTime};
+use crate::protocol::ids::PartitionId;
+use crate::sorted::LargeSet;
+use std::ops::ControlFlow;
+
+/// How often changed logs write their checkpoints, in milliseconds: recovery after a crash reads what was written since.
+pub(super) const LOG_CHECKPOINT_INTERVAL_MS: u64 = 30_000;
+
+/// When a log is next due for retention and for compaction.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::engine) struct LogDeadlines {
+    /// Something has changed, and the others may be outdated.
+    is_touched: bool,
+    /// Whether its topic has a retention of its own, and when old records expire, in milliseconds of wall time.
+    retention: Option<(bool, i64)>,
+    /// How much it is worth cleaning.
+    cleaning: Option<LogToClean>,
+    /// When that may change, in milliseconds of wall time.
+    cleaning_check_ms: Option<i64>,
+}
+
+/// The logs that are due for retention, compaction, a checkpoint or the expiry of producers, now or later.
+#[derive(Debug, Clone, Default)]
+pub(super) struct LogMaintenance {
+    /// Logs that were touched since the last check, each once.
+    touched: Vec<PartitionId>,
+    /// By the time at which old records expire: of topics with a retention of their own, and of the others.
+    own_retention: LargeSet<(i64, PartitionId)>,
+    retention: LargeSet<(i64, PartitionId)>,
+    /// Logs that are worth cleaning, the one that needs it most last.
+    cleaning: LargeSet<(LogToClean, PartitionId)>,
+    cleaning_checks: LargeSet<(i64, PartitionId)>,
+    /// Logs with producers.
+    with_producers: LargeSet<PartitionId>,
+    /// Logs of which the store does not have everything that recovery needs.
+    needs_checkpoint: LargeSet<PartitionId>,
+}
+
+impl LogMaintenance {
+    fn retention_of(&mut self, is_own: bool) -> &mut LargeSet<(i64, PartitionId)> {
+        if is_own { &mut self.own_retention } else { &mut self.retention }
+    }
+
+    /// A log has changed, or its settings.
+    pub fn touch(&mut self, id: PartitionId, replica: &mut Replica) {
+        if !std::mem::replace(&mut replica.deadlines.is_touched, true) {
+            self.touched.push(id);
+        }
+    }
+
+    fn unschedule(&mut self, id: PartitionId, deadlines: &LogDeadlines) {
+        if let Some((is_own, at)) = deadlines.retention {
+            self.retention_of(is_own).remove(&(at, id));
+        }
+        if let Some(priority) = deadlines.cleaning {
+            self.cleaning.remove(&(priority, id));
+        }
+        if let Some(at) = deadlines.cleaning_check_ms {
+            self.cleaning_checks.remove(&(at, id));
+        }
+    }
+
+    fn schedule(&mut self, id: PartitionId, deadlines: &LogDeadlines) {
+        if let Some((is_own, at)) = deadlines.retention {
+            self.retention_of(is_own).insert((at, id));
+        }
+        self.cleaning.extend(deadlines.cleaning.map(|priority| (priority, id)));
+        self.cleaning_checks.extend(deadlines.cleaning_check_ms.map(|at| (at, id)));
+    }
+
+    /// A replica was removed.
+    pub fn remove(&mut self, id: PartitionId, replica: &Replica) {
+        self.unschedule(id, &replica.deadlines);
+        self.with_producers.remove(&id);
+        self.needs_checkpoint.remove(&id);
+    }
+}
+
+fn set_membership(members: &mut LargeSet<PartitionId>, id: PartitionId, is_member: bool) {
+    if is_member {
+        members.insert(id);
+    } else {
+        members.remove(&id);
+    }
+}
+
+impl Replica {
+    fn deadlines(&self, wall: WallTime) -> LogDeadlines {
+        let is_own = self.config.has_own_retention;
+        let cleans = self.config.cleanup_compact && self.leader_epoch >= 0;
+        let log = Some(&self.log).filter(|_| cleans);
+        LogDeadlines {
+            is_touched: false,
+            retention: self.log.next_retention_ms(&self.config).map(|at| (is_own, at)),
+            cleaning: log.and_then(|log| log.cleaning_priority(wall, self.high_watermark, &self.config)),
+            cleaning_check_ms: log.and_then(|log| log.next_cleaning_check_ms(wall, &self.config)),
+        }
+    }
+}
+
+impl ReplicaManager {
+    /// A log has changed, or its settings.
+    pub(in crate::engine) fn touch_log(&mut self, id: PartitionId) {
+        if let Some(replica) = self.partitions.get_mut(&id) {
+            self.upkeep.touch(id, replica);
+        }
+    }
+
+    /// Finds the next work of the touched logs.
+    fn reschedule_touched(&mut self, cx: &Ctx) {
+        for id in std::mem::take(&mut self.upkeep.touched) {
+            let Some(replica) = self.partitions.get_mut(&id) else { continue };
+            replica.log.complete_transactions(replica.high_watermark);
+            self.upkeep.unschedule(id, &replica.deadlines);
+            replica.deadlines = replica.deadlines(cx.wall);
+            self.upkeep.schedule(id, &replica.deadlines);
+            set_membership(
+                &mut self.upkeep.with_producers,
+                id,
+                replica.log.has_producers() || !replica.guards.is_empty(),
+            );
+            set_membership(&mut self.upkeep.needs_checkpoint, id, replica.log.needs_checkpoint());
+        }
+    }
+
+    /// After a round: the next one, at once if there was more than a portion to do.
+    fn schedule_next_round(&mut self, now: Instant, interval_ms: u64, timer: ReplicaTimer, is_done: bool) {
+        self.timers.set(if is_done { now.plus_millis(interval_ms) } else { now.just_after() }, timer);
+    }
+
+    /// Deletes old records (`LogManager.cleanupLogs`) on leaders and followers, each by itself. One round is for topics with a retention of their own, another
+    /// for the rest.
+    pub(super) fn retention_round(&mut self, cx: &mut Ctx, env: &ReplicaEnv, is_own: bool) {
+        let (interval_ms, timer) = match is_own {
+            true => (env.config.own_retention_check_interval_ms, ReplicaTimer::OwnRetention),
+            false => (env.config.retention_check_interval_ms, ReplicaTimer::Retention),
+        };
+        self.reschedule_touched(cx);
+        let wall_ms = cx.wall.0;
+        let due = self.upkeep.retention_of(is_own).iter().take_while(|(at, _)| *at <= wall_ms);
+        let mut due: Vec<PartitionId> = due.map(|(_, id)| *id).take(env.config.partitions_per_step).collect();
+        due.sort_unstable();
+        let mut moved = Vec::new();
+        for id in &due {
+            let Some(replica) = self.partitions.get_mut(id) else { continue };
+            if replica.log.apply_retention(cx, replica.high_watermark, &replica.config).is_some() {
+                moved.push(*id);
+            } else if let Some((_, at)) = replica.deadlines.retention.take() {
+                // Other replicas lack the old records: the next high watermark marks it again.
+                self.upkeep.retention_of(is_own).remove(&(at, *id));
+            }
+        }
+        self.schedule_next_round(cx.now, interval_ms, timer, due.len() < env.config.partitions_per_step);
+        for id in moved {
+            self.on_log_start_moved(cx, id);
+            self.complete_deletion_waits(cx, env, id);
+        }
+    }
+
+    /// A store with a limit (`--memory-limit`) is too full: deletes the oldest records below the high watermark, from each log by its size, and a sixteenth of
+    /// all more than necessary, so that this is rare.
+    pub(super) fn enforce_memory_limit(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+        let excess = cx.log().excess_bytes();
+        // Until the metadata is current, compacted topics are not known.
+        if excess == 0 || !self.is_current {
+            return;
+        }
+        // What compaction keeps is state, not history: no limit deletes it.
+        let is_deletable = |replica: &Replica| replica.config.cleanup_delete;
+        let sizes = self.partitions.iter().filter(|(_, replica)| is_deletable(replica));
+        let total: u64 = sizes.map(|(_, replica)| replica.log.size_bytes()).sum();
+        if total == 0 {
+            return;
+        }
+        let target = u128::from(excess + total / 16);
+        let mut moved = Vec::new();
+        for (id, replica) in self.partitions.iter_mut().filter(|(_, replica)| is_deletable(replica)) {
+            let share = target * u128::from(replica.log.size_bytes()) / u128::from(total);
+            let (mut removed, mut start_offset) = (0_u128, replica.log.start_offset());
+            let high_watermark = replica.high_watermark;
+            let scanned = cx.log().scan(replica.log.id(), start_offset, &mut |header| {
+                if removed >= share || header.next_offset() > high_watermark {
+                    return ControlFlow::Break(());
+                }
+                removed += header.size() as u128;
+                start_offset = header.next_offset();
+                ControlFlow::Continue(())
+            });
+            // The next fetch reports what cannot be read.
+            if scanned.is_ok() && replica.log.trim(cx, start_offset) {
+                moved.push(*id);
+            }
+        }
+        for id in moved {
+            self.on_log_start_moved(cx, id);
+            self.complete_deletion_waits(cx, env, id);
+        }
+    }
+
+    /// Removes producers that were inactive for `producer.id.expiration.ms`.
+    pub(super) fn expire_producers(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+        self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaTimer::Producers);
+        self.reschedule_touched(cx);
+        for id in self.upkeep.with_producers.clone() {
+            let Some(replica) = self.partitions.get_mut(&id) else { continue };
+            replica.log.expire_producers(cx.wall, env.config.producer_id_expiration_ms);
+            replica.guards.remove_expired();
+            self.touch_log(id);
+        }
+    }
+
+    /// Changed logs write their checkpoints.
+    pub(super) fn write_log_checkpoints(&mut self, cx: &mut Ctx, portion: usize) {
+        self.reschedule_touched(cx);
+        let some: Vec<PartitionId> = self.upkeep.needs_checkpoint.iter().copied().take(portion).collect();
+        for id in some {
+            self.upkeep.needs_checkpoint.remove(&id);
+            if let Some(replica) = self.partitions.get_mut(&id) {
+                replica.log.checkpoint(cx);
+            }
+        }
+        let is_done = self.upkeep.needs_checkpoint.is_empty();
+        self.schedule_next_round(cx.now, LOG_CHECKPOINT_INTERVAL_MS, ReplicaTimer::LogCheckpoints, is_done);
+    }
+
+    /// The log that needs compaction most, if one does.
+    pub(super) fn dirtiest_log(&mut self, cx: &Ctx) -> Option<PartitionId> {
+        while let Some(&(at, id)) = self.upkeep.cleaning_checks.first()
+            && at <= cx.wall.0
+        {
+            self.upkeep.cleaning_checks.pop_first();
+            if let Some(replica) = self.partitions.get_mut(&id) {
+                replica.deadlines.cleaning_check_ms = None;
+            }
+            self.touch_log(id);
+        }
+        self.reschedule_touched(cx);
+        self.upkeep.cleaning.last().map(|(_, id)| *id)
+    }
+
+    /// A log is skipped until it is touched again.
+    pub(super) fn skip_cleaning(&mut self, id: PartitionId) {
+        if let Some(priority) = self.partitions.get_mut(&id).and_then(|replica| replica.deadlines.cleaning.take()) {
+            self.upkeep.cleaning.remove(&(priority, id));
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! The replicas by partition. In tests it counts the accesses, to prove that idle partitions cost nothing.
+
+use super::partition::Replica;
+use crate::protocol::ids::PartitionId;
+use crate::sorted::LargeMap;
+
+/// The replicas of a broker by partition. In tests it counts the accesses.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct ReplicaMap {
+    replicas: LargeMap<PartitionId, Replica>,
+    #[cfg(test)]
+    accesses: std::cell::Cell<usize>,
+}
+
+impl ReplicaMap {
+    #[cfg(test)]
+    fn count_accesses(&self, replicas: usize) {
+        self.accesses.set(self.accesses.get() + replicas);
+    }
+
+    #[cfg(not(test))]
+    #[expect(clippy::unused_self, reason = "only tests count")]
+    fn count_accesses(&self, _replicas: usize) {}
+
+    /// How many replicas were accessed since the last call.
+    #[cfg(test)]
+    pub fn take_access_count(&self) -> usize {
+        self.accesses.take()
+    }
+
+    /// A partition's replica.
+    pub fn get(&self, id: &PartitionId) -> Option<&Replica> {
+        self.count_accesses(1);
+        self.replicas.get(id)
+    }
+
+    /// The same, to change it.
+    pub fn get_mut(&mut self, id: &PartitionId) -> Option<&mut Replica> {
+        self.count_accesses(1);
+        self.replicas.get_mut(id)
+    }
+
+    /// Whether there is one.
+    pub fn contains_key(&self, id: &PartitionId) -> bool {
+        self.count_accesses(1);
+        self.replicas.contains_key(id)
+    }
+
+    /// Puts a replica in.
+    pub fn insert(&mut self, id: PartitionId, replica: Replica) {
+        self.count_accesses(1);
+        self.replicas.insert(id, replica);
+    }
+
+    /// Takes one out.
+    pub fn remove(&mut self, id: &PartitionId) -> Option<Replica> {
+        self.count_accesses(1);
+        self.replicas.remove(id)
+    }
+
+    /// All of them. Frequent operations must not use this.
+    pub fn iter(&self) -> impl Iterator<Item = (&PartitionId, &Replica)> {
+        self.count_accesses(self.replicas.len());
+        self.replicas.iter()
+    }
+
+    /// The same, to change them.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&PartitionId, &mut Replica)> {
+        self.count_accesses(self.replicas.len());
+        self.replicas.iter_mut()
+    }
+
+    /// The partitions, in order.
+    pub fn keys(&self) -> impl Iterator<Item = &PartitionId> {
+        self.count_accesses(self.replicas.len());
+        self.replicas.keys()
+    }
+}

@@ -1,0 +1,249 @@
+//! A leader's state of transactions that are about to start in its partition, between the request to their coordinator
+//! and the first record (KIP-890; Kafka's `VerificationGuard` and `VerificationStateEntry`).
+//!
+//! Invariant: the first record of a transaction is accepted only with the guard that was created before the request to
+//! its coordinator. A marker in between ends the guard, so no record can follow the marker of its own transaction.
+//!
+//! Guards are not stored: a leader that dies has sent no response yet.
+
+use super::partition::Replica;
+use super::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
+use crate::engine::controller::record::ConfigResource;
+use crate::engine::txn::verification::VerificationRequest;
+use crate::protocol::batch::{Batch, BatchHeader};
+use crate::protocol::error::ErrorCode;
+use crate::protocol::ids::{PartitionId, TopicId};
+use crate::sorted::LargeMap;
+use kafka_protocol::messages::ProduceRequest;
+use std::sync::Arc;
+
+const ENABLE_CONFIG: &str = "transaction.partition.verification.enable";
+/// From this version on Produce adds partitions to the transaction.
+pub(in crate::engine) const PRODUCE_ADDS_FROM: i16 = 12;
+
+/// Identifies one verification. The first record of a transaction is accepted only with the guard that was created
+/// before the request to its coordinator.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::engine) struct VerificationGuard {
+    number: u64,
+    leader_epoch: i32,
+    /// The client uses transaction version 2.
+    adds_partitions: bool,
+}
+
+/// The coordinators' results for partitions, with the guards from before the requests.
+pub(in crate::engine) type VerificationResults = LargeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
+
+/// The guards of a replica, by producer.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct VerificationGuards {
+    open: LargeMap<i64, VerificationState>,
+    last: u64,
+    /// Rises each time that old guards are removed.
+    round: u64,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct VerificationState {
+    /// The epoch that the producer writes in.
+    epoch: i16,
+    number: u64,
+    /// The round of the last request.
+    round: u64,
+}
+
+impl VerificationGuards {
+    fn is_open(&self, producer_id: i64, epoch: i16, number: u64) -> bool {
+        self.open.get(&producer_id).is_some_and(|open| (open.epoch, open.number) == (epoch, number))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    /// Removes those without a request since the last call: their producers were refused, or have gone.
+    pub fn remove_expired(&mut self) {
+        self.open.retain(|_, open| open.round == self.round);
+        self.round += 1;
+    }
+}
+
+/// Whether leaders verify (`transaction.partition.verification.enable`).
+pub(in crate::engine) fn is_enabled(env: &ReplicaEnv) -> bool {
+    let set = env.image.config(&ConfigResource::Cluster, ENABLE_CONFIG).map(ToString::to_string);
+    let set = set.or_else(|| env.config.properties.get(ENABLE_CONFIG).cloned());
+    set.is_none_or(|value| !value.eq_ignore_ascii_case("false"))
+}
+
+impl Replica {
+    /// Starts to verify a producer. Returns the guard with which it may write afterwards.
+    pub fn begin_verification(&mut self, (producer_id, epoch): (i64, i16), adds_partitions: bool) -> VerificationGuard {
+        let open = self.guards.open.get(&producer_id);
+        if open.is_some_and(|open| open.epoch > epoch) {
+            // A fenced producer does not replace the guard of the current one (`VerificationStateEntry`): its own is invalid.
+            self.guards.last += 1;
+            return VerificationGuard { number: self.guards.last, leader_epoch: self.leader_epoch, adds_partitions };
+        }
+        let known = open.filter(|open| open.epoch == epoch);
+        let number = known.map_or(self.guards.last + 1, |open| open.number);
+        self.guards.last = self.guards.last.max(number);
+        self.guards.open.insert(producer_id, VerificationState { epoch, number, round: self.guards.round });
+        VerificationGuard { number, leader_epoch: self.leader_epoch, adds_partitions }
+    }
+
+    /// Whether a producer's batch of a transaction may be written.
+    ///
+    /// # Errors
+    /// `INVALID_TXN_STATE` if it was not verified, `NOT_LEADER_OR_FOLLOWER` if the leader epoch has changed since then,
+    /// `OUT_OF_ORDER_SEQUENCE_NUMBER` for a client of version 2 that is new here and does not start with 0.
+    pub fn check_verified(&self, header: &BatchHeader, guard: Option<VerificationGuard>) -> Result<(), ErrorCode> {
+        let (producer_id, epoch) = (header.producer_id, header.producer_epoch);
+        if self.log.has_open_transaction(producer_id, epoch) || self.log.is_duplicate(header) {
+            return Ok(());
+        }
+        let guard = guard.ok_or(ErrorCode::InvalidTxnState)?;
+        if guard.leader_epoch != self.leader_epoch {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        if !self.guards.is_open(producer_id, epoch, guard.number) {
+            return Err(ErrorCode::InvalidTxnState);
+        }
+        if guard.adds_partitions && header.base_sequence > 0 && !self.log.has_producer(producer_id) {
+            return Err(ErrorCode::OutOfOrderSequenceNumber);
+        }
+        Ok(())
+    }
+
+    /// The producer has started its transaction, or a marker has arrived: removes its guard.
+    pub fn end_verification(&mut self, producer_id: i64) {
+        self.guards.open.remove(&producer_id);
+    }
+}
+
+impl ReplicaManager {
+    /// Whether a producer's offsets may be written to a partition of the offsets topic; they start its transaction there if none is open.
+    ///
+    /// # Errors
+    /// As [`Replica::check_verified`].
+    pub(in crate::engine) fn check_offsets_verified(
+        &mut self,
+        id: PartitionId,
+        (producer_id, epoch): (i64, i16),
+        guard: Option<VerificationGuard>,
+    ) -> Result<(), ErrorCode> {
+        let replica = self.replica_mut(id).ok_or(ErrorCode::NotCoordinator)?;
+        if replica.log.has_open_transaction(producer_id, epoch) {
+            return Ok(());
+        }
+        let guard = guard.ok_or(ErrorCode::InvalidTxnState)?;
+        if guard.leader_epoch != replica.leader_epoch {
+            return Err(ErrorCode::NotCoordinator);
+        }
+        if replica.guards.is_open(producer_id, epoch, guard.number) { Ok(()) } else { Err(ErrorCode::InvalidTxnState) }
+    }
+
+    /// The request to a coordinator that a Produce needs first, if any.
+    pub(in crate::engine) fn verification_for_produce(
+        &mut self,
+        env: &ReplicaEnv,
+        version: i16,
+        request: &ProduceRequest,
+    ) -> Option<VerificationRequest> {
+        let id = request.transactional_id.as_ref()?;
+        let adds_partitions = version >= PRODUCE_ADDS_FROM;
+        // Requests that add partitions always need it.
+        if !adds_partitions && !is_enabled(env) {
+            return None;
+        }
+        let mut producer = None;
+        let (mut partitions, mut refused) = (Vec::new(), Vec::new());
+        for topic in &request.topic_data {
+            let topic_id = resolve_topic(env.image, &topic.name, topic.topic_id);
+            for data in &topic.partition_data {
+                let partition = PartitionId::new(topic_id.unwrap_or(TopicId(topic.topic_id)), data.index);
+                let Some(header) = first_header(data.records.as_ref()) else { continue };
+                let batch_producer = (header.producer_id, header.producer_epoch);
+                if !header.is_transactional() {
+                    continue;
+                }
+                let found = topic_id.and_then(|_| self.find_replica(env, partition, -1, ReplicaAccess::Leader));
+                if let Err(error) = found {
+                    // This broker may become the leader before the response, but has not verified this partition.
+                    refused.push((topic.name.clone(), partition, error));
+                    continue;
+                }
+                let replica = self.replica_mut(partition).expect("just found");
+                if replica.log.has_open_transaction(batch_producer.0, batch_producer.1)
+                    || *producer.get_or_insert(batch_producer) != batch_producer
+                {
+                    // A second producer in one request is refused at its append.
+                    continue;
+                }
+                let guard = replica.begin_verification(batch_producer, adds_partitions);
+                partitions.push(((Arc::clone(&replica.topic), data.index), partition, guard));
+                self.touch_log(partition);
+            }
+        }
+        let producer = producer.filter(|_| !partitions.is_empty())?;
+        Some(VerificationRequest { id: Arc::from(id.as_str()), producer, adds_partitions, partitions, refused })
+    }
+
+    /// Renews the guards before a request is repeated, as in Kafka (`ReplicaManager.handleProduceAppend`): while the coordinator was busy, the marker of the
+    /// previous transaction may have ended them. Only the next response counts, so the new guards are as safe as the old ones.
+    pub(in crate::engine) fn renew_guards(&mut self, request: &mut VerificationRequest) {
+        for (_, id, guard) in &mut request.partitions {
+            if let Some(replica) = self.replica_mut(*id).filter(|replica| replica.is_leader()) {
+                *guard = replica.begin_verification(request.producer, request.adds_partitions);
+                self.touch_log(*id);
+            }
+        }
+    }
+
+    /// The request to a coordinator for one partition of the offsets topic, which the group coordinator writes to.
+    pub(in crate::engine) fn verification_for_offsets(
+        &mut self,
+        env: &ReplicaEnv,
+        id: PartitionId,
+        transactional_id: &str,
+        producer: (i64, i16),
+        adds_partitions: bool,
+    ) -> Option<VerificationRequest> {
+        if (!adds_partitions && !is_enabled(env)) || self.find_replica(env, id, -1, ReplicaAccess::Leader).is_err() {
+            return None;
+        }
+        let replica = self.replica_mut(id).expect("just found");
+        if replica.log.has_open_transaction(producer.0, producer.1) {
+            return None;
+        }
+        let guard = replica.begin_verification(producer, adds_partitions);
+        let partitions = vec![((Arc::clone(&replica.topic), id.partition), id, guard)];
+        self.touch_log(id);
+        Some(VerificationRequest {
+            id: Arc::from(transactional_id),
+            producer,
+            adds_partitions,
+            partitions,
+            refused: Vec::new(),
+        })
+    }
+}
+
+fn first_header(records: Option<&bytes::Bytes>) -> Option<BatchHeader> {
+    Batch::parse_single(records?).ok().map(|batch| batch.header).filter(BatchHeader::has_producer)
+}
+
+/// The error for a producer that was not verified (`ReplicaManager.handleProduceAppend`).
+pub(super) fn produce_error_code(error: ErrorCode, version: i16) -> ErrorCode {
+    match error {
+        ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
+        // Versions before 11 do not know it.
+        ErrorCode::TransactionAbortable if version < 11 => ErrorCode::InvalidTxnState,
+        ErrorCode::ConcurrentTransactions if version >= PRODUCE_ADDS_FROM => error,
+        ErrorCode::ConcurrentTransactions
+        | ErrorCode::NetworkException
+        | ErrorCode::CoordinatorLoadInProgress
+        | ErrorCode::CoordinatorNotAvailable
+        | ErrorCode::NotCoordinator => ErrorCode::NotEnoughReplicas,
+        error => error,
+    }
+}

@@ -1,0 +1,680 @@
+//! The states of the records of a share partition in its leader (Kafka's `SharePartition` and `InFlightBatch`).
+//!
+//! Records are not read: neighbours with the same state are one range. The ranges cover all offsets from the first
+//! unfinished record to the last one that was ever delivered.
+//!
+//! Invariants: one member at a time holds a record, and only it can acknowledge it. A finished record stays finished.
+//! An acknowledgement is valid when it is stored; until then the member holds the record.
+
+use crate::engine::time::Instant;
+use crate::protocol::error::ErrorCode;
+use crate::protocol::share_state::{DeliveryState, StateBatch};
+use crate::sorted::LargeMap;
+use std::sync::Arc;
+
+/// An acquisition lock: the member that has acquired a record, and the expiry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AcquisitionLock {
+    pub member: Arc<str>,
+    /// The member has to acknowledge the record before this time.
+    pub until: Instant,
+}
+
+/// The state of a record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RecordState {
+    /// It can be delivered to a member.
+    Available,
+    /// A member has acquired it.
+    Acquired(AcquisitionLock),
+    /// The member has acknowledged it, and the write of that is in progress.
+    Acknowledging {
+        lock: AcquisitionLock,
+        /// The state after the write.
+        into: DeliveryState,
+        /// The number of the write.
+        write: u64,
+    },
+    /// A member has accepted it.
+    Acknowledged,
+    /// It was rejected, was delivered too often, or is not visible to members.
+    Archived,
+}
+
+impl RecordState {
+    fn from_delivery(delivery: DeliveryState) -> RecordState {
+        match delivery {
+            DeliveryState::Available => RecordState::Available,
+            DeliveryState::Acknowledged => RecordState::Acknowledged,
+            DeliveryState::Archived => RecordState::Archived,
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        matches!(self, RecordState::Acknowledged | RecordState::Archived)
+    }
+}
+
+/// Adjacent records with the same state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OffsetRange {
+    pub last: i64,
+    /// Their state.
+    pub state: RecordState,
+    /// The delivery count, with the current delivery.
+    pub delivery_count: i16,
+}
+
+/// A batch in the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BatchRange {
+    /// The first offset.
+    pub first: i64,
+    pub last: i64,
+    /// Members do not see it: it is a marker, or part of an aborted transaction.
+    pub is_hidden: bool,
+}
+
+/// A request for records.
+#[derive(Debug, Clone)]
+pub struct AcquireRequest {
+    /// The lock for the records: the member and the expiry.
+    pub lock: AcquisitionLock,
+    /// The maximum number of records.
+    pub max_records: i64,
+    /// Whether `most` is a strict limit; otherwise the last batch is delivered completely.
+    pub is_strict: bool,
+    /// The maximum number of records in flight; above it no new ones are delivered.
+    pub max_locks: i64,
+    /// How many records one entry in the response covers.
+    pub batch_size: i64,
+}
+
+/// Records that a member has acquired.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AcquiredRecords {
+    /// The first offset.
+    pub first: i64,
+    pub last: i64,
+    /// The delivery count, with the current delivery.
+    pub delivery_count: i16,
+}
+
+/// A member's acknowledgement of a range of records.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AcknowledgementBatch {
+    /// The first offset.
+    pub first: i64,
+    pub last: i64,
+    /// One type for all, or one for each: 0 gap, 1 accept, 2 release, 3 reject, 4 renew.
+    pub types: Vec<i8>,
+}
+
+const GAP: i8 = 0;
+const ACCEPT: i8 = 1;
+const RELEASE: i8 = 2;
+const REJECT: i8 = 3;
+const RENEW: i8 = 4;
+
+/// The settings of a group that affect acknowledgements.
+#[derive(Debug, Clone, Copy)]
+pub struct AcknowledgeParams {
+    /// The maximum number of deliveries of a record.
+    pub delivery_limit: i16,
+    /// The new expiry of a lock that is renewed; `None` if the group does not allow that.
+    pub renewed_until: Option<Instant>,
+}
+
+/// How many records of a share partition are finished since this broker became its leader. The loaded state counts too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct FinishedCounts {
+    /// Members have accepted them.
+    pub acknowledged: u64,
+    /// Members have rejected them, or they were delivered too often.
+    pub archived: u64,
+}
+
+impl FinishedCounts {
+    fn add(&mut self, delivery: DeliveryState, records: i64) {
+        let records = u64::try_from(records).unwrap_or(0);
+        match delivery {
+            DeliveryState::Available => {}
+            DeliveryState::Acknowledged => self.acknowledged += records,
+            DeliveryState::Archived => self.archived += records,
+        }
+    }
+}
+
+/// The records of a share partition between its start offset and its end offset, with their delivery states.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct InFlightRecords {
+    start: i64,
+    end: i64,
+    ranges: LargeMap<i64, OffsetRange>,
+    finished: FinishedCounts,
+}
+
+impl InFlightRecords {
+    /// The states for a start offset, without any records after it.
+    pub fn new(start: i64) -> InFlightRecords {
+        InFlightRecords { start, end: start, ranges: LargeMap::new(), finished: FinishedCounts::default() }
+    }
+
+    /// Loads the stored state. Drops what is above the log end offset, because other records will be written there.
+    pub fn load(start: i64, batches: &[StateBatch], log_end: i64) -> InFlightRecords {
+        let mut records = InFlightRecords::new(start.min(log_end));
+        for batch in batches.iter().filter(|batch| batch.last >= start && batch.first < log_end) {
+            let first = batch.first.max(records.end);
+            records.extend(first - 1, RecordState::Available, 0);
+            // A delivery count of 0 means that these offsets were never visible to members.
+            if batch.count > 0 {
+                records.finished.add(batch.state, batch.last.min(log_end - 1) + 1 - first);
+            }
+            records.extend(batch.last.min(log_end - 1), RecordState::from_delivery(batch.state), batch.count);
+        }
+        records.merge_ranges();
+        records
+    }
+
+    /// The first unfinished record.
+    pub fn start(&self) -> i64 {
+        self.start
+    }
+
+    /// The offset after the last record with a state.
+    pub fn end(&self) -> i64 {
+        self.end
+    }
+
+    /// How many records are finished.
+    pub fn finished(&self) -> FinishedCounts {
+        self.finished
+    }
+
+    /// All ranges, each with its first offset.
+    pub fn ranges(&self) -> impl Iterator<Item = (i64, &OffsetRange)> {
+        self.ranges.iter().map(|(first, range)| (*first, range))
+    }
+
+    /// The next record that can be delivered, if it exists.
+    pub fn next_available(&self) -> i64 {
+        let available = self.ranges().find(|(_, range)| range.state == RecordState::Available);
+        available.map_or(self.end, |(first, _)| first)
+    }
+
+    /// How many records are in flight or wait for another delivery.
+    pub fn unfinished_count(&self) -> i64 {
+        self.ranges().filter(|(_, of)| !of.state.is_done()).map(|(first, of)| of.last + 1 - first).sum()
+    }
+
+    /// Whether a member has acquired a record.
+    pub fn has_locks(&self) -> bool {
+        self.ranges.values().any(|of| matches!(of.state, RecordState::Acquired(_) | RecordState::Acknowledging { .. }))
+    }
+
+    /// Adds the records up to an offset, if they have no state yet.
+    fn extend(&mut self, last: i64, state: RecordState, delivery_count: i16) {
+        if last >= self.end {
+            self.ranges.insert(self.end, OffsetRange { last, state, delivery_count });
+            self.end = last + 1;
+        }
+    }
+
+    /// Splits a range at an offset.
+    fn split_at(&mut self, at: i64) {
+        let Some((first, range)) = self.ranges.range_mut(..at).next_back() else { return };
+        if range.last >= at && *first < at {
+            let right = range.clone();
+            range.last = at - 1;
+            self.ranges.insert(at, right);
+        }
+    }
+
+    /// The ranges within bounds, split there.
+    fn ranges_within(&mut self, first: i64, last: i64) -> impl Iterator<Item = (i64, &mut OffsetRange)> {
+        self.split_at(first);
+        self.split_at(last + 1);
+        let bounds = first.min(last + 1)..last + 1;
+        self.ranges.range_mut(bounds).map(|(first, range)| (*first, range))
+    }
+
+    /// Merges adjacent ranges with the same state, and drops finished ones at the start.
+    fn merge_ranges(&mut self) {
+        for (first, range) in std::mem::take(&mut self.ranges) {
+            let is_done = range.state.is_done();
+            if self.ranges.is_empty() && is_done {
+                continue;
+            }
+            if let Some(mut before) = self.ranges.last_entry()
+                && before.get().state == range.state
+                && (is_done || before.get().delivery_count == range.delivery_count)
+            {
+                before.get_mut().last = range.last;
+                continue;
+            }
+            self.ranges.insert(first, range);
+        }
+        self.start = self.ranges.first_key_value().map_or(self.end, |(first, _)| *first);
+    }
+
+    /// Archives offsets without records, or without visible ones.
+    fn archive_range(&mut self, first: i64, last: i64) {
+        for (_, range) in self.ranges_within(first, last).filter(|(_, of)| of.state == RecordState::Available) {
+            range.state = RecordState::Archived;
+        }
+        self.extend(last, RecordState::Archived, 0);
+    }
+
+    /// The log start offset has risen. Members can still acknowledge deleted records that they have acquired.
+    pub fn advance_start(&mut self, log_start: i64) {
+        if self.start < log_start {
+            self.archive_range(self.start, log_start - 1);
+            self.merge_ranges();
+        }
+    }
+
+    /// There are no records for members from the next one up to an offset.
+    pub fn skip_to(&mut self, end: i64) {
+        self.archive_range(self.next_available(), end - 1);
+        self.merge_ranges();
+    }
+
+    /// Whether a batch has records that can be delivered.
+    pub fn has_available_in(&self, batch: &BatchRange) -> bool {
+        let is_new = batch.last >= self.end;
+        let mut known = self.ranges().skip_while(|(_, of)| of.last < batch.first);
+        let is_available = |(_, of): (i64, &OffsetRange)| of.state == RecordState::Available;
+        !batch.is_hidden && (is_new || known.by_ref().take_while(|(first, _)| *first <= batch.last).any(is_available))
+    }
+
+    /// Acquires records for a member. The batches are all that the log has from [`InFlightRecords::next_available`] up to the last of
+    /// them.
+    pub fn acquire(&mut self, batches: &[BatchRange], request: &AcquireRequest) -> Vec<AcquiredRecords> {
+        let (mut at, mut left) = (self.next_available(), request.max_records);
+        let mut acquired: Vec<AcquiredRecords> = Vec::new();
+        for batch in batches {
+            if left <= 0 {
+                break;
+            }
+            // The records between were compacted away.
+            self.archive_range(at, batch.first - 1);
+            at = at.max(batch.last + 1);
+            if batch.is_hidden {
+                self.archive_range(batch.first.max(self.start), batch.last);
+                continue;
+            }
+            if batch.last >= self.end {
+                if self.unfinished_count() >= request.max_locks {
+                    break;
+                }
+                self.extend(batch.last, RecordState::Available, 0);
+            }
+            let mut last = batch.last;
+            if request.is_strict {
+                last = self.last_offset_within(batch.first, batch.last, left);
+            }
+            let available = self.ranges_within(batch.first, last).filter(|(_, of)| of.state == RecordState::Available);
+            for (first, range) in available {
+                range.delivery_count = range.delivery_count.saturating_add(1);
+                range.state = RecordState::Acquired(request.lock.clone());
+                left -= range.last + 1 - first;
+                match acquired.last_mut() {
+                    Some(before)
+                        if before.last + 1 == first
+                            && before.delivery_count == range.delivery_count
+                            && range.last - before.first < request.batch_size =>
+                    {
+                        before.last = range.last;
+                    }
+                    _ => {
+                        acquired.push(AcquiredRecords { first, last: range.last, delivery_count: range.delivery_count })
+                    }
+                }
+            }
+        }
+        self.merge_ranges();
+        acquired
+    }
+
+    /// The last offset within bounds up to which at most this many records are available.
+    fn last_offset_within(&self, first: i64, last: i64, mut max_records: i64) -> i64 {
+        for (begin, of) in self.ranges().filter(|(begin, of)| of.last >= first && *begin <= last) {
+            if of.state != RecordState::Available {
+                continue;
+            }
+            let begin = begin.max(first);
+            let length = of.last.min(last) + 1 - begin;
+            if length >= max_records {
+                return begin + max_records - 1;
+            }
+            max_records -= length;
+        }
+        last
+    }
+
+    /// Applies a member's acknowledgements, all or none. Returns whether there are changes to store.
+    ///
+    /// # Errors
+    /// `INVALID_RECORD_STATE` if it has not acquired a record, `INVALID_REQUEST` if a type is unknown, or offsets overlap.
+    pub fn acknowledge(
+        &mut self,
+        member: &str,
+        acks: &[AcknowledgementBatch],
+        write: u64,
+        params: AcknowledgeParams,
+    ) -> Result<bool, ErrorCode> {
+        let mut runs: Vec<(i64, i64, i8)> = Vec::new();
+        for (index, one) in acks.iter().enumerate() {
+            if index > 0 && one.first < acks[index - 1].last {
+                return Err(ErrorCode::InvalidRequest);
+            }
+            parse_ack_types(one, params.renewed_until.is_some(), &mut runs)?;
+        }
+        // A repeated acknowledgement of dropped records is valid, because its response may have been lost.
+        let start = self.start;
+        runs.retain_mut(|(first, last, _)| {
+            *first = (*first).max(start);
+            *first <= *last
+        });
+        let is_owned = |of: &OffsetRange| matches!(&of.state, RecordState::Acquired(lock) if *lock.member == *member);
+        for (first, last, _) in &runs {
+            let mut covered = self.ranges().filter(|(begin, of)| of.last >= *first && begin <= last);
+            if *last >= self.end || !covered.all(|(_, of)| is_owned(of)) {
+                return Err(ErrorCode::InvalidRecordState);
+            }
+        }
+        let mut is_changed = false;
+        for (first, last, ack_type) in runs {
+            for (_, range) in self.ranges_within(first, last) {
+                let RecordState::Acquired(lock) = &range.state else { continue };
+                let lock = lock.clone();
+                let into = match ack_type {
+                    RENEW => {
+                        let until = params.renewed_until.unwrap_or(lock.until);
+                        range.state = RecordState::Acquired(AcquisitionLock { until, ..lock });
+                        continue;
+                    }
+                    ACCEPT => DeliveryState::Acknowledged,
+                    RELEASE if range.delivery_count < params.delivery_limit => DeliveryState::Available,
+                    _ => DeliveryState::Archived,
+                };
+                range.state = RecordState::Acknowledging { lock, into, write };
+                is_changed = true;
+            }
+        }
+        self.merge_ranges();
+        Ok(is_changed)
+    }
+
+    /// A write has ended: its acknowledgements are final, or after a failure the members keep their locks.
+    pub fn on_write_done(&mut self, number: u64, is_written: bool) {
+        for (first, range) in &mut self.ranges {
+            if let RecordState::Acknowledging { lock, into, write } = &range.state
+                && *write <= number
+            {
+                if is_written {
+                    self.finished.add(*into, range.last + 1 - first);
+                }
+                range.state = match is_written {
+                    true => RecordState::from_delivery(*into),
+                    false => RecordState::Acquired(lock.clone()),
+                };
+            }
+        }
+        self.merge_ranges();
+    }
+
+    /// Releases records whose locks have expired. Returns whether there were any.
+    pub fn expire(&mut self, now: Instant, delivery_limit: i16) -> bool {
+        self.release_matching(delivery_limit, |lock| lock.until <= now)
+    }
+
+    /// Releases the records of a member that is gone. Returns whether it had any.
+    pub fn release(&mut self, member: &str, delivery_limit: i16) -> bool {
+        self.release_matching(delivery_limit, |lock| *lock.member == *member)
+    }
+
+    /// Makes records available again, unless they were delivered too often (`SharePartition.releaseAcquiredRecords`).
+    fn release_matching(&mut self, delivery_limit: i16, is_lost: impl Fn(&AcquisitionLock) -> bool) -> bool {
+        let mut is_any = false;
+        for (first, range) in &mut self.ranges {
+            if matches!(&range.state, RecordState::Acquired(lock) if is_lost(lock)) {
+                let into = if range.delivery_count >= delivery_limit {
+                    DeliveryState::Archived
+                } else {
+                    DeliveryState::Available
+                };
+                self.finished.add(into, range.last + 1 - first);
+                range.state = RecordState::from_delivery(into);
+                is_any = true;
+            }
+        }
+        if is_any {
+            self.merge_ranges();
+        }
+        is_any
+    }
+
+    /// When the next lock expires.
+    pub fn next_expiry(&self) -> Option<Instant> {
+        let until = |of: &OffsetRange| match &of.state {
+            RecordState::Acquired(lock) => Some(lock.until),
+            _ => None,
+        };
+        self.ranges.values().filter_map(until).min()
+    }
+
+    /// The state to store, with acknowledgements that are being written: the first unfinished record, how many records
+    /// after it are finished, and the state of each range. A current delivery does not count.
+    pub fn to_stored(&self) -> (i64, i32, Vec<StateBatch>) {
+        let mut batches: Vec<StateBatch> = Vec::with_capacity(self.ranges.len());
+        let (mut start, mut complete) = (self.end, 0_i64);
+        for (first, range) in self.ranges() {
+            let (state, count) = match &range.state {
+                RecordState::Available => (DeliveryState::Available, range.delivery_count),
+                RecordState::Acquired(_) => (DeliveryState::Available, range.delivery_count.saturating_sub(1).max(0)),
+                RecordState::Acknowledging { into, .. } => (*into, range.delivery_count),
+                RecordState::Acknowledged => (DeliveryState::Acknowledged, range.delivery_count),
+                RecordState::Archived => (DeliveryState::Archived, range.delivery_count),
+            };
+            let is_done = state != DeliveryState::Available;
+            if batches.is_empty() && is_done {
+                continue;
+            }
+            start = start.min(first);
+            if is_done {
+                complete += range.last + 1 - first;
+            }
+            match batches.last_mut() {
+                Some(before) if (before.state, before.count) == (state, count) => before.last = range.last,
+                _ => batches.push(StateBatch { first, last: range.last, state, count }),
+            }
+        }
+        (start, i32::try_from(complete).unwrap_or(i32::MAX), batches)
+    }
+}
+
+/// Reads the types of an acknowledgement, each with its offsets.
+fn parse_ack_types(
+    acks: &AcknowledgementBatch,
+    may_renew: bool,
+    runs: &mut Vec<(i64, i64, i8)>,
+) -> Result<(), ErrorCode> {
+    let is_known = |ack_type: &i8| match *ack_type {
+        GAP | ACCEPT | RELEASE | REJECT => true,
+        RENEW => may_renew,
+        _ => false,
+    };
+    let length = acks.last.checked_sub(acks.first).and_then(|more| more.checked_add(1)).unwrap_or(0);
+    let is_one_each = usize::try_from(length).is_ok_and(|length| length == acks.types.len());
+    let is_valid = length > 0 && acks.first >= 0 && (acks.types.len() == 1 || is_one_each);
+    if !is_valid || !acks.types.iter().all(is_known) {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    if let [ack_type] = acks.types[..] {
+        runs.push((acks.first, acks.last, ack_type));
+        return Ok(());
+    }
+    let first_run = runs.len();
+    for (offset, ack_type) in (acks.first..).zip(&acks.types) {
+        match runs[first_run..].last_mut() {
+            Some((_, last, before)) if before == ack_type => *last = offset,
+            _ => runs.push((offset, offset, *ack_type)),
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::prng::Prng;
+    use crate::sorted::LargeSet;
+
+    const PARAMS: AcknowledgeParams = AcknowledgeParams { delivery_limit: 3, renewed_until: None };
+
+    fn at(milliseconds: u64) -> Instant {
+        Instant::from_millis(milliseconds)
+    }
+
+    fn request(member: &str, max_records: i64) -> AcquireRequest {
+        let lock = AcquisitionLock { member: Arc::from(member), until: at(100) };
+        AcquireRequest { lock, max_records, is_strict: false, max_locks: 100, batch_size: 100 }
+    }
+
+    fn batch(first: i64, last: i64) -> BatchRange {
+        BatchRange { first, last, is_hidden: false }
+    }
+
+    fn acks(first: i64, last: i64, types: &[i8]) -> Vec<AcknowledgementBatch> {
+        vec![AcknowledgementBatch { first, last, types: types.to_vec() }]
+    }
+
+    fn acquired(first: i64, last: i64, delivery_count: i16) -> AcquiredRecords {
+        AcquiredRecords { first, last, delivery_count }
+    }
+
+    #[test]
+    fn a_record_is_acquired_by_one_member_and_available_again_when_released() {
+        let mut records = InFlightRecords::new(0);
+        let log = [batch(0, 4), batch(5, 9)];
+        assert_eq!(records.acquire(&log, &request("a", 5)), [acquired(0, 4, 1)]);
+        assert_eq!(records.next_available(), 5);
+        assert_eq!(records.acquire(&log[1..], &request("b", 1)), [acquired(5, 9, 1)], "whole batches");
+        assert_eq!(records.acknowledge("b", &acks(0, 0, &[1]), 1, PARAMS), Err(ErrorCode::InvalidRecordState));
+        assert_eq!(records.acknowledge("a", &acks(0, 4, &[1, 2, 1, 3, 2]), 1, PARAMS), Ok(true));
+        assert_eq!((records.next_available(), records.start()), (10, 0), "it is not written yet");
+        records.on_write_done(1, true);
+        assert_eq!((records.next_available(), records.start()), (1, 1));
+        assert_eq!(records.finished(), FinishedCounts { acknowledged: 2, archived: 1 });
+        assert_eq!(records.acquire(&log, &request("b", 9)), [acquired(1, 1, 2), acquired(4, 4, 2)]);
+        assert_eq!(records.acknowledge("a", &acks(0, 0, &[1]), 2, PARAMS), Ok(false), "said again, and done with");
+        assert_eq!(records.acknowledge("a", &acks(2, 2, &[1]), 2, PARAMS), Err(ErrorCode::InvalidRecordState));
+    }
+
+    #[test]
+    fn offsets_that_are_acknowledged_twice_in_a_request_are_refused() {
+        let mut records = InFlightRecords::new(0);
+        records.acquire(&[batch(0, 9)], &request("a", 10));
+        let twice = [acks(0, 4, &[1]), acks(3, 9, &[1])].concat();
+        assert_eq!(records.acknowledge("a", &twice, 1, PARAMS), Err(ErrorCode::InvalidRequest));
+        let once = [acks(0, 4, &[1]), acks(5, 9, &[1])].concat();
+        assert_eq!(records.acknowledge("a", &once, 1, PARAMS), Ok(true));
+    }
+
+    #[test]
+    fn what_could_not_be_written_still_belongs_to_the_member() {
+        let mut records = InFlightRecords::new(0);
+        records.acquire(&[batch(0, 4)], &request("a", 5));
+        assert_eq!(records.acknowledge("a", &acks(0, 4, &[1]), 1, PARAMS), Ok(true));
+        assert_eq!(records.to_stored(), (5, 0, Vec::new()));
+        records.on_write_done(1, false);
+        assert_eq!(records.to_stored().0, 0);
+        assert!(!records.expire(at(99), 3) && records.expire(at(100), 3));
+        assert_eq!(records.acquire(&[batch(0, 4)], &request("b", 5)), [acquired(0, 4, 2)]);
+    }
+
+    #[test]
+    fn expired_and_released_locks_count_towards_the_delivery_limit() {
+        let mut records = InFlightRecords::new(0);
+        for count in [1, 2, 3] {
+            assert_eq!(records.acquire(&[batch(0, 1)], &request("a", 5)), [acquired(0, 1, count)]);
+            assert_eq!(records.acknowledge("a", &acks(0, 0, &[2]), 1, PARAMS), Ok(true));
+            records.on_write_done(1, true);
+            let is_lost = if count == 2 { records.expire(at(100), 3) } else { records.release("a", 3) };
+            assert!(is_lost && !records.release("a", 3));
+        }
+        assert_eq!((records.start(), records.next_available()), (2, 2), "archived");
+        assert_eq!(records.finished(), FinishedCounts { acknowledged: 0, archived: 2 });
+    }
+
+    #[test]
+    fn markers_and_gaps_are_skipped_and_records_in_flight_are_limited() {
+        let mut records = InFlightRecords::new(0);
+        let marker = BatchRange { is_hidden: true, ..batch(3, 3) };
+        let log = [batch(0, 2), marker, batch(6, 9), batch(10, 12)];
+        let few = AcquireRequest { max_locks: 5, ..request("a", 100) };
+        assert_eq!(records.acquire(&log, &few), [acquired(0, 2, 1), acquired(6, 9, 1)]);
+        assert_eq!((records.end(), records.unfinished_count()), (10, 7));
+        assert!(records.acquire(&log[3..], &few).is_empty());
+        let strict = AcquireRequest { is_strict: true, ..request("a", 2) };
+        assert_eq!(records.acquire(&log[3..], &strict), [acquired(10, 11, 1)]);
+        assert_eq!(records.next_available(), 12);
+    }
+
+    #[test]
+    fn the_stored_state_is_loaded_up_to_the_log_end_offset() {
+        let mut records = InFlightRecords::new(0);
+        records.acquire(&[batch(0, 9)], &request("a", 100));
+        records.acknowledge("a", &acks(2, 3, &[1]), 1, PARAMS).expect("its own");
+        records.on_write_done(1, true);
+        let (start, complete, batches) = records.to_stored();
+        assert_eq!((start, complete, batches.len()), (0, 2, 3));
+        let loaded = InFlightRecords::load(start, &batches, 10);
+        assert_eq!((loaded.start(), loaded.end(), loaded.next_available()), (0, 10, 0));
+        assert_eq!(loaded.to_stored(), (start, complete, batches.clone()));
+        assert_eq!(InFlightRecords::load(start, &batches, 3).end(), 3);
+        assert_eq!(InFlightRecords::load(7, &[], 3), InFlightRecords::new(3));
+    }
+
+    /// Members acquire, accept, release and lose records at random: each record is accepted exactly once.
+    #[test]
+    fn every_record_is_accepted_once_whatever_happens() {
+        for seed in 0..200 {
+            let mut rng = Prng::new(seed);
+            let mut records = InFlightRecords::new(0);
+            let log: Vec<BatchRange> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
+            let mut accepted = LargeSet::new();
+            let (mut now, mut write) = (0, 0);
+            while records.start() < 50 {
+                now += 10;
+                let member = *rng.pick(&["a", "b", "c"]).expect("three");
+                let from = log.partition_point(|batch| batch.last < records.next_available());
+                let lock = AcquisitionLock { member: Arc::from(member), until: at(now + 30) };
+                let max_records = i64::try_from(1 + rng.below(11)).expect("small");
+                let is_strict = rng.chance(1, 2);
+                let got =
+                    records.acquire(&log[from..], &AcquireRequest { lock, is_strict, ..request(member, max_records) });
+                write += 1;
+                for AcquiredRecords { first, last, .. } in got {
+                    for offset in first..=last {
+                        // Gap, accept or release.
+                        let ack_type = i8::try_from(rng.below(3)).expect("small");
+                        let is_acknowledged = ack_type > 0;
+                        let params = AcknowledgeParams { delivery_limit: i16::MAX, renewed_until: None };
+                        if is_acknowledged
+                            && records.acknowledge(member, &acks(offset, offset, &[ack_type]), write, params).is_ok()
+                        {
+                            assert!(ack_type != 1 || accepted.insert(offset), "{offset} twice");
+                        }
+                    }
+                }
+                records.on_write_done(write, true);
+                records.expire(at(now), i16::MAX);
+                let reloaded = InFlightRecords::load(records.to_stored().0, &records.to_stored().2, 50);
+                assert_eq!(reloaded.to_stored(), records.to_stored());
+            }
+            assert_eq!(accepted.len(), 50);
+        }
+    }
+}

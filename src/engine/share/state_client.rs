@@ -1,0 +1,214 @@
+//! Requests from a broker to the coordinators of share partitions, on other brokers and on itself (Kafka's
+//! `PersisterStateManager`), and the responses to requests of other brokers.
+//!
+//! Invariant: a request gets one response. While a partition of `__share_group_state` has no coordinator, or one that
+//! is loading, the request is repeated for some time.
+
+use crate::engine::broker::Broker;
+use crate::engine::coordinator::CoordinatorContext;
+use crate::engine::io::{Ctx, Wake};
+use crate::engine::rpc::{Rpc, RpcPurpose};
+use crate::engine::share::leader::SharePartitionManager;
+use crate::engine::share::shard::{AddressedResponse, StateRequester};
+use crate::engine::share::state_operations::PendingOperations;
+use crate::engine::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
+use crate::engine::time::Instant;
+use crate::protocol::api::ApiKey;
+use crate::protocol::codec::RequestHeader;
+use crate::protocol::error::ErrorCode;
+use crate::protocol::peer::{PeerRequest, PeerResponse};
+use crate::protocol::share_state::{ShareStateRequest, ShareStateResponse};
+use crate::sorted::{LargeMap, LargeSet};
+
+/// The pause before a failed request is repeated, in milliseconds.
+const RETRY_MS: u64 = 50;
+/// How long a request is repeated, in milliseconds.
+const RETRY_TIMEOUT_MS: u64 = 10_000;
+
+/// The part of this broker that waits for the response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::engine) enum ShareStateCaller {
+    /// The leader of the partition.
+    Leader,
+    /// A piece of share work, and the index in it.
+    Work(u64, usize),
+}
+
+#[derive(Debug, Clone)]
+struct PendingStateRequest {
+    caller: ShareStateCaller,
+    request: ShareStateRequest,
+    deadline: Instant,
+}
+
+/// All requests without a final response.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct ShareStateClient {
+    calls: LargeMap<u64, PendingStateRequest>,
+    last: u64,
+    retries: LargeSet<(Instant, u64)>,
+    pub(super) works: PendingOperations,
+}
+
+impl ShareStateClient {
+    /// When the next request is repeated.
+    pub fn next_wake(&self) -> Option<Wake> {
+        self.retries.first().map(|(at, _)| Wake { at: *at, reason: "a share coordinator is asked again" })
+    }
+}
+
+/// Whether an error is temporary, so that a retry can succeed.
+pub(super) fn is_retriable(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::NotCoordinator
+            | ErrorCode::CoordinatorNotAvailable
+            | ErrorCode::CoordinatorLoadInProgress
+            | ErrorCode::NetworkException
+    )
+}
+
+impl Broker {
+    /// Calls the leader of share partitions.
+    pub(in crate::engine) fn with_shares<R>(
+        &mut self,
+        cx: &mut Ctx,
+        act: impl FnOnce(&mut SharePartitionManager, &mut Ctx, &mut CoordinatorContext) -> R,
+    ) -> R {
+        let mut shares = std::mem::take(&mut self.shares);
+        let result = self.with_coordinator_context(cx, |cx, context| act(&mut shares, cx, context));
+        self.shares = shares;
+        result
+    }
+
+    /// Calls the coordinators of share partitions.
+    pub(in crate::engine) fn with_share_states<R>(
+        &mut self,
+        cx: &mut Ctx,
+        act: impl FnOnce(&mut ShareCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
+    ) -> R {
+        let mut states = std::mem::take(&mut self.share_states);
+        let result = self.with_coordinator_context(cx, |cx, context| act(&mut states, cx, context));
+        self.share_states = states;
+        result
+    }
+
+    /// Another broker sends a request to a coordinator on this one.
+    pub(in crate::engine) fn on_share_state_request(
+        &mut self,
+        cx: &mut Ctx,
+        requester: StateRequester,
+        request: &ShareStateRequest,
+    ) {
+        self.with_share_states(cx, |states, cx, context| states.operation(cx, context, requester, request));
+    }
+
+    /// Sends a request to the coordinator of a share partition.
+    pub(super) fn request_share_state(&mut self, cx: &mut Ctx, caller: ShareStateCaller, request: ShareStateRequest) {
+        self.share_calls.last += 1;
+        let number = self.share_calls.last;
+        let deadline = cx.now.plus_millis(RETRY_TIMEOUT_MS);
+        self.share_calls.calls.insert(number, PendingStateRequest { caller, request, deadline });
+        self.send_share_state_request(cx, number);
+    }
+
+    fn send_share_state_request(&mut self, cx: &mut Ctx, number: u64) {
+        let Some(call) = self.share_calls.calls.get(&number) else { return };
+        let request = call.request.clone();
+        let key = SharePartitionKey::new(&request.group, request.partition);
+        match ShareCoordinators::coordinator_of(&self.image, &key.coordinator_key()) {
+            None => {
+                let header = RequestHeader {
+                    api: ApiKey::FindCoordinator,
+                    version: 0,
+                    correlation_id: 0,
+                    client_id: None,
+                    client_host: None,
+                };
+                self.create_internal_topic(cx, &header, SHARE_TOPIC);
+                self.on_share_state_response(cx, number, None);
+            }
+            Some(broker) if broker == self.config.broker => {
+                self.on_share_state_request(cx, StateRequester::Local(number), &request);
+            }
+            Some(broker) => {
+                let timeout_ms = self.config.cluster.peer_request_timeout_ms;
+                self.rpc.send(cx, broker, RpcPurpose::ShareState(number), PeerRequest::ShareState(request), timeout_ms);
+            }
+        }
+    }
+
+    /// Handles another broker's response; `None` if there was none.
+    pub(in crate::engine) fn on_share_state_peer_response(
+        &mut self,
+        cx: &mut Ctx,
+        number: u64,
+        response: Option<PeerResponse>,
+    ) {
+        let response = match response {
+            Some(PeerResponse::ShareState(response)) => Some(response),
+            _ => None,
+        };
+        self.on_share_state_response(cx, number, response);
+    }
+
+    fn on_share_state_response(&mut self, cx: &mut Ctx, number: u64, response: Option<ShareStateResponse>) {
+        let Some(call) = self.share_calls.calls.get(&number) else { return };
+        let error = response.as_ref().map_or(ErrorCode::NetworkException, |response| response.error);
+        if is_retriable(error) && cx.now < call.deadline {
+            self.share_calls.retries.insert((cx.now.plus_millis(RETRY_MS), number));
+            return;
+        }
+        let PendingStateRequest { caller, request, .. } = self.share_calls.calls.remove(&number).expect("just seen");
+        let response = response.unwrap_or_else(|| ShareStateResponse::from_error(request.api_name(), error));
+        match caller {
+            ShareStateCaller::Leader => {
+                self.with_shares(cx, |shares, cx, context| shares.on_state_response(cx, context, &request, &response))
+            }
+            ShareStateCaller::Work(work, index) => self.on_share_operation_response(cx, work, index, request, response),
+        }
+    }
+
+    /// Ends each step of a broker: notifies the leaders of share partitions of changes, and sends requests and
+    /// responses. False if there was nothing to do.
+    pub(in crate::engine) fn finish_share_step(&mut self, cx: &mut Ctx) -> bool {
+        let changed = self.replicas.take_share_changes();
+        if !changed.is_empty() {
+            self.with_shares(cx, |shares, cx, context| shares.on_partitions_changed(cx, context, &changed));
+        }
+        let responses = std::mem::take(&mut self.share_states.shared.ready);
+        let requests = self.shares.take_state_requests();
+        let works = std::mem::take(&mut self.groups.shared.share_works);
+        let is_any = !(changed.is_empty() && responses.is_empty() && requests.is_empty() && works.is_empty());
+        for AddressedResponse { requester, response } in responses {
+            match requester {
+                StateRequester::Peer(broker, id) => Rpc::respond(cx, broker, id, PeerResponse::ShareState(response)),
+                StateRequester::Local(number) => self.on_share_state_response(cx, number, Some(response)),
+            }
+        }
+        for request in requests {
+            self.request_share_state(cx, ShareStateCaller::Leader, request);
+        }
+        for (work, result) in works {
+            match result {
+                Ok(()) => self.begin_share_operation(cx, work),
+                Err(error) => self.fail_share_operation(cx, work, error),
+            }
+        }
+        is_any
+    }
+
+    /// Handles expired timers.
+    pub(in crate::engine) fn wake_shares(&mut self, cx: &mut Ctx) {
+        if self.shares.next_wake().is_some_and(|wake| wake.at <= cx.now) {
+            self.with_shares(cx, |shares, cx, context| shares.on_wake(cx, context));
+        }
+        while let Some(&(at, number)) = self.share_calls.retries.first() {
+            if at > cx.now {
+                break;
+            }
+            self.share_calls.retries.pop_first();
+            self.send_share_state_request(cx, number);
+        }
+    }
+}

@@ -1,0 +1,522 @@
+//! The schema registry's REST interface for the serializers of Kafka's clients, with the paths, fields and error codes
+//! of Confluent's registry.
+//!
+//! Invariants: access control is that of the HTTP API (`guard`). An invalid request gets an error code and a sentence.
+//! A request that waits for brokers does not delay others.
+//!
+//! Not here: the registry itself (`common::schemas`).
+
+use super::exchange::{
+    self, HttpRequest, HttpService, Response, ResponseFuture, Route, RouteError, dispatch, response, with_allow_header,
+};
+use super::guard::AccessGuard;
+use crate::common::schemas::registry::{
+    DeletedFilter, LENIENT, RegisterRequest, RegistryError, RegistryMode, RegistryState as Known, SchemaRegistry,
+    SchemaVersion, SubjectConfig, policy_name,
+};
+use crate::common::schemas::{CompatibilityLevel, Json, SchemaKind, SchemaSource};
+use hyper::body::Incoming;
+use hyper::{Method, StatusCode};
+use std::sync::Arc;
+
+/// The registry's type of JSON.
+const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
+/// The largest request, in bytes.
+const LENGTH_MAX: usize = 2 << 20;
+
+type HandlerResult<T = Json> = Result<T, RegistryError>;
+
+fn registry_error(code: u32, message: impl Into<String>) -> RegistryError {
+    RegistryError { code, message: message.into() }
+}
+
+/// A response, or an error.
+fn to_response(result: HandlerResult) -> Response {
+    let (status, body) = match result {
+        Ok(body) => (StatusCode::OK, body),
+        Err(RegistryError { code, message }) => {
+            let status = u16::try_from(if code < 1_000 { code } else { code / 100 }).unwrap_or(500);
+            let code = i32::try_from(code).unwrap_or(i32::MAX);
+            let body = Json::object([("error_code", code.into()), ("message", message.into())]);
+            (StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), body)
+        }
+    };
+    response(status, MEDIA_TYPE, body.to_string())
+}
+
+/// The path parameters, the query and the body of a request.
+struct RegistryRequest {
+    /// The parts of the path that the route leaves open: the subject or the schema's number, and the version.
+    path_params: Vec<String>,
+    /// The parameters after the `?`.
+    query: Vec<(String, String)>,
+    /// Empty for `GET` and `DELETE`.
+    json_body: Result<Vec<u8>, exchange::HttpError>,
+}
+
+impl RegistryRequest {
+    /// The subject; empty for the settings of all.
+    fn subject(&self) -> &str {
+        self.path_params.first().map_or("", String::as_str)
+    }
+
+    fn version(&self) -> HandlerResult<Option<i32>> {
+        parse_version(&self.path_params[1])
+    }
+
+    /// The schema's number.
+    fn id(&self) -> HandlerResult<i32> {
+        let text = &self.path_params[0];
+        text.parse().map_err(|_| registry_error(404, format!("{text} is no schema's number")))
+    }
+
+    /// The object in the body.
+    fn json_body(&self) -> HandlerResult {
+        let body =
+            self.json_body.as_ref().map_err(|(status, reason)| registry_error(status.as_u16().into(), reason))?;
+        let text = std::str::from_utf8(body).map_err(|_| registry_error(400, "the request is no UTF-8 text"))?;
+        let json = Json::parse(text.trim_start_matches('\u{feff}'))
+            .map_err(|parse_error| registry_error(400, format!("the request is no JSON: {parse_error}")))?;
+        if matches!(json, Json::Object(_)) { Ok(json) } else { Err(registry_error(42201, "the request is no object")) }
+    }
+
+    fn param(&self, name: &str) -> Option<&str> {
+        self.query.iter().find(|(other, _)| other == name).map(|(_, value)| value.as_str())
+    }
+
+    fn flag(&self, name: &str) -> bool {
+        self.param(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    fn deleted(&self) -> DeletedFilter {
+        match (self.flag("deletedOnly"), self.flag("deleted")) {
+            (true, _) => DeletedFilter::Only,
+            (false, true) => DeletedFilter::Include,
+            (false, false) => DeletedFilter::Exclude,
+        }
+    }
+
+    /// The requested part of a list.
+    fn paginate<T: Into<Json>>(&self, items: impl Iterator<Item = T>) -> Json {
+        let number = |name| self.param(name).and_then(|text| text.parse::<usize>().ok());
+        Json::list(items.skip(number("offset").unwrap_or(0)).take(number("limit").unwrap_or(usize::MAX)))
+    }
+}
+
+/// `latest`, or a number.
+fn parse_version(text: &str) -> HandlerResult<Option<i32>> {
+    match text {
+        "latest" | "-1" => Ok(None),
+        number => match number.parse::<i32>() {
+            Ok(number) if number > 0 => Ok(Some(number)),
+            _ => Err(registry_error(42202, format!("{text} is no version: write a number from 1 on, or latest"))),
+        },
+    }
+}
+
+/// A version as the registry returns it.
+fn version_json(subject: &str, version: i32, it: &SchemaVersion) -> Json {
+    let mut fields = vec![("subject".to_owned(), subject.into()), ("version".to_owned(), version.into())];
+    fields.push(("id".to_owned(), it.id.into()));
+    fields.extend(it.source.json_fields());
+    if it.is_deleted {
+        fields.push(("deleted".to_owned(), true.into()));
+    }
+    Json::Object(fields)
+}
+
+fn subjects(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let prefix = request.param("subjectPrefix").filter(|prefix| *prefix != ":*:").unwrap_or_default();
+    registry.query(|state| Ok(request.paginate(state.subjects(prefix, request.deleted()))))
+}
+
+fn lookup_schema(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let (subject, registration) =
+        (request.subject(), RegisterRequest::from_json(&request.json_body()?, request.flag("normalize"))?);
+    registry.query(|state| {
+        state.versions(subject, request.deleted())?;
+        let sorts = registration.normalize || state.effective_config(subject).normalize;
+        let find = |mut registration: RegisterRequest| {
+            state.parse(&mut registration.source, sorts)?;
+            Ok(state.find_version(subject, &registration.source, request.flag("deleted")))
+        };
+        // A schema without metadata of its own has that of the version before.
+        let last = state.version(subject, None, false).ok().map(|(_, it)| &*it.source);
+        let found = match find(registration.clone())? {
+            None => find(registration.inherit_from(last)?)?,
+            found => found,
+        };
+        let (version, it) = found.ok_or_else(|| registry_error(40403, format!("{subject} has no such schema")))?;
+        Ok(version_json(subject, version, it))
+    })
+}
+
+fn delete_subject(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    registry.update(|state| state.delete_subject(request.subject(), request.flag("permanent"))).map(Json::list)
+}
+
+fn versions(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    registry.query(|state| {
+        let versions = state.versions(request.subject(), request.deleted())?;
+        Ok(request.paginate(versions.into_iter().map(|(version, _)| version)))
+    })
+}
+
+fn register(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    if request.subject().chars().any(char::is_control) {
+        return Err(registry_error(42208, "a subject's name has no control characters"));
+    }
+    let registration = RegisterRequest::from_json(&request.json_body()?, request.flag("normalize"))?;
+    let (version, it) = registry.update(|state| state.register(request.subject(), registration))?;
+    let mut fields = vec![("id".to_owned(), it.id.into()), ("version".to_owned(), version.into())];
+    // Python's clients take the schema in this response for the one they sent, a descriptor and no source.
+    let is_included = |(name, _): &(String, Json)| name != "schema" || it.source.kind != SchemaKind::Protobuf;
+    fields.extend(it.source.json_fields().into_iter().filter(is_included));
+    Ok(Json::Object(fields))
+}
+
+fn version(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let version = request.version()?;
+    registry.query(|state| {
+        let (version, it) = state.version(request.subject(), version, request.flag("deleted"))?;
+        let source = state.format_schema(&it.source, request.param("format"))?;
+        Ok(version_json(request.subject(), version, &SchemaVersion { source, ..it.clone() }))
+    })
+}
+
+fn version_text(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult<Arc<SchemaSource>> {
+    let version = request.version()?;
+    registry
+        .query(|state| Ok(Arc::clone(&state.version(request.subject(), version, request.flag("deleted"))?.1.source)))
+}
+
+/// The latest version whose metadata has all requested properties: `?key=owner&value=billing`.
+fn version_by_metadata(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let all = |name: &str| {
+        request.query.iter().filter(|(other, _)| other == name).map(|(_, source)| source.as_str()).collect()
+    };
+    let (keys, values): (Vec<&str>, Vec<&str>) = (all("key"), all("value"));
+    let pairs: Vec<(&str, &str)> = keys.into_iter().zip(values).collect();
+    registry.query(|state| {
+        let (version, it) = state.version_with_metadata(request.subject(), &pairs, request.flag("deleted"))?;
+        let source = state.format_schema(&it.source, request.param("format"))?;
+        Ok(version_json(request.subject(), version, &SchemaVersion { source, ..it.clone() }))
+    })
+}
+
+fn referrers(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let version = request.version()?;
+    registry.query(|state| {
+        let (version, _) = state.version(request.subject(), version, true)?;
+        Ok(request.paginate(state.referrers(request.subject(), version, request.flag("deleted")).into_iter()))
+    })
+}
+
+fn delete_version(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let version = request.version()?;
+    let deleted = registry.update(|state| state.delete_version(request.subject(), version, request.flag("permanent")));
+    deleted.map(Json::from)
+}
+
+fn schemas(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let (deleted, prefix) = (request.deleted(), request.param("subjectPrefix").unwrap_or_default());
+    registry.query(|state| {
+        let mut found = Vec::new();
+        for subject in state.subjects(prefix, deleted) {
+            let versions = state.versions(subject, deleted)?;
+            let first = if request.flag("latestOnly") { versions.len().saturating_sub(1) } else { 0 };
+            found.extend(versions[first..].iter().map(|(version, it)| version_json(subject, *version, it)));
+        }
+        Ok(request.paginate(found.into_iter()))
+    })
+}
+
+fn types(_: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
+    Ok(Json::list(SchemaKind::ALL.map(SchemaKind::name)))
+}
+
+fn schema(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let id = request.id()?;
+    registry.query(|state| {
+        let mut fields = state.format_schema(state.schema(id)?, request.param("format"))?.json_fields();
+        if request.flag("fetchMaxId") {
+            fields.push(("maxId".to_owned(), state.last_id().into()));
+        }
+        Ok(Json::Object(fields))
+    })
+}
+
+fn schema_text(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult<Arc<SchemaSource>> {
+    let id = request.id()?;
+    registry.query(|state| state.schema(id).cloned())
+}
+
+fn schema_subjects(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let id = request.id()?;
+    registry.query(|state| {
+        state.schema(id)?;
+        let mut subjects: Vec<&str> =
+            state.versions_of(id, request.flag("deleted")).map(|(subject, _)| subject).collect();
+        subjects.dedup();
+        Ok(request.paginate(subjects.into_iter()))
+    })
+}
+
+fn schema_versions(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let id = request.id()?;
+    registry.query(|state| {
+        state.schema(id)?;
+        let to_json =
+            |(subject, version): (&str, i32)| Json::object([("subject", subject.into()), ("version", version.into())]);
+        Ok(request.paginate(state.versions_of(id, request.flag("deleted")).map(to_json)))
+    })
+}
+
+/// Whether a schema is compatible with a subject, or with one of its versions.
+fn check_compatibility(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let version = request.path_params.get(1).map(|version| parse_version(version)).transpose()?;
+    let subject = request.subject();
+    let mut registration =
+        RegisterRequest::from_json(&request.json_body()?, request.flag("normalize"))?.inherit_from(None)?;
+    let against = registry.query(|state: &Known| {
+        let only = match version {
+            // Every schema is compatible with a new subject.
+            Some(None) => state.version(subject, None, false).ok().map(|(version, _)| version),
+            Some(Some(version)) => Some(state.version(subject, Some(version), false)?.0),
+            None => None,
+        };
+        let new = state.parse(&mut registration.source, registration.normalize)?;
+        state.check_compatibility(subject, &new, only)
+    });
+    let (is_verbose, against) = (
+        request.flag("verbose"),
+        match against {
+            Err(error) if error.code == 42201 && request.flag("verbose") => vec![error.message],
+            against => against?,
+        },
+    );
+    let mut fields = vec![("is_compatible".to_owned(), Json::from(against.is_empty()))];
+    if is_verbose {
+        fields.push(("messages".to_owned(), Json::list(against)));
+    }
+    Ok(Json::Object(fields))
+}
+
+/// The configuration of a subject. Requests and responses have different names for the same fields.
+fn config_json(name: &str, config: SubjectConfig) -> Json {
+    let mut fields = Vec::new();
+    fields.extend(config.normalize.map(|normalize| ("normalize".to_owned(), normalize.into())));
+    fields.extend(config.compatibility.map(|level| (name.to_owned(), level.name().into())));
+    let policy = config.is_lenient.map(|is_lenient| ("compatibilityPolicy".to_owned(), policy_name(is_lenient).into()));
+    fields.extend(policy);
+    Json::Object(fields)
+}
+
+fn config(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let (subject, or_all) = (request.subject(), request.flag("defaultToGlobal"));
+    registry.query(|state| {
+        let own = state.config(subject);
+        if own.is_none() && !or_all && !subject.is_empty() {
+            return Err(registry_error(40408, format!("{subject} has no settings of its own")));
+        }
+        let own = own.unwrap_or_default();
+        let uses_global = or_all || subject.is_empty();
+        let compatibility =
+            own.compatibility.or_else(|| uses_global.then(|| state.effective_config(subject).compatibility));
+        Ok(config_json("compatibilityLevel", SubjectConfig { compatibility, ..own }))
+    })
+}
+
+/// Settings without effect in this registry, which it refuses.
+const UNSUPPORTED_CONFIGS: [&str; 8] = [
+    "alias",
+    "compatibilityGroup",
+    "defaultMetadata",
+    "overrideMetadata",
+    "defaultRuleSet",
+    "overrideRuleSet",
+    "validateFields",
+    "validateRules",
+];
+
+fn set_config(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let body = request.json_body()?;
+    if let Some(name) = UNSUPPORTED_CONFIGS.iter().find(|name| body.get(name).is_some_and(|value| *value != Json::Null))
+    {
+        return Err(registry_error(42205, format!("`{name}` has no effect in this registry")));
+    }
+    let level = |name: &str| {
+        let names = CompatibilityLevel::ALL.map(|(_, name)| name).join(", ");
+        CompatibilityLevel::from_name(name).ok_or_else(|| registry_error(42203, format!("{name} is none of {names}")))
+    };
+    let compatibility = body.get_str("compatibility").map(level).transpose()?;
+    let policy = body.get_str("compatibilityPolicy").map(|name| match name.to_ascii_uppercase().as_str() {
+        LENIENT => Ok(true),
+        "STRICT" => Ok(false),
+        _ => Err(registry_error(
+            42205,
+            format!("the policy {name} has no effect in this registry: STRICT and LENIENT have"),
+        )),
+    });
+    let is_lenient = policy.transpose()?;
+    let normalize = body.get("normalize").filter(|value| **value != Json::Null).map(|value| *value == Json::Bool(true));
+    let config = SubjectConfig { compatibility, is_lenient, normalize };
+    let config = registry.update(|state| Ok(state.set_config(request.subject(), config)))?;
+    Ok(config_json("compatibility", config))
+}
+
+fn delete_config(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let config = registry.update(|state| state.delete_config(request.subject()))?;
+    Ok(config_json("compatibilityLevel", config))
+}
+
+fn mode_json(mode: RegistryMode) -> Json {
+    Json::object([("mode", mode.name().into())])
+}
+
+fn mode(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let subject = request.subject();
+    registry.query(|state| match state.mode(subject) {
+        Some(mode) => Ok(mode_json(mode)),
+        None if request.flag("defaultToGlobal") || subject.is_empty() => Ok(mode_json(state.effective_mode(subject))),
+        None => Err(registry_error(40409, format!("{subject} has no mode of its own"))),
+    })
+}
+
+fn set_mode(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    let body = request.json_body()?;
+    let name = body.get_str("mode").unwrap_or_default();
+    registry.update(|state| state.set_mode(request.subject(), name, request.flag("force"))).map(mode_json)
+}
+
+fn delete_mode(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+    registry.update(|state| state.delete_mode(request.subject())).map(mode_json)
+}
+
+fn index(_: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
+    Ok(Json::object([]))
+}
+
+/// Which program answers, and for which cluster.
+fn server_id(registry: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
+    let clusters =
+        [("kafka-cluster", registry.cluster_id()?.into()), ("schema-registry-cluster", "schema-registry".into())];
+    let scope = Json::object([("path", Json::List(Vec::new())), ("clusters", Json::object(clusters))]);
+    Ok(Json::object([("scope", scope), ("id", "".into())]))
+}
+
+fn server_version(_: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
+    Ok(Json::object([("version", env!("CARGO_PKG_VERSION").into()), ("commitId", "".into())]))
+}
+
+fn contexts(_: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
+    Ok(Json::list(["."]))
+}
+
+/// Runs the work for a request, which may wait for brokers.
+async fn run<T: Send + 'static>(
+    registry: Arc<SchemaRegistry>,
+    mut http_request: HttpRequest,
+    work: fn(&SchemaRegistry, &RegistryRequest) -> HandlerResult<T>,
+) -> HandlerResult<T> {
+    let (path_params, query) = (std::mem::take(&mut http_request.path_params), std::mem::take(&mut http_request.query));
+    let request = RegistryRequest { path_params, query, json_body: http_request.read_body(LENGTH_MAX).await };
+    let done = tokio::task::spawn_blocking(move || work(&registry, &request)).await;
+    done.unwrap_or_else(|_| Err(registry_error(500, "the registry has failed over this")))
+}
+
+fn route(
+    method: Method,
+    path: &'static str,
+    work: fn(&SchemaRegistry, &RegistryRequest) -> HandlerResult,
+) -> Route<SchemaRegistry> {
+    Route::new(method, path, move |registry, http_request| async move {
+        to_response(run(registry, http_request, work).await)
+    })
+}
+
+/// The same for the plain text of a schema.
+fn text_route(
+    path: &'static str,
+    work: fn(&SchemaRegistry, &RegistryRequest) -> HandlerResult<Arc<SchemaSource>>,
+) -> Route<SchemaRegistry> {
+    Route::new(Method::GET, path, move |registry, http_request| async move {
+        match run(registry, http_request, work).await {
+            Ok(text) => response(StatusCode::OK, MEDIA_TYPE, text.schema.clone()),
+            Err(error) => to_response(Err(error)),
+        }
+    })
+}
+
+fn routes() -> Vec<Route<SchemaRegistry>> {
+    let (get, post, put, delete) = (Method::GET, Method::POST, Method::PUT, Method::DELETE);
+    vec![
+        route(get.clone(), "/", index),
+        route(get.clone(), "/subjects", subjects),
+        route(post.clone(), "/subjects/{}", lookup_schema),
+        route(delete.clone(), "/subjects/{}", delete_subject),
+        route(get.clone(), "/subjects/{}/metadata", version_by_metadata),
+        route(get.clone(), "/subjects/{}/versions", versions),
+        route(post.clone(), "/subjects/{}/versions", register),
+        route(get.clone(), "/subjects/{}/versions/{}", version),
+        route(delete.clone(), "/subjects/{}/versions/{}", delete_version),
+        text_route("/subjects/{}/versions/{}/schema", version_text),
+        route(get.clone(), "/subjects/{}/versions/{}/referencedby", referrers),
+        route(get.clone(), "/schemas", schemas),
+        route(get.clone(), "/schemas/types", types),
+        route(get.clone(), "/schemas/ids/{}", schema),
+        text_route("/schemas/ids/{}/schema", schema_text),
+        route(get.clone(), "/schemas/ids/{}/subjects", schema_subjects),
+        route(get.clone(), "/schemas/ids/{}/versions", schema_versions),
+        route(post.clone(), "/compatibility/subjects/{}/versions", check_compatibility),
+        route(post, "/compatibility/subjects/{}/versions/{}", check_compatibility),
+        route(get.clone(), "/config", config),
+        route(put.clone(), "/config", set_config),
+        route(delete.clone(), "/config", delete_config),
+        route(get.clone(), "/config/{}", config),
+        route(put.clone(), "/config/{}", set_config),
+        route(delete.clone(), "/config/{}", delete_config),
+        route(get.clone(), "/mode", mode),
+        route(put.clone(), "/mode", set_mode),
+        route(delete.clone(), "/mode", delete_mode),
+        route(get.clone(), "/mode/{}", mode),
+        route(put, "/mode/{}", set_mode),
+        route(delete, "/mode/{}", delete_mode),
+        route(get.clone(), "/contexts", contexts),
+        route(get.clone(), "/v1/metadata/id", server_id),
+        route(get, "/v1/metadata/version", server_version),
+    ]
+}
+
+/// All endpoints of a schema registry.
+pub(super) struct RegistryService {
+    registry: Arc<SchemaRegistry>,
+    guard: AccessGuard,
+    routes: Vec<Route<SchemaRegistry>>,
+}
+
+impl RegistryService {
+    pub(super) fn new(registry: Arc<SchemaRegistry>, guard: AccessGuard) -> RegistryService {
+        RegistryService { registry, guard, routes: routes() }
+    }
+}
+
+impl HttpService for RegistryService {
+    fn handle(self: Arc<Self>, request: hyper::Request<Incoming>) -> ResponseFuture {
+        Box::pin(async move {
+            if let Err((status, reason)) = self.guard.check(request.headers()) {
+                return to_response(Err(registry_error(status.as_u16().into(), reason)));
+            }
+            match dispatch(&self.routes, Arc::clone(&self.registry), request).await {
+                Ok(response) => response,
+                Err(RouteError::NotFound) => {
+                    to_response(Err(registry_error(404, "the schema registry has no such page")))
+                }
+                Err(RouteError::InvalidUtf8) => to_response(Err(registry_error(400, "the path is no UTF-8 text"))),
+                Err(RouteError::MethodNotAllowed(methods)) => {
+                    with_allow_header(to_response(Err(registry_error(405, "this page is asked otherwise"))), &methods)
+                }
+            }
+        })
+    }
+}

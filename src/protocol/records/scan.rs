@@ -1,0 +1,257 @@
+//! Checks the records of a batch in place: as strict as any decoder, without decoding or copying keys, values and
+//! headers. And it renumbers readable records with wrong offsets.
+//!
+//! Invariant: [`decode`](super::decode) and every client can read what passes, except the names of headers: each length
+//! is within its record, the records fill the body, and no timestamp or offset overflows. Names of headers need not be
+//! UTF-8, as in Kafka.
+//!
+//! The order of fields is that of `DefaultRecord`; lengths, counts and offsets have 32 bits there, times 64.
+
+use super::{Compression, RecordError, iterate, put_length, put_varint, take_nullable, take_varint};
+use crate::protocol::batch::{Batch, BatchHeader};
+use bytes::{Buf, BufMut, BytesMut};
+use std::ops::ControlFlow;
+
+/// The fields of a record that a check returns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RecordSummary {
+    /// Its own timestamp, in milliseconds, whatever the batch's timestamp type is.
+    pub timestamp: i64,
+    /// Its offset, relative to the batch's.
+    pub offset_delta: i32,
+    /// Whether it has a key.
+    pub has_key: bool,
+}
+
+/// Checks the records of a batch in order; `visit` can stop that.
+///
+/// # Errors
+/// If the body cannot be decompressed, or does not have exactly the header's number of readable records.
+pub fn scan_records(batch: &Batch, visit: impl FnMut(RecordSummary) -> ControlFlow<()>) -> Result<(), RecordError> {
+    let codec = batch.header.compression();
+    let compression = Compression::from_number(codec).ok_or(RecordError::UnknownCompression(codec))?;
+    compression.with_decompressed(batch.body(), |plain| scan_body(&batch.header, plain, visit))?
+}
+
+/// The batch with its records numbered from 0 without gaps, as a log needs them. It is compressed again with the
+/// codec's default level.
+///
+/// # Errors
+/// If the body does not match the header, or the codec fails.
+pub fn renumber(batch: &Batch) -> Result<Batch, RecordError> {
+    let mut records = iterate(batch)?.bytes;
+    let mut body = BytesMut::with_capacity(records.len());
+    for offset_delta in 0..batch.header.record_count {
+        let mut rest = take_nullable(&mut records)?.ok_or(RecordError::Malformed)?;
+        let mut start = BytesMut::with_capacity(16);
+        start.put_u8(rest.try_get_u8().map_err(|_| RecordError::Malformed)?);
+        put_varint(&mut start, take_varint(&mut rest)?);
+        take_varint(&mut rest)?;
+        put_varint(&mut start, i64::from(offset_delta));
+        put_length(&mut body, start.len() + rest.len());
+        body.put_slice(&start);
+        body.put_slice(&rest);
+    }
+    let codec = Compression::from_number(batch.header.compression()).expect("the batch was unpacked with it");
+    Ok(Batch::from_parts(batch.header, codec.compress(body.freeze())?))
+}
+
+fn scan_body(
+    header: &BatchHeader,
+    plain: &[u8],
+    mut visit: impl FnMut(RecordSummary) -> ControlFlow<()>,
+) -> Result<(), RecordError> {
+    let mut rest = ByteReader(plain);
+    for _ in 0..header.record_count {
+        let length = rest.read_length()?.ok_or(RecordError::Malformed)?;
+        let summary = scan_record(header.base_timestamp, ByteReader(rest.read_bytes(length)?))?;
+        if visit(summary).is_break() {
+            return Ok(());
+        }
+    }
+    if rest.0.is_empty() { Ok(()) } else { Err(RecordError::TrailingBytes(rest.0.len())) }
+}
+
+// `walk` is compiled in the crate that calls it, which could not inline this and the methods of `ByteReader` otherwise.
+#[inline]
+fn scan_record(base_timestamp: i64, mut rest: ByteReader<'_>) -> Result<RecordSummary, RecordError> {
+    rest.read_bytes(1)?;
+    let timestamp = base_timestamp.checked_add(rest.read_varint(10)?).ok_or(RecordError::Malformed)?;
+    let offset_delta = rest.read_i32()?;
+    let has_key = rest.skip_nullable()?;
+    rest.skip_nullable()?;
+    for _ in 0..rest.read_length()?.ok_or(RecordError::Malformed)? {
+        if !rest.skip_nullable()? {
+            return Err(RecordError::Malformed);
+        }
+        rest.skip_nullable()?;
+    }
+    if rest.0.is_empty() { Ok(RecordSummary { timestamp, offset_delta, has_key }) } else { Err(RecordError::Malformed) }
+}
+
+/// Reads the fields of a record from a slice.
+struct ByteReader<'a>(&'a [u8]);
+
+impl<'a> ByteReader<'a> {
+    #[inline]
+    fn read_bytes(&mut self, length: usize) -> Result<&'a [u8], RecordError> {
+        let (taken, rest) = self.0.split_at_checked(length).ok_or(RecordError::Malformed)?;
+        self.0 = rest;
+        Ok(taken)
+    }
+
+    /// A zigzag-encoded number with a maximum number of bytes.
+    #[inline]
+    fn read_varint(&mut self, bytes_max: usize) -> Result<i64, RecordError> {
+        // Nearly all numbers of a record are below 64.
+        if let [byte @ 0..0x80, rest @ ..] = self.0 {
+            self.0 = rest;
+            return Ok(i64::from(byte >> 1) ^ -i64::from(byte & 1));
+        }
+        let mut value = 0_u64;
+        for (index, &byte) in self.0.iter().take(bytes_max).enumerate() {
+            value |= u64::from(byte & 0x7F) << (7 * index);
+            if byte & 0x80 == 0 {
+                self.0 = &self.0[index + 1..];
+                return Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
+            }
+        }
+        Err(RecordError::Malformed)
+    }
+
+    #[inline]
+    fn read_i32(&mut self) -> Result<i32, RecordError> {
+        i32::try_from(self.read_varint(5)?).map_err(|_| RecordError::Malformed)
+    }
+
+    /// A length; `None` for −1.
+    #[inline]
+    fn read_length(&mut self) -> Result<Option<usize>, RecordError> {
+        match self.read_i32()? {
+            -1 => Ok(None),
+            length => usize::try_from(length).map(Some).map_err(|_| RecordError::Malformed),
+        }
+    }
+
+    /// Skips nullable bytes, and returns whether they are not null.
+    #[inline]
+    fn skip_nullable(&mut self) -> Result<bool, RecordError> {
+        let Some(length) = self.read_length()? else { return Ok(false) };
+        self.read_bytes(length).map(|_| true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::records::{BatchBuilder, decode};
+    use bytes::Bytes;
+
+    fn summaries(batch: &Batch) -> Result<Vec<RecordSummary>, RecordError> {
+        let mut all = Vec::new();
+        scan_records(batch, |summary| {
+            all.push(summary);
+            ControlFlow::Continue(())
+        })?;
+        Ok(all)
+    }
+
+    fn batch(codec: Compression) -> Batch {
+        let mut builder = BatchBuilder::new().compression(codec);
+        builder.push(1_000, Some(b"k"), Some(&[7; 300]), &[("h".to_owned(), Some(Bytes::from_static(b"x")))]);
+        builder.push(-1, None, None, &[("n".to_owned(), None)]);
+        builder.push(1 << 40, Some(b""), Some(b"v"), &[]);
+        builder.build().expect("a batch")
+    }
+
+    /// A batch of one uncompressed record, from the length on.
+    fn raw_batch(record: &[u8], base_timestamp: i64) -> Batch {
+        let header =
+            BatchHeader { base_timestamp, ..BatchBuilder::new().value(0, b"").build().expect("a batch").header };
+        Batch::from_parts(header, Bytes::copy_from_slice(record))
+    }
+
+    #[test]
+    fn the_scan_agrees_with_the_decoder() {
+        for codec in Compression::ALL {
+            let scanned = summaries(&batch(codec)).expect("readable");
+            let read = decode(&batch(codec)).expect("readable");
+            let read: Vec<RecordSummary> = (0..)
+                .zip(&read)
+                .map(|(offset_delta, record)| RecordSummary {
+                    timestamp: record.timestamp,
+                    offset_delta,
+                    has_key: record.key.is_some(),
+                })
+                .collect();
+            assert_eq!(scanned, read, "{codec:?}");
+        }
+    }
+
+    #[test]
+    fn malformed_records_are_rejected() {
+        let good = batch(Compression::None);
+        for cut in 0..good.body().len() {
+            assert_eq!(
+                summaries(&Batch::from_parts(good.header, good.body().slice(..cut))),
+                Err(RecordError::Malformed)
+            );
+        }
+        let short = BatchHeader { record_count: 2, ..good.header };
+        assert!(matches!(
+            summaries(&Batch::from_parts(short, good.body().clone())),
+            Err(RecordError::TrailingBytes(_))
+        ));
+        // Length, attributes, time, offset, key, value, headers.
+        assert_eq!(summaries(&raw_batch(&[12, 0, 0, 0, 1, 1, 0], 5)).expect("readable").len(), 1);
+        let odd: &[(&str, &[u8])] = &[
+            ("a byte more than its fields", &[14, 0, 0, 0, 1, 1, 0, 9]),
+            ("a key of length −2", &[12, 0, 0, 0, 3, 1, 0]),
+            ("a header without a name", &[16, 0, 0, 0, 1, 1, 2, 1, 1]),
+            ("headers that are not there", &[12, 0, 0, 0, 1, 1, 2]),
+            ("an offset of more than 32 bits", &[20, 0, 0, 0xFE, 0xFF, 0xFF, 0xFF, 0x1F, 1, 1, 0]),
+            ("an offset in six bytes", &[22, 0, 0, 0x80, 0x80, 0x80, 0x80, 0x80, 0, 1, 1, 0]),
+        ];
+        for (what, record) in odd {
+            assert_eq!(summaries(&raw_batch(record, 5)), Err(RecordError::Malformed), "{what}");
+        }
+        assert_eq!(
+            summaries(&raw_batch(&[12, 0, 2, 0, 1, 1, 0], i64::MAX)),
+            Err(RecordError::Malformed),
+            "past the end of time"
+        );
+    }
+
+    #[test]
+    fn renumbered_records_keep_all_but_their_offsets() {
+        for codec in Compression::ALL {
+            let good = batch(codec);
+            // A client that gives every record the offset 7 sends this.
+            let plain = body_with_offset_delta(&batch(Compression::None), 7);
+            let odd = Batch::from_parts(good.header, codec.compress(plain).expect("packs"));
+            assert!(summaries(&odd).expect("readable").iter().all(|record| record.offset_delta == 7));
+            let renumbered = renumber(&odd).expect("readable");
+            assert!(renumbered.crc_is_valid());
+            assert_eq!(decode(&renumbered), decode(&good), "{codec:?}");
+        }
+    }
+
+    /// The body of an uncompressed batch whose deltas fit one byte, with another delta in each record.
+    fn body_with_offset_delta(batch: &Batch, delta: i64) -> Bytes {
+        let mut records = batch.body().clone();
+        let mut body = BytesMut::new();
+        while let Ok(Some(mut record)) = take_nullable(&mut records) {
+            let length = record.len();
+            let mut changed = BytesMut::new();
+            changed.put_u8(record.get_u8());
+            put_varint(&mut changed, take_varint(&mut record).expect("a time"));
+            take_varint(&mut record).expect("an offset");
+            put_varint(&mut changed, delta);
+            changed.put_slice(&record);
+            assert_eq!(changed.len(), length);
+            put_length(&mut body, length);
+            body.put_slice(&changed);
+        }
+        body.freeze()
+    }
+}

@@ -1,0 +1,113 @@
+//! `w`: the explanation, as sentences with their times.
+
+use super::{DialogContext, draw_dialog, scroll_for_key};
+use crate::common::picture::view::{ClusterView, ExplainSubject};
+use crate::tui::headline;
+use crate::tui::msg::{Cmd, DialogOutcome};
+use crate::tui::numbers::format_span;
+use crate::tui::pen::{Pen, StyledText, styled, wrap};
+use crate::tui::theme::{ColorRole, Theme};
+use crate::tui::widgets::mark;
+use crossterm::event::{KeyCode, KeyEvent};
+use ratatui::layout::Rect;
+
+pub fn on_key(
+    subject: &ExplainSubject,
+    scroll: &mut usize,
+    key: &KeyEvent,
+    context: DialogContext<'_>,
+) -> DialogOutcome {
+    let area = context.body();
+    let lines = lines(context.theme, subject, context.view, page_width(area)).len();
+    if let Some(to) = scroll_for_key(*scroll, key, lines, visible_rows(lines, area)) {
+        *scroll = to;
+        return DialogOutcome::stay();
+    }
+    match key.code {
+        KeyCode::Esc | KeyCode::Enter | KeyCode::Char('w' | 'q') => DialogOutcome::close(),
+        KeyCode::Char('u') => DialogOutcome::close_with(Cmd::Run("undo".into())),
+        KeyCode::Char('H') => DialogOutcome::close_with(Cmd::Run("heal".into())),
+        _ => DialogOutcome::stay(),
+    }
+}
+
+/// How wide the page is.
+fn page_width(area: Rect) -> u16 {
+    90.min(area.width.saturating_sub(2))
+}
+
+/// How many of these lines are visible: the border, the question, the keys and two blank rows take the others.
+fn visible_rows(lines: usize, area: Rect) -> usize {
+    lines.min(usize::from(area.height.saturating_sub(6)))
+}
+
+/// Draws the chain.
+pub fn draw(pen: &mut Pen<'_>, subject: &ExplainSubject, scroll: usize, view: &ClusterView, area: Rect) {
+    let theme = pen.theme;
+    let mut keys = Vec::new();
+    if !view.faults.is_empty() && view.host.can.faults {
+        keys.extend([("u", "undo the last fault"), ("H", "remove every fault")]);
+    }
+    keys.push(("Esc", "close"));
+    let explanation = view.explanation.as_ref().filter(|explanation| explanation.about == *subject);
+    let question = match (explanation, subject) {
+        (Some(explanation), _) => explanation.question.clone(),
+        (None, ExplainSubject::Headline) => "Why is it like this?".into(),
+        (None, ExplainSubject::Faults) => "What do the active faults do?".into(),
+        (None, ExplainSubject::Clock) => "Why is time paused?".into(),
+        (None, ExplainSubject::Transaction(id)) => format!("Why is a transaction of {id} still open?"),
+        (None, ExplainSubject::Partition(name)) => format!("Why is {name} like this?"),
+        (None, ExplainSubject::Broker(broker)) => format!("Why is broker {broker} like this?"),
+        (None, ExplainSubject::Quorum) => "Why is the quorum like this?".into(),
+        (None, ExplainSubject::Group(name) | ExplainSubject::Application(name)) => format!("Why is {name} like this?"),
+    };
+    let lines = lines(theme, subject, view, page_width(area));
+    let height = u16::try_from(lines.len()).unwrap_or(u16::MAX).saturating_add(6);
+    let inside = draw_dialog(pen, area, page_width(area), height, ColorRole::Focus, "Why?", &keys);
+    pen.text(inside.x, inside.y, inside.width, &question, theme.bold(ColorRole::Text));
+    let visible_rows = visible_rows(lines.len(), area);
+    let first = scroll.min(lines.len() - visible_rows);
+    for (y, line) in (inside.y + 2..).zip(&lines[first..first + visible_rows]) {
+        pen.styled_text(inside.x, y, inside.width, line);
+    }
+    pen.more_line(inside.x, inside.bottom().saturating_sub(1), inside.width, lines.len() - visible_rows - first);
+}
+
+/// The chain of causes, or that there is none.
+fn lines(theme: &Theme, subject: &ExplainSubject, view: &ClusterView, width: u16) -> Vec<Vec<StyledText<'static>>> {
+    let text_cells = width.saturating_sub(18);
+    let explanation = view.explanation.as_ref().filter(|explanation| explanation.about == *subject);
+    let mut lines = Vec::new();
+    if explanation.is_some_and(|explanation| explanation.truncated) {
+        lines.push(vec![styled("Earlier causes are no longer kept.", theme.fg(ColorRole::Dim))]);
+    }
+    for step in explanation.into_iter().flat_map(|explanation| &explanation.steps) {
+        let mark = mark::for_event(step.kind);
+        let moment = if step.expected && step.at_ms <= view.at_ms {
+            "then".to_owned()
+        } else if step.expected {
+            format!("in {}", format_span(step.at_ms - view.at_ms))
+        } else {
+            format!("T−{}", format_span(view.at_ms.saturating_sub(step.at_ms)))
+        };
+        let role = if step.expected { ColorRole::Dim } else { ColorRole::Text };
+        for (row, text) in wrap(&step.text, text_cells).into_iter().enumerate() {
+            let (moment, glyph) = if row == 0 { (moment.as_str(), mark.glyph) } else { ("", " ") };
+            lines.push(vec![
+                styled(format!("{moment:>11} "), theme.fg(ColorRole::Dim)),
+                styled(format!("{glyph} "), theme.bold(mark.role)),
+                styled(text, theme.fg(role)),
+            ]);
+        }
+    }
+    if explanation.is_none_or(|explanation| explanation.steps.is_empty()) {
+        let headline = headline::cluster_headline(view);
+        let text: String = headline.variants[2].iter().map(|(_, text)| text.as_str()).collect();
+        let calm = headline.level == headline::HeadlineLevel::Good;
+        let reason = if calm { "Nothing is wrong, so there is nothing to explain." } else { &text };
+        lines.extend(
+            wrap(reason, width.saturating_sub(6)).into_iter().map(|text| vec![styled(text, theme.fg(ColorRole::Text))]),
+        );
+    }
+    lines
+}

@@ -1,0 +1,206 @@
+//! Validates the fields of a form while the user types.
+//!
+//! Invariants: pure functions. The cluster refuses every value that is invalid here, and accepts those with a warning.
+//! Settings are validated with the cluster's own table.
+//!
+//! Not here: errors that only the cluster can know, such as quotas.
+
+use super::{FOREVER, FormKind, MIN_ISR, RETENTION, TopicForm};
+use crate::client::metadata::partition_for_key;
+use crate::common::language::ProduceDraft;
+use crate::common::language::values::{Setting, parse_duration};
+use crate::engine::controller::config_table::{self, ConfigScope};
+use crate::tui::msg::TOPICS_MAX;
+use crate::tui::numbers::format_long_span;
+use crate::tui::overlays::fields::FieldValidation;
+
+/// The most partitions a form asks for.
+pub(super) const PARTITIONS_MAX: u32 = 10_000;
+
+/// A retention as the value of `retention.ms`; `None` if it is invalid.
+pub(super) fn retention_ms(text: &str) -> Option<String> {
+    if text == FOREVER {
+        return Some("-1".to_owned());
+    }
+    // Users write both `1 h 30 m` and `1h 30m`.
+    let joined: String = text.split_whitespace().collect();
+    let ms = parse_duration(&joined).ok()?.as_millis();
+    i64::try_from(ms).ok().map(|ms| ms.to_string())
+}
+
+fn validate_number(value: &str, least: u64, most: u64) -> FieldValidation {
+    match value.parse::<u64>() {
+        Ok(number) if (least..=most).contains(&number) => FieldValidation::Valid,
+        _ => FieldValidation::Invalid(format!("a number from {least} to {most}")),
+    }
+}
+
+impl TopicForm {
+    /// Validates the field at `index`.
+    pub fn validate(&self, index: usize) -> FieldValidation {
+        let value = self.value(index);
+        match (self.kind, self.fields[index].label) {
+            (FormKind::NewTopic, "name") => self.validate_name(value),
+            (_, "topic") => self.validate_topic(value),
+            (_, "partitions") => self.validate_partitions(value),
+            (_, "replicas") => self.validate_replicas(value),
+            (_, MIN_ISR) if value.is_empty() => FieldValidation::Valid,
+            (_, MIN_ISR) => self.validate_min_isr(value),
+            (_, RETENTION) if value.is_empty() => FieldValidation::Valid,
+            (_, RETENTION) => match retention_ms(value) {
+                Some(ms) if ms == "0" => FieldValidation::Invalid("at least 1ms".into()),
+                Some(ms) => FieldValidation::Info(ms.parse().map_or("no limit".to_owned(), format_long_span)),
+                None => FieldValidation::Invalid("90m, 7d, 1h 30m or forever".into()),
+            },
+            (_, "settings") => validate_settings(value),
+            (_, "partition") if value.is_empty() => FieldValidation::Valid,
+            (_, "partition") => {
+                let count = self.topic().map_or(u64::from(PARTITIONS_MAX), |topic| u64::from(topic.partitions));
+                match validate_number(value, 0, count.saturating_sub(1)) {
+                    FieldValidation::Invalid(_) => {
+                        FieldValidation::Invalid(format!("0 to {}", count.saturating_sub(1)))
+                    }
+                    validation => validation,
+                }
+            }
+            (_, "times") => validate_number(value, 1, 100_000),
+            (_, "key") => self.validate_key(value),
+            (_, "value") => self.validate_value(value),
+            (_, "headers") => match value.split_whitespace().find(|word| !word.contains('=')) {
+                Some(word) if self.resend.is_none() => FieldValidation::Invalid(format!("{word}: write NAME=VALUE")),
+                _ => FieldValidation::Valid,
+            },
+            (_, "acks") if value != "all" => FieldValidation::Warning("may be lost when a broker dies".into()),
+            _ => FieldValidation::Valid,
+        }
+    }
+
+    /// The partition for the key.
+    fn validate_key(&self, key: &str) -> FieldValidation {
+        let by_hand = !self.get("partition").is_empty();
+        match self.topic().and_then(|topic| i32::try_from(topic.partitions).ok()) {
+            Some(count) if !key.is_empty() && !by_hand && count > 0 => {
+                FieldValidation::Info(format!("partition {}", partition_for_key(key.as_bytes(), count)))
+            }
+            _ => FieldValidation::Valid,
+        }
+    }
+
+    fn validate_value(&self, value: &str) -> FieldValidation {
+        let is_unchanged = |resend: &ProduceDraft| resend.value.as_deref() == Some(value);
+        if value.is_empty() && self.resend.as_ref().is_some_and(is_unchanged) {
+            FieldValidation::Info("empty, as it was".into())
+        } else if value.is_empty() && self.draft_has_no_key() {
+            FieldValidation::Invalid("a value or a key".into())
+        } else if value.is_empty() {
+            FieldValidation::Warning("a tombstone: deletes the key".into())
+        } else if !value.starts_with(['{', '[']) {
+            match value.lines().count() {
+                0 | 1 => FieldValidation::Valid,
+                lines => FieldValidation::Info(format!("{lines} lines")),
+            }
+        } else if serde_json::from_str::<serde::de::IgnoredAny>(value).is_ok() {
+            FieldValidation::Info("JSON".into())
+        } else {
+            FieldValidation::Warning("not valid JSON yet: sent as text".into())
+        }
+    }
+
+    fn draft_has_no_key(&self) -> bool {
+        self.get("key").is_empty() && self.resend.as_ref().is_none_or(|resend| resend.key.is_none())
+    }
+
+    fn validate_name(&self, name: &str) -> FieldValidation {
+        let legal = |character: char| character.is_ascii_alphanumeric() || matches!(character, '.' | '_' | '-');
+        if name.is_empty() {
+            FieldValidation::Invalid("needs a name".into())
+        } else if self.topics.iter().any(|topic| *topic.name == *name) {
+            FieldValidation::Invalid("exists already".into())
+        } else if name == "." || name == ".." || name.len() > 249 || !name.chars().all(legal) {
+            FieldValidation::Invalid("letters, digits, . _ - only, at most 249".into())
+        } else if name.contains('.') && name.contains('_') {
+            FieldValidation::Warning("mixes . and _: metrics cannot distinguish them".into())
+        } else {
+            FieldValidation::Valid
+        }
+    }
+
+    fn validate_topic(&self, name: &str) -> FieldValidation {
+        if name.is_empty() {
+            FieldValidation::Invalid("needs a topic".into())
+        } else if self.topic().is_some() || self.topics.is_empty() || self.topics.len() >= TOPICS_MAX {
+            // The list is incomplete, so the cluster has to check the name.
+            FieldValidation::Valid
+        } else {
+            FieldValidation::Invalid("there is no such topic".into())
+        }
+    }
+
+    fn validate_partitions(&self, value: &str) -> FieldValidation {
+        let before = self.current.as_ref().map_or(1, |subject| subject.partitions);
+        match (validate_number(value, 1, u64::from(PARTITIONS_MAX)), value.parse::<u32>()) {
+            (FieldValidation::Valid, Ok(count)) if self.current.is_some() && count < before => {
+                FieldValidation::Invalid(format!("it has {before}: partitions are never taken away"))
+            }
+            (FieldValidation::Valid, Ok(count)) if self.current.is_some() && count > before => {
+                FieldValidation::Warning("keys go to other partitions from then on".into())
+            }
+            (validation, _) => validation,
+        }
+    }
+
+    fn validate_replicas(&self, value: &str) -> FieldValidation {
+        match (validate_number(value, 1, self.brokers.max(1) as u64), value.parse::<usize>()) {
+            (FieldValidation::Invalid(_), _) => {
+                FieldValidation::Invalid(format!("1 to {}: one replica a broker", self.brokers))
+            }
+            (_, Ok(1)) if self.brokers > 1 => {
+                FieldValidation::Warning("no other replica: a dead broker stops it".into())
+            }
+            (_, Ok(count)) if count > self.alive => {
+                FieldValidation::Warning(format!("{} alive: under-replicated at first", self.alive))
+            }
+            (validation, _) => validation,
+        }
+    }
+
+    fn validate_min_isr(&self, value: &str) -> FieldValidation {
+        let of_subject = self.current.as_ref().map(|subject| u64::from(subject.replicas));
+        let replicas = of_subject.or_else(|| self.get("replicas").parse().ok()).unwrap_or(1);
+        let under_replicated = self.current.as_ref().map_or(0, |subject| subject.under_replicated);
+        match validate_number(value, 1, replicas) {
+            FieldValidation::Invalid(_) => FieldValidation::Invalid(format!("1 to {replicas}, its replicas")),
+            _ if value.parse() == Ok(replicas) && under_replicated > 0 => {
+                FieldValidation::Warning(format!("stops acks=all at once: {under_replicated} under-replicated"))
+            }
+            _ if value.parse() == Ok(replicas) && replicas > 1 => {
+                FieldValidation::Warning("one dead broker stops acks=all".into())
+            }
+            validation => validation,
+        }
+    }
+
+    /// The first invalid field.
+    pub(super) fn first_invalid(&self) -> Option<usize> {
+        (0..self.fields.len()).find(|&index| matches!(self.validate(index), FieldValidation::Invalid(_)))
+    }
+}
+
+/// Every word has to be a topic setting with a valid value.
+fn validate_settings(text: &str) -> FieldValidation {
+    let mut validation = FieldValidation::Valid;
+    for word in text.split_whitespace() {
+        let Ok(Setting { key, value }) = word.parse() else {
+            return FieldValidation::Invalid(format!("{word}: write KEY=VALUE"));
+        };
+        let Some(def) = config_table::find(ConfigScope::Topic, &key) else {
+            return FieldValidation::Invalid(format!("topics have no setting {key}"));
+        };
+        if let Err(reason) = def.validate(&value) {
+            let detail = reason.rsplit_once(": ").map_or(&*reason, |(_, detail)| detail);
+            return FieldValidation::Invalid(format!("{key}: {detail}"));
+        }
+        validation = FieldValidation::Info(def.doc.to_owned());
+    }
+    validation
+}

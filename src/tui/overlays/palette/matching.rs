@@ -1,0 +1,184 @@
+//! Finds the matches for the text at the `:` prompt: commands by name, screens and lessons by common words.
+//!
+//! Invariants: exact matches come first, then those that begin with the text, and of these the ones that only read.
+//! Similar names come last, marked by their [`MatchRank`], and `↵` does not run them.
+
+use super::synonyms::{SYNONYMS, SynonymTarget};
+use crate::common::language::{CommandDoc, Completion, CompletionValue};
+use crate::common::lessons::lessons;
+use crate::sorted::Sorting;
+use crate::tui::keymap;
+use crate::tui::screens::Screen;
+use nucleo_matcher::pattern::{CaseMatching, Normalization, Pattern};
+use nucleo_matcher::{Config, Matcher, Utf32Str};
+
+/// The longest text that is compared with names.
+const NAME_MAX: usize = 200;
+/// Fewer letters match too many words.
+const WORD_MIN: usize = 3;
+
+/// How well an entry matches the typed text, the best first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum MatchRank {
+    /// It is the text.
+    Exact,
+    /// The text is a synonym.
+    Synonym,
+    /// Its name begins with it.
+    Prefix,
+    /// A later word begins with it.
+    WordPrefix,
+    /// It is similar, or its description matches.
+    Fuzzy,
+}
+
+/// The effect of an entry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum MatchTarget {
+    /// The line becomes this.
+    Line(String),
+    /// A screen opens.
+    Screen(Screen),
+}
+
+/// An entry of the list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct PaletteMatch {
+    /// Its text in the list.
+    pub text: String,
+    /// Letters of `text` that match.
+    pub highlights: Vec<u32>,
+    /// A note beside it.
+    pub note: String,
+    /// Its shortcut.
+    pub key: &'static str,
+    /// The effect if the user takes it.
+    pub target: MatchTarget,
+    /// The cluster would refuse it now.
+    pub refused: bool,
+    /// How well it matches.
+    pub rank: MatchRank,
+    /// It changes nothing.
+    pub is_read_only: bool,
+}
+
+/// The values for the end of a line.
+pub(super) fn match_values(line: &str, completion: &Completion) -> Vec<PaletteMatch> {
+    let Some(head) = line.get(..completion.from.min(line.len())) else { return Vec::new() };
+    let value = |value: &CompletionValue| PaletteMatch {
+        text: value.text.clone(),
+        highlights: Vec::new(),
+        note: value.note.clone(),
+        key: "",
+        target: MatchTarget::Line(format!("{head}{}", value.text)),
+        refused: value.is_rejected,
+        rank: MatchRank::Prefix,
+        is_read_only: false,
+    };
+    completion.values.iter().map(value).collect()
+}
+
+fn command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: MatchRank) -> PaletteMatch {
+    PaletteMatch {
+        text: doc.name.clone(),
+        highlights,
+        note: doc.summary.clone(),
+        key: keymap::key_for_command(&doc.name).unwrap_or(""),
+        target: MatchTarget::Line(if doc.arguments.is_empty() { doc.name.clone() } else { format!("{} ", doc.name) }),
+        refused: false,
+        rank,
+        is_read_only: doc.is_read_only,
+    }
+}
+
+fn synonym_match(word: &str, synonym: SynonymTarget, rank: MatchRank) -> PaletteMatch {
+    let (key, note, target) = match synonym {
+        SynonymTarget::Screen(screen) => {
+            let tab = screen.parts().tab;
+            (screen.digit(), format!("{}: {}", screen.name(), tab.help), MatchTarget::Screen(screen))
+        }
+        SynonymTarget::Lesson(name) => {
+            let title = lessons().iter().find(|demo| demo.name == name).map_or("", |demo| demo.title.as_str());
+            ("", format!("lesson: {title}"), MatchTarget::Line(format!("learn {name}")))
+        }
+        SynonymTarget::Line(line) => ("", format!(":{line}"), MatchTarget::Line(line.to_owned())),
+    };
+    PaletteMatch {
+        text: word.to_owned(),
+        highlights: Vec::new(),
+        note,
+        key,
+        target,
+        refused: false,
+        rank,
+        is_read_only: true,
+    }
+}
+
+/// How well a command's name matches; `None`: it is at most similar.
+fn rank(name: &str, typed: &str, is_ended: bool) -> Option<MatchRank> {
+    match name.strip_prefix(typed) {
+        Some("") => return Some(MatchRank::Exact),
+        // `broker ` is a complete word, and not the beginning of `brokers`.
+        Some(rest) if !is_ended || rest.starts_with(' ') => return Some(MatchRank::Prefix),
+        _ => {}
+    }
+    name.split(' ').skip(1).any(|word| word.starts_with(typed)).then_some(MatchRank::WordPrefix)
+}
+
+/// The commands, screens and lessons for a text; all commands for none.
+pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMatch> {
+    let typed = line.trim();
+    if typed.is_empty() {
+        return commands.iter().map(|doc| command_match(doc, Vec::new(), MatchRank::Fuzzy)).collect();
+    }
+    // No command has such a long name, and the comparison would be slow.
+    if typed.len() > NAME_MAX {
+        return Vec::new();
+    }
+    let lower = typed.to_lowercase();
+    let is_ended = line.ends_with(' ');
+    let mut matcher = Matcher::new(Config::DEFAULT);
+    let pattern = Pattern::parse(typed, CaseMatching::Ignore, Normalization::Smart);
+    let mut characters = Vec::new();
+    // Of equal rank: commands that only read, then the best match, then the shortest.
+    let mut found: Vec<(u32, PaletteMatch)> = Vec::new();
+    for doc in commands {
+        let mut letters = Vec::new();
+        let score = pattern.indices(Utf32Str::new(&doc.name, &mut characters), &mut matcher, &mut letters);
+        letters.order();
+        match (rank(&doc.name, &lower, is_ended), score) {
+            (Some(rank), _) => found.push((score.unwrap_or(0), command_match(doc, letters, rank))),
+            (None, Some(score)) => found.push((score + 1_000, command_match(doc, letters, MatchRank::Fuzzy))),
+            (None, None) if doc.summary.to_lowercase().contains(&lower) => {
+                found.push((0, command_match(doc, Vec::new(), MatchRank::Fuzzy)));
+            }
+            (None, None) => {}
+        }
+    }
+    for (word, synonym) in SYNONYMS {
+        if *word == lower {
+            found.push((0, synonym_match(word, *synonym, MatchRank::Synonym)));
+        } else if lower.len() >= WORD_MIN && word.starts_with(&lower) {
+            found.push((0, synonym_match(word, *synonym, MatchRank::WordPrefix)));
+        }
+    }
+    found.order_by(|(a, left), (b, right)| {
+        let order = left.rank.cmp(&right.rank);
+        let order =
+            if left.rank == MatchRank::Fuzzy { order } else { order.then(right.is_read_only.cmp(&left.is_read_only)) };
+        order.then(b.cmp(a)).then_with(|| left.text.len().cmp(&right.text.len()))
+    });
+    found.into_iter().map(|(_, found)| found).collect()
+}
+
+/// The common beginning of the names that begin with the text: `broker ` for `bro`.
+pub(super) fn common_prefix(found: &[PaletteMatch]) -> String {
+    let mut names = found.iter().filter(|found| found.rank == MatchRank::Prefix).map(|found| found.text.as_str());
+    let Some(first) = names.next() else { return String::new() };
+    let shared = |left: usize, name: &str| {
+        let same = first[..left].char_indices().zip(name.chars()).find(|((_, a), b)| a != b);
+        same.map_or(left.min(name.len()), |((at, _), _)| at)
+    };
+    first[..names.fold(first.len(), shared)].to_owned()
+}

@@ -1,0 +1,299 @@
+//! The right side of the Faults screen: the actions on a broker, their effects now, and the active faults.
+//!
+//! Invariants: unknown effects are named in the colour of a warning. A list that does not fit names the number of
+//! omitted items.
+
+use super::FaultsPane;
+use super::view::{fault_mark, forecast_command};
+use crate::common::picture::view::{ActiveFault, BrokerState, ClusterView, ImpactKind, ImpactPoint, Severity};
+use crate::sorted::Sorting;
+use crate::tui::glyphs;
+use crate::tui::keymap::key_for_command;
+use crate::tui::list::first_visible;
+use crate::tui::model::Model;
+use crate::tui::numbers::{format_count, format_span, plural};
+use crate::tui::overlays::palette;
+use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
+use crate::tui::theme::{Background, ColorRole, Theme};
+use ratatui::layout::Rect;
+use ratatui::style::Style;
+
+/// Cells for a key and for its word.
+const KEY_CELLS: u16 = 3;
+const LABEL_CELLS: u16 = 13;
+
+/// The title of the broker's panel, and its facts.
+pub(super) fn broker_title<'a>(
+    model: &Model,
+    view: &ClusterView,
+    style: Style,
+    theme: &Theme,
+) -> ([StyledText<'a>; 1], Vec<StyledText<'a>>) {
+    let card = view.brokers.iter().find(|card| Some(card.id) == model.cluster.broker);
+    let name = card.map_or("No broker selected".to_owned(), |card| format!("Broker {}", card.id));
+    let keys = if model.faults.pane == FaultsPane::Broker { "h l" } else { "Tab" };
+    let facts = vec![styled(keys, theme.bold(ColorRole::Focus)), styled(" other broker", theme.fg(ColorRole::Dim))];
+    ([styled(name, style)], facts)
+}
+
+/// The keys for a broker, each with its specific effect.
+pub(super) fn draw_actions(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
+    let theme = pen.theme;
+    let Some(card) = view.brokers.iter().find(|card| Some(card.id) == model.cluster.broker) else {
+        pen.text(area.x, area.y, area.width, "Tab, then h and l choose one.", theme.fg(ColorRole::Dim));
+        return;
+    };
+    let chip = |text: &str| card.faults.iter().find(|chip| chip.text.starts_with(text));
+    let is_frozen = card.state == BrokerState::Suspended;
+    let short = |long: &str, short: &str| if area.width >= 44 { long.to_owned() } else { short.to_owned() };
+    let (suspend, note) = if is_frozen {
+        ("resume", short("continues where it stopped", "resumes"))
+    } else {
+        ("suspend", short("frozen, sockets stay open", "sockets stay open"))
+    };
+    let (restart, again) = if card.state.is_dead() {
+        ("start", short("same id, port and log", "with its log"))
+    } else {
+        ("restart", short("clean stop, then start", "stop, then start"))
+    };
+    let slow = chip("+").filter(|_| view.faults.iter().any(|fault| fault.undo == format!("disk heal {}", card.id)));
+    let full = chip("full").map_or("appends fail", |_| "full now: F heals it");
+    let rows: [(&str, &str, String, bool); 8] = [
+        ("K", "kill −9", short("process ends, cache stays", "the cache stays"), true),
+        ("O", "power loss", short("unsynced records go too", "unsynced is lost"), true),
+        ("S", suspend, note, true),
+        ("R", restart, again, true),
+        (
+            "W",
+            "slow disk",
+            slow.map_or("each write +200 ms".into(), |chip| format!("each write {} now", chip.text)),
+            false,
+        ),
+        ("F", "disk full", full.into(), false),
+        ("C", "corrupt tail", short("flip a byte at the end", "flip a byte"), false),
+        ("T", "clock skew", "+5 s, or behind".into(), false),
+    ];
+    let mut y = area.y;
+    let is_spacious = area.height >= 16 && area.width >= 44;
+    for (at, (key, word, note, ends)) in rows.into_iter().enumerate() {
+        if y >= area.bottom() {
+            return;
+        }
+        let is_disabled = card.state.is_dead() && matches!(key, "K" | "O" | "S" | "F" | "W");
+        let role = if ends && key != "R" { ColorRole::Dead } else { ColorRole::Focus };
+        pen.text(area.x, y, KEY_CELLS, key, if is_disabled { theme.fg(ColorRole::Dim) } else { theme.bold(role) });
+        let style = if is_disabled { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Text) };
+        pen.text(area.x + KEY_CELLS, y, LABEL_CELLS, word, style);
+        let x = area.x + KEY_CELLS + LABEL_CELLS;
+        pen.text(x, y, area.right().saturating_sub(x), &note, theme.fg(ColorRole::Dim));
+        y += 1 + u16::from(is_spacious && at == 3);
+    }
+    y += u16::from(is_spacious);
+    if y + 1 < area.bottom() {
+        draw_forecast(pen, model, view, Rect { y, height: area.bottom() - y, ..area });
+    }
+}
+
+/// `If you kill 3 now`.
+fn forecast_title(line: &str) -> String {
+    let (verb, rest) = line.split_once(' ').unwrap_or((line, ""));
+    match verb {
+        "kill" | "suspend" | "restart" | "start" | "resume" | "stop" | "wipe" => format!("If you {verb} {rest} now"),
+        "powerloss" => format!("If {rest} loses power now"),
+        "disk" if rest.starts_with("full ") => format!("If the disk of {} fills now", &rest[5..]),
+        _ => format!("If you do it now: {line}"),
+    }
+}
+
+/// The effect of a line, point by point, under its heading.
+pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
+    let theme = pen.theme;
+    let Some(line) = forecast_command(model) else {
+        pen.draw_rule(area.x, area.right(), area.y, &[styled("If you do it now", theme.bold(ColorRole::Text))], &[]);
+        let text = "Choose a broker to see what killing it would do.";
+        draw_wrapped(
+            pen,
+            &[styled(text, theme.fg(ColorRole::Dim))],
+            Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..area },
+        );
+        return;
+    };
+    let confirm_key = model.pending_confirm.as_ref().and_then(|_| {
+        let words = |count: usize| line.split(' ').take(count).collect::<Vec<_>>().join(" ");
+        key_for_command(&words(2)).or_else(|| key_for_command(&words(1)))
+    });
+    let keys = match confirm_key {
+        Some(key) => vec![styled(key, theme.bold(ColorRole::Focus)), styled(" does it", theme.fg(ColorRole::Dim))],
+        None => Vec::new(),
+    };
+    pen.draw_rule(area.x, area.right(), area.y, &[styled(forecast_title(&line), theme.bold(ColorRole::Text))], &keys);
+    let outlook = view.link_faults.as_ref().and_then(|faults| faults.impact.as_ref());
+    let mut y = area.y + 1;
+    let Some(outlook) = outlook.filter(|outlook| outlook.line == line) else {
+        let unknown = [styled(format!("{} not known", glyphs::ATTENTION), theme.fg(ColorRole::Lag))];
+        draw_wrapped(pen, &unknown, Rect { y, height: area.bottom().saturating_sub(y), ..area });
+        return;
+    };
+    let available = usize::from(area.bottom().saturating_sub(y));
+    // If not all fit, the worst points stay.
+    let mut points: Vec<&ImpactPoint> = outlook.points.iter().collect();
+    while points.len() > available.max(1) {
+        let least =
+            points.iter().enumerate().min_by_key(|(_, point)| point_priority(point.kind)).map_or(0, |(at, _)| at);
+        points.remove(least);
+    }
+    for (point, rows) in points.iter().zip(allocate_rows(&points, area.width, available)) {
+        y = draw_point(pen, point, Rect { y, height: rows, ..area });
+        if y >= area.bottom() {
+            return;
+        }
+    }
+}
+
+/// The rows of each point: one each, and the others in turn, the worst point first.
+fn allocate_rows(points: &[&ImpactPoint], width: u16, available: usize) -> Vec<u16> {
+    let wanted: Vec<u16> =
+        points.iter().map(|point| u16::try_from(wrap_point(point, width).len()).unwrap_or(1).max(1)).collect();
+    let mut rows = vec![1; points.len()];
+    let mut order: Vec<usize> = (0..points.len()).collect();
+    order.order_by_key(|at| std::cmp::Reverse(point_priority(points[*at].kind)));
+    let mut left = available.saturating_sub(points.len());
+    while let Some(at) = order.iter().copied().filter(|at| rows[*at] < wanted[*at]).min_by_key(|at| rows[*at])
+        && left > 0
+    {
+        rows[at] += 1;
+        left -= 1;
+    }
+    rows
+}
+
+/// The number before the text of a point.
+fn count_prefix(point: &ImpactPoint) -> String {
+    point.count.map(|number| format!("{} ", format_count(number))).unwrap_or_default()
+}
+
+fn wrap_point(point: &ImpactPoint, cells: u16) -> Vec<String> {
+    wrap(&point.text, cells.saturating_sub(3 + width(&count_prefix(point))))
+}
+
+/// The severity of a point, of 100.
+fn point_priority(kind: ImpactKind) -> u8 {
+    match kind {
+        ImpactKind::Offline | ImpactKind::NoQuorum => 100,
+        ImpactKind::Other(Severity::Refused | Severity::Severe) => 95,
+        ImpactKind::BelowMin => 90,
+        ImpactKind::AtRisk => 80,
+        ImpactKind::Unknown => 70,
+        ImpactKind::NewLeader => 60,
+        ImpactKind::Other(Severity::Notice) => 50,
+        ImpactKind::Quorum => 40,
+        ImpactKind::FewerReplicas => 30,
+        ImpactKind::Other(Severity::Harmless) => 10,
+    }
+}
+
+fn draw_point(pen: &mut Pen<'_>, point: &ImpactPoint, area: Rect) -> u16 {
+    let theme = *pen.theme;
+    let (glyph, role, text) = match point.kind {
+        ImpactKind::NewLeader => (glyphs::LEADER, ColorRole::Lead, ColorRole::Text),
+        ImpactKind::Offline | ImpactKind::NoQuorum => (glyphs::DEAD, ColorRole::Dead, ColorRole::Dead),
+        ImpactKind::BelowMin | ImpactKind::AtRisk => (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Text),
+        ImpactKind::FewerReplicas => (glyphs::OUT_OF_SYNC, ColorRole::Lag, ColorRole::Text),
+        ImpactKind::Quorum => (glyphs::CONTROLLER, ColorRole::Lead, ColorRole::Text),
+        ImpactKind::Unknown => (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Lag),
+        ImpactKind::Other(severity) => {
+            let (role, glyph) = palette::severity_style(severity);
+            (glyph, role, role)
+        }
+    };
+    let number = count_prefix(point);
+    let head = 2 + width(&number);
+    pen.text(area.x, area.y, 2, glyph, theme.bold(role));
+    pen.text(area.x + 2, area.y, head, &number, theme.bold(role));
+    let mut lines = wrap_point(point, area.width);
+    let rows = usize::from(area.height);
+    if lines.len() > rows && rows > 0 {
+        lines[rows - 1].push('…');
+    }
+    let mut y = area.y;
+    for line in lines.iter().take(rows) {
+        pen.text(area.x + head, y, area.width.saturating_sub(head), line, theme.fg(text));
+        y += 1;
+    }
+    y.max(area.y + 1)
+}
+
+fn draw_wrapped(pen: &mut Pen<'_>, text: &[StyledText<'_>; 1], area: Rect) {
+    for (y, line) in (area.y..area.bottom()).zip(wrap(&text[0].0, area.width)) {
+        pen.text(area.x, y, area.width, &line, text[0].1);
+    }
+}
+
+/// The selected fault of the list.
+pub(super) fn selected_fault<'a>(model: &Model, view: &'a ClusterView) -> Option<&'a ActiveFault> {
+    view.faults.get(model.faults.active.index_among(view.faults.iter().map(|fault| &fault.text)))
+}
+
+/// The first visible fault, and the number of visible ones: the selected one is among them.
+pub(super) fn visible_faults(model: &Model, view: &ClusterView, rows: u16) -> (usize, usize) {
+    let (all, rows) = (view.faults.len(), usize::from(rows));
+    if all <= rows {
+        return (0, all);
+    }
+    let shown = rows.saturating_sub(1).max(1);
+    let index = model.faults.active.index_among(view.faults.iter().map(|fault| &fault.text));
+    (first_visible(0, index, shown), shown)
+}
+
+/// The active faults, the newest first.
+pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
+    let theme = *pen.theme;
+    if view.faults.is_empty() {
+        pen.text(area.x, area.y, area.width, "none: everything works", theme.fg(ColorRole::Dim));
+        return;
+    }
+    let (skip, shown) = visible_faults(model, view, area.height);
+    let chosen =
+        selected_fault(model, view).filter(|_| model.faults.pane == FaultsPane::Active).map(|fault| &fault.text);
+    let mut y = area.y;
+    for fault in view.faults.iter().skip(skip).take(shown) {
+        if chosen == Some(&fault.text) {
+            let left = area.x.saturating_sub(1);
+            pen.set_background(Rect { x: left, y, width: area.right() - left, height: 1 }, Background::Selection);
+            pen.text(left, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+        }
+        let (glyph, role) = fault_mark(fault.kind);
+        pen.text(area.x, y, 2, glyph, theme.bold(role));
+        let ago = format!("{} ago", format_span(view.at_ms.saturating_sub(fault.since_ms)));
+        let until = pen.text_right(area.x + 2, area.right(), y, &ago, theme.fg(ColorRole::Dim));
+        let cells = until.saturating_sub(area.x + 3);
+        pen.text(area.x + 2, y, cells, &truncate_middle(&fault.text, cells), theme.fg(ColorRole::Text));
+        y += 1;
+    }
+    let hidden = view.faults.len() - shown;
+    if hidden > 0 && y < area.bottom() {
+        pen.text(
+            area.x,
+            y,
+            area.width,
+            &format!("and {}", plural(hidden as u64, "more fault")),
+            theme.fg(ColorRole::Dim),
+        );
+        return;
+    }
+    if y + 2 < area.bottom() {
+        let keys = [
+            styled("Save what was done as a demo: ", theme.fg(ColorRole::Dim)),
+            styled(":save", theme.bold(ColorRole::Focus)),
+        ];
+        pen.styled_text(area.x, y + 1, area.width, &keys);
+        if let Some(world) = view.host.world {
+            let text = [
+                styled("Seed ", theme.fg(ColorRole::Dim)),
+                styled(world.seed.to_string(), theme.bold(ColorRole::Text)),
+                styled(" replays it exactly.", theme.fg(ColorRole::Dim)),
+            ];
+            pen.styled_text(area.x, y + 2, area.width, &text);
+        }
+    }
+}

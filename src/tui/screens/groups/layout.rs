@@ -1,0 +1,249 @@
+//! The positions of the panes of the Groups screen.
+//!
+//! Invariants: drawing and clicks use the same function.
+
+use super::view::{ACTIVITY_CELLS, LIST_CELLS, has_side_list, list_rows, visible_groups};
+use super::{GroupsPane, GroupsScreen, share_group};
+use crate::common::picture::view::{GroupDetail, GroupPartition, GroupsView, PartitionName};
+use crate::sorted::Sorting;
+use crate::tui::layout::{FrameLayout, HeightClass};
+use crate::tui::pen::width;
+use ratatui::layout::{Position, Rect};
+use std::sync::Arc;
+
+/// The panes, with their borders; those without room have no height.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct GroupsLayout {
+    /// The list of groups.
+    pub(super) list: Rect,
+    /// The state of the group.
+    pub(super) state: Rect,
+    /// Its members.
+    pub(super) members: Rect,
+    /// Its partitions.
+    pub(super) lags: Rect,
+    /// Its last rebalances.
+    pub(super) rebalances: Rect,
+    /// The details of a member, which replace other panes.
+    pub(super) member: Rect,
+}
+
+impl GroupsLayout {
+    /// The position of each pane.
+    pub(super) fn new(
+        screen: &GroupsScreen,
+        groups: &GroupsView,
+        group: &GroupDetail,
+        frame: FrameLayout,
+    ) -> GroupsLayout {
+        if has_side_list(frame) {
+            GroupsLayout::with_borders(screen, group, frame)
+        } else {
+            GroupsLayout::without_borders(screen, groups, group, frame)
+        }
+    }
+
+    /// With borders, the list at the left.
+    fn with_borders(screen: &GroupsScreen, group: &GroupDetail, frame: FrameLayout) -> GroupsLayout {
+        let list = Rect { width: LIST_CELLS.min(frame.body.width / 3), ..frame.body };
+        let x = list.right() + 1;
+        let area = Rect { x, width: frame.body.right().saturating_sub(x), ..frame.body };
+        let members = u16::try_from(group.members.len()).unwrap_or(u16::MAX);
+        let partitions = u16::try_from(group.partitions.len()).unwrap_or(u16::MAX);
+        let state_rows = 5.min(area.height);
+        let left = area.height.saturating_sub(state_rows);
+        let member_rows = members.saturating_add(4).min(left * 2 / 5).max(4.min(left));
+        // The records of a share group need more room than its rebalances, which rarely move partitions.
+        let rebalance_rows = if left >= if group.is_share() { 26 } else { 18 } { 7 } else { 0 };
+        let lag_rows = partitions
+            .saturating_add(3 + share_group::rows_below(group))
+            .min(left.saturating_sub(member_rows + rebalance_rows));
+        let state = Rect { height: state_rows, ..area };
+        let members_area = Rect { y: state.bottom(), height: member_rows, ..area };
+        let rest = |y: u16| Rect { y, height: area.bottom().saturating_sub(y), ..area };
+        let nothing = Rect { height: 0, ..area };
+        if screen.is_member_open {
+            return GroupsLayout {
+                list,
+                state,
+                members: members_area,
+                lags: nothing,
+                rebalances: nothing,
+                member: rest(members_area.bottom()),
+            };
+        }
+        let lags = if lag_rows >= 4 { Rect { y: members_area.bottom(), height: lag_rows, ..area } } else { nothing };
+        let below = rest(members_area.bottom() + lags.height);
+        let rebalances = if below.height >= 3 { below } else { nothing };
+        GroupsLayout { list, state, members: members_area, lags, rebalances, member: nothing }
+    }
+
+    /// Without borders, the list above.
+    fn without_borders(
+        screen: &GroupsScreen,
+        groups: &GroupsView,
+        group: &GroupDetail,
+        frame: FrameLayout,
+    ) -> GroupsLayout {
+        let rows = (list_rows(frame) + 1).min(u16::try_from(groups.total).unwrap_or(u16::MAX).saturating_add(1));
+        let list = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), height: rows, ..frame.body };
+        let state_rows = if frame.height == HeightClass::Short { 1 } else { 2 };
+        // The rule with the group's name is between them.
+        let state = Rect { y: list.bottom() + 1, height: state_rows, ..list };
+        let rest = |y: u16| Rect { y, height: frame.body.bottom().saturating_sub(y), ..list };
+        let nothing = Rect { height: 0, ..list };
+        let below = rest(state.bottom());
+        if screen.is_member_open {
+            return GroupsLayout { list, state, members: nothing, lags: nothing, rebalances: nothing, member: below };
+        }
+        let head = AssignmentGrid::new(group, below).head_rows();
+        let members = u16::try_from(group.members.len()).unwrap_or(u16::MAX).saturating_add(head).min(below.height / 2);
+        let members_area = Rect { height: members, ..below };
+        GroupsLayout {
+            list,
+            state,
+            members: members_area,
+            lags: rest(members_area.bottom()),
+            rebalances: nothing,
+            member: nothing,
+        }
+    }
+
+    /// What is inside of a pane's border, if it has one.
+    fn inner(frame: FrameLayout, area: Rect) -> Rect {
+        if !has_side_list(frame) || area.height < 2 {
+            return area;
+        }
+        let (x, y) = (area.x + 2, area.y + 1);
+        Rect { x, y, width: area.width.saturating_sub(4), height: area.height - 2 }
+    }
+}
+
+/// The columns of the members' matrix.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct AssignmentGrid {
+    /// How wide members' names are.
+    pub(super) name_cells: u16,
+    /// The column with the activity of a member, if there is room.
+    pub(super) activity_x: Option<u16>,
+    /// Where the first partition's column begins.
+    pub(super) x: u16,
+    /// How wide a column is.
+    pub(super) cells: u16,
+    /// What is between two columns.
+    pub(super) gap: u16,
+    /// How many partitions have a column.
+    pub(super) shown: usize,
+    /// The columns are headed by full names.
+    pub(super) is_named: bool,
+    /// The topics have their own row above the numbers.
+    pub(super) has_topics: bool,
+}
+
+impl AssignmentGrid {
+    /// The columns in an area.
+    pub(super) fn new(group: &GroupDetail, area: Rect) -> AssignmentGrid {
+        let longest_name = group.members.iter().map(|member| width(&member.label())).max().unwrap_or(8);
+        let name_cells = longest_name.clamp(8, (area.width / 3).max(8));
+        let after = area.x + name_cells + 2;
+        let activity_x = (area.width >= 90).then_some(after);
+        let x = if activity_x.is_some() { after + ACTIVITY_CELLS } else { after };
+        let available = area.right().saturating_sub(x);
+        let count = group.partitions.len();
+        let longest = group.partitions.iter().map(|one| width(&one.name.to_string())).max().unwrap_or(6);
+        // Full names where they fit, else the numbers alone, else single marks.
+        let is_short = group.partitions.iter().all(|one| one.name.partition < 100);
+        let fits = |cells: u16| usize::from(available / (cells + 1)) >= count && (cells != 2 || is_short);
+        let cells = [longest, 4, 2, 1].into_iter().find(|cells| fits(*cells)).unwrap_or(1);
+        let gap = u16::from(cells > 1);
+        let is_named = cells == longest;
+        let shown = count.min((available / (cells + gap)).into());
+        AssignmentGrid {
+            name_cells,
+            activity_x,
+            x,
+            cells,
+            gap,
+            shown,
+            is_named,
+            has_topics: !is_named && area.height >= 3,
+        }
+    }
+
+    /// The rows above the first member.
+    pub(super) fn head_rows(self) -> u16 {
+        1 + u16::from(self.has_topics)
+    }
+
+    /// The first visible member of this many rows, so that the selected one is among them.
+    pub(super) fn first_visible(rows: usize, selected: usize) -> usize {
+        (selected + 1).saturating_sub(rows.saturating_sub(1).max(1))
+    }
+}
+
+/// The rows of the lag table, the largest lag first.
+pub(super) fn partitions_by_lag(group: &GroupDetail) -> Vec<&GroupPartition> {
+    let mut rows: Vec<_> = group.partitions.iter().collect();
+    rows.order_by_key(|one| std::cmp::Reverse(one.lag()));
+    rows
+}
+
+/// The index of the selected partition in the lag table.
+pub(super) fn partition_index(screen: &GroupsScreen, rows: &[&GroupPartition]) -> usize {
+    screen.partitions.index_among(rows.iter().map(|one| &one.name))
+}
+
+/// The selected partition, or the one with the largest lag.
+pub(super) fn selected_partition(screen: &GroupsScreen, group: &GroupDetail) -> Option<PartitionName> {
+    let rows = partitions_by_lag(group);
+    rows.get(partition_index(screen, &rows)).map(|one| one.name.clone())
+}
+
+/// The target of a click.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Hit {
+    /// A group, by its place.
+    Group(usize),
+    /// A member, by its id.
+    Member(Arc<str>),
+    /// A row of the lag table.
+    Partition(PartitionName),
+    /// A pane, beside its rows.
+    Pane(GroupsPane),
+    /// Anything else.
+    Nothing,
+}
+
+/// The target at a cell.
+pub(super) fn hit_test(screen: &GroupsScreen, groups: &GroupsView, frame: FrameLayout, (x, y): (u16, u16)) -> Hit {
+    let Some(group) = &groups.detail else { return Hit::Nothing };
+    let areas = GroupsLayout::new(screen, groups, group, frame);
+    let at = Position { x, y };
+    if areas.list.contains(at) {
+        let inside = GroupsLayout::inner(frame, areas.list);
+        let available = usize::from(inside.height.saturating_sub(1));
+        let shown = visible_groups(groups, available);
+        let row = y.checked_sub(inside.y + 1).map(usize::from).filter(|row| *row < shown.count);
+        let index = row.map(|row| shown.first + row);
+        return index.filter(|index| *index < groups.total).map_or(Hit::Pane(GroupsPane::List), Hit::Group);
+    }
+    if areas.members.contains(at) {
+        let inside = GroupsLayout::inner(frame, areas.members);
+        let head = AssignmentGrid::new(group, inside).head_rows();
+        let rows = usize::from(inside.height.saturating_sub(head));
+        let first = AssignmentGrid::first_visible(rows, screen.member_index(group));
+        let row = y.checked_sub(inside.y + head).map(usize::from);
+        let member = row.and_then(|row| group.members.get(first + row));
+        return member.map_or(Hit::Pane(GroupsPane::Members), |member| Hit::Member(Arc::clone(&member.id)));
+    }
+    if areas.lags.contains(at) {
+        let inside = GroupsLayout::inner(frame, areas.lags);
+        let all = partitions_by_lag(group);
+        let rows = usize::from(inside.height.saturating_sub(1));
+        let first = AssignmentGrid::first_visible(rows, partition_index(screen, &all));
+        let row = y.checked_sub(inside.y + 1).map(usize::from);
+        let partition = row.and_then(|row| all.get(first + row));
+        return partition.map_or(Hit::Pane(GroupsPane::Partitions), |one| Hit::Partition(one.name.clone()));
+    }
+    if areas.member.contains(at) { Hit::Pane(GroupsPane::Members) } else { Hit::Nothing }
+}

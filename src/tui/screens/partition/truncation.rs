@@ -1,0 +1,122 @@
+//! A truncation in four steps: extra records, the request for the diverging offset, the truncation, the fetch.
+//!
+//! Invariant: the present step is highlighted by border, symbol and text. The bars are a sketch with fixed proportions;
+//! the numbers in the text are those of the partition.
+
+use super::view::format_record_count;
+use crate::common::picture::view::{PartitionDetailView, Truncation, TruncationStage};
+use crate::tui::glyphs;
+use crate::tui::layout::{FrameLayout, WidthClass};
+use crate::tui::numbers::format_offset;
+use crate::tui::pen::{Pen, styled, wrap};
+use crate::tui::theme::ColorRole;
+use ratatui::layout::Rect;
+
+/// The number of a step.
+fn step_number(stage: TruncationStage) -> u8 {
+    match stage {
+        TruncationStage::Diverged => 1,
+        TruncationStage::FindingDivergence => 2,
+        TruncationStage::Truncated => 3,
+        TruncationStage::Rejoining => 4,
+    }
+}
+
+/// Draws the steps. `replayed` is highlighted instead of the present one.
+pub(super) fn draw(
+    pen: &mut Pen<'_>,
+    xray: &PartitionDetailView,
+    truncation: &Truncation,
+    replayed: Option<u8>,
+    area: Rect,
+    frame: FrameLayout,
+) {
+    let lit = replayed.unwrap_or(step_number(truncation.stage));
+    // A narrow terminal shows the present step and the one before it.
+    let shown: Vec<u8> =
+        if frame.width == WidthClass::Narrow { vec![lit.clamp(2, 4) - 1, lit.clamp(2, 4)] } else { vec![1, 2, 3, 4] };
+    let count = u16::try_from(shown.len()).unwrap_or(1);
+    let each = area.width.saturating_sub(2) / count;
+    for (frame, index) in shown.into_iter().zip(0_u16..) {
+        let outside = Rect { x: area.x + 1 + index * each, width: each.saturating_sub(1), ..area };
+        draw_step(pen, xray, truncation, frame, frame == lit, outside);
+    }
+}
+
+fn step_title(frame: u8, truncation: &Truncation) -> String {
+    match frame {
+        1 => format!(" 1 Has {} extra ", format_offset(truncation.from - truncation.to)),
+        2 => " 2 Asks where ".to_owned(),
+        3 => " 3 Cuts its log ".to_owned(),
+        _ => " 4 Copies, rejoins ".to_owned(),
+    }
+}
+
+fn step_text(frame: u8, truncation: &Truncation) -> String {
+    let leader = truncation.leader.map_or_else(|| "the next leader".to_owned(), |leader| format!("broker {leader}"));
+    let old = truncation.epoch.map_or_else(|| "an older epoch".to_owned(), |epoch| format!("epoch {epoch}"));
+    match frame {
+        1 => format!(
+            "Broker {} wrote {} in {old}. No replica copied them.",
+            truncation.broker,
+            format_record_count(truncation)
+        ),
+        2 => {
+            let (at, to) = (format_offset(truncation.from), format_offset(truncation.to));
+            format!("Fetch at {at}, last {old}. Answer of {leader}: that ends at {to}.")
+        }
+        3 => format!("Truncates to {}. Now its log is a prefix of the leader’s.", format_offset(truncation.to)),
+        _ if truncation.is_over => format!("Has copied epoch {} and is in sync again.", truncation.leader_epoch),
+        _ => format!("Fetches epoch {}. At the high watermark it re-enters the ISR.", truncation.leader_epoch),
+    }
+}
+
+fn draw_step(
+    pen: &mut Pen<'_>,
+    xray: &PartitionDetailView,
+    truncation: &Truncation,
+    frame: u8,
+    is_lit: bool,
+    area: Rect,
+) {
+    let theme = pen.theme;
+    let (border, head) = if is_lit {
+        (theme.fg(ColorRole::Lag), theme.chip(ColorRole::Lag))
+    } else {
+        (theme.fg(ColorRole::Line), theme.fg(ColorRole::Dim))
+    };
+    let inside = pen.draw_border(area, border, false, &[styled(step_title(frame, truncation), head)], &[]);
+    let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
+    let is_spacious = inside.height >= 6;
+    let y = inside.y + u16::from(is_spacious);
+    let bar = Rect { x: inside.x + 4, y, width: inside.width.saturating_sub(4), height: 1 };
+    let (shared, extra) = (bar.width * 5 / 9, bar.width * 2 / 7);
+    let old = theme.epoch(truncation.epoch.unwrap_or(truncation.leader_epoch - 1));
+    let new = theme.epoch(truncation.leader_epoch);
+    let leader = truncation.leader.or(xray.leader).map_or("–".to_owned(), |leader| leader.to_string());
+    pen.text(inside.x, y, 4, &format!("{} {leader}", glyphs::LEADER), theme.fg(ColorRole::Lead));
+    pen.repeat(bar.x, y, shared, " ", old);
+    pen.repeat(bar.x + shared, y, bar.width - shared, " ", new);
+    let y = y + 1;
+    let (glyph, role) = if frame == 4 { (glyphs::ALIVE, ColorRole::Sync) } else { (glyphs::STARTING, ColorRole::Lag) };
+    pen.text(inside.x, y, 4, &format!("{glyph} {}", truncation.broker), theme.fg(role));
+    pen.repeat(bar.x, y, shared, " ", old);
+    let x = bar.x + shared;
+    match frame {
+        1 => _ = pen.repeat(x, y, extra, " ", old),
+        2 => {
+            pen.text(x, y, 1, glyphs::ATTENTION, old);
+            pen.repeat(x + 1, y, extra.saturating_sub(1), "?", old);
+        }
+        3 => {
+            pen.text(x, y, 1, "⇤", theme.bold(ColorRole::Dead));
+            pen.repeat(x + 1, y, extra.saturating_sub(1), glyphs::CUT, theme.fg(ColorRole::Dead));
+        }
+        _ => _ = pen.repeat(x, y, bar.width - shared, " ", new),
+    }
+    let from = y + 1 + u16::from(is_spacious);
+    let style = theme.fg(if is_lit { ColorRole::Text } else { ColorRole::Dim });
+    for (line, y) in wrap(&step_text(frame, truncation), inside.width).into_iter().zip(from..inside.bottom()) {
+        pen.text(inside.x, y, inside.width, &line, style);
+    }
+}

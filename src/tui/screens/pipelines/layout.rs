@@ -1,0 +1,369 @@
+//! The layout of the graph: columns from left to right in the direction of the data, and rows so that most lines are
+//! straight.
+//!
+//! This is Sugiyama's method: layers by the longest path, a place for each line in the layers that it passes, and rows
+//! by the average of the neighbours.
+//!
+//! Invariants: a pure function. Each item has its own place. A line connects neighbouring columns. Connections back (an
+//! application that writes to its own input) have no line and are in `returns`.
+//!
+//! Not here: terminal cells (`canvas`).
+
+use super::PipelineNode;
+use crate::common::picture::view::Pipelines;
+use crate::sorted::{SortedMap, Sorting};
+
+/// How often the rows are aligned, in each direction.
+const SWEEPS: usize = 3;
+/// The most items in the graph, the busiest ones: no user could follow more lines.
+pub(super) const NODES_MAX: usize = 120;
+
+/// The column and row of a node, or of an edge that passes through the column.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct NodeSlot {
+    /// The item; `None`: only a line.
+    pub node: Option<PipelineNode>,
+    /// From the left.
+    pub column: usize,
+    /// From the top.
+    pub row: usize,
+}
+
+/// A segment of an edge, from a slot to one in the next column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct EdgeSegment {
+    /// Where it begins, in [`GraphLayout::slots`].
+    pub from: usize,
+    /// Where it ends.
+    pub to: usize,
+    /// Which line, in [`GraphLayout::lines`].
+    pub line: usize,
+}
+
+/// Identifies an edge among the reads or writes of an application.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct EdgeRef {
+    pub application: usize,
+    /// Whether the application reads; else it writes.
+    pub reads: bool,
+    /// The index of the edge among those that the application reads or writes.
+    pub edge: usize,
+}
+
+/// The layout of the pipeline graph: a column and a row for each node, and the segments of each edge.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(super) struct GraphLayout {
+    /// Of items, and of passing lines.
+    pub slots: Vec<NodeSlot>,
+    /// All pieces of lines.
+    pub segments: Vec<EdgeSegment>,
+    pub lines: Vec<EdgeRef>,
+    /// Lines that lead back to an earlier item.
+    pub back_edges: Vec<EdgeRef>,
+    pub columns: usize,
+    pub rows: usize,
+    /// The number of items without a place, because there are too many.
+    pub omitted: usize,
+}
+
+/// The graph by numbers.
+struct Graph {
+    nodes: Vec<PipelineNode>,
+    /// From, to, and the line.
+    edges: Vec<(usize, usize, EdgeRef)>,
+}
+
+fn build_graph(pipelines: &Pipelines) -> (Graph, usize) {
+    let all = pipelines.applications.iter().enumerate();
+    let mut applications: Vec<usize> = all.map(|(number, _)| number).collect();
+    let mut left_out = 0;
+    if applications.len() + pipelines.topics.len() > NODES_MAX {
+        let busy = |number: &usize| {
+            let one = &pipelines.applications[*number];
+            let edges = one.reads.iter().chain(&one.writes);
+            let waits = edges.clone().filter_map(|edge| edge.waits).max();
+            std::cmp::Reverse((waits, edges.filter_map(|edge| edge.records_per_s).sum::<u64>()))
+        };
+        applications.order_by_key(busy);
+        left_out = applications.len().saturating_sub(NODES_MAX / 2);
+        applications.truncate(NODES_MAX / 2);
+        applications.order();
+    }
+    let mut numbers: SortedMap<PipelineNode, usize> = SortedMap::new();
+    let mut graph = Graph { nodes: Vec::new(), edges: Vec::new() };
+    let mut number_of = |node: PipelineNode, nodes: &mut Vec<PipelineNode>| {
+        *numbers.entry(node.clone()).or_insert_with(|| {
+            nodes.push(node);
+            nodes.len() - 1
+        })
+    };
+    for application in applications {
+        let one = &pipelines.applications[application];
+        let own = number_of(PipelineNode::Application(one.name.clone()), &mut graph.nodes);
+        let (reads, writes) = (one.reads.iter().enumerate(), one.writes.iter().enumerate());
+        let edges = reads.map(|(edge, of)| (true, edge, of)).chain(writes.map(|(edge, of)| (false, edge, of)));
+        for (reads, edge, of) in edges.filter(|(_, _, of)| !of.own) {
+            let topic = number_of(PipelineNode::Topic(of.topic.clone()), &mut graph.nodes);
+            let (from, to) = if reads { (topic, own) } else { (own, topic) };
+            graph.edges.push((from, to, EdgeRef { application, reads, edge }));
+        }
+    }
+    (graph, left_out)
+}
+
+/// Removes the edges that lead back: those to an item on the present path.
+fn remove_back_edges(graph: &mut Graph) -> Vec<EdgeRef> {
+    #[derive(Clone, Copy, PartialEq)]
+    enum VisitState {
+        New,
+        Open,
+        Done,
+    }
+    let count = graph.nodes.len();
+    let mut next: Vec<Vec<usize>> = vec![Vec::new(); count];
+    let mut has_source = vec![false; count];
+    for (number, (from, to, _)) in graph.edges.iter().enumerate() {
+        next[*from].push(number);
+        has_source[*to] = true;
+    }
+    let mut marks = vec![VisitState::New; count];
+    let mut leads_back = vec![false; graph.edges.len()];
+    let begins = (0..count).filter(|node| !has_source[*node]).chain(0..count);
+    for begin in begins.collect::<Vec<_>>() {
+        if marks[begin] != VisitState::New {
+            continue;
+        }
+        marks[begin] = VisitState::Open;
+        let mut path = vec![(begin, 0)];
+        while let Some((node, at)) = path.last_mut() {
+            let Some(edge) = next[*node].get(*at).copied() else {
+                marks[*node] = VisitState::Done;
+                path.pop();
+                continue;
+            };
+            *at += 1;
+            let to = graph.edges[edge].1;
+            match marks[to] {
+                VisitState::New => {
+                    marks[to] = VisitState::Open;
+                    path.push((to, 0));
+                }
+                VisitState::Open => leads_back[edge] = true,
+                VisitState::Done => {}
+            }
+        }
+    }
+    let mut returns = Vec::new();
+    let mut number = 0;
+    graph.edges.retain(|(_, _, line)| {
+        number += 1;
+        if leads_back[number - 1] {
+            returns.push(line.clone());
+        }
+        !leads_back[number - 1]
+    });
+    returns
+}
+
+/// The longest path to each node, in steps.
+fn assign_layers(graph: &Graph) -> Vec<usize> {
+    let mut layers = vec![0; graph.nodes.len()];
+    // Without cycles this ends after as many rounds as the longest path has steps.
+    for _ in 0..graph.nodes.len() {
+        let mut is_changed = false;
+        for (from, to, _) in &graph.edges {
+            if layers[*to] <= layers[*from] {
+                layers[*to] = layers[*from] + 1;
+                is_changed = true;
+            }
+        }
+        if !is_changed {
+            break;
+        }
+    }
+    // A source is beside its nearest topic.
+    for node in 0..graph.nodes.len() {
+        let has_source = graph.edges.iter().any(|(_, to, _)| *to == node);
+        let nearest = graph.edges.iter().filter(|(from, _, _)| *from == node).map(|(_, to, _)| layers[*to]).min();
+        if let Some(nearest) = nearest.filter(|_| !has_source) {
+            layers[node] = nearest - 1;
+        }
+    }
+    layers
+}
+
+impl GraphLayout {
+    /// Computes the layout.
+    pub(super) fn new(pipelines: &Pipelines) -> GraphLayout {
+        let (mut graph, omitted) = build_graph(pipelines);
+        let back_edges = remove_back_edges(&mut graph);
+        let layers = assign_layers(&graph);
+        let slot =
+            |(node, column): (&PipelineNode, &usize)| NodeSlot { node: Some(node.clone()), column: *column, row: 0 };
+        let mut plan = GraphLayout {
+            slots: graph.nodes.iter().zip(&layers).map(slot).collect(),
+            back_edges,
+            omitted,
+            columns: layers.iter().max().map_or(0, |last| last + 1),
+            ..GraphLayout::default()
+        };
+        for (from, to, line) in graph.edges {
+            plan.lines.push(line);
+            let line = plan.lines.len() - 1;
+            let mut before = from;
+            for column in layers[from] + 1..layers[to] {
+                plan.slots.push(NodeSlot { node: None, column, row: 0 });
+                let between = plan.slots.len() - 1;
+                plan.segments.push(EdgeSegment { from: before, to: between, line });
+                before = between;
+            }
+            plan.segments.push(EdgeSegment { from: before, to, line });
+        }
+        plan.assign_rows();
+        plan
+    }
+
+    /// The places of each column, from the top.
+    fn slots_by_column(&self) -> Vec<Vec<usize>> {
+        let mut order = vec![Vec::new(); self.columns];
+        for (number, slot) in self.slots.iter().enumerate() {
+            order[slot.column].push(number);
+        }
+        order
+    }
+
+    fn assign_rows(&mut self) {
+        let mut order = self.slots_by_column();
+        for column in &order {
+            for (row, slot) in column.iter().enumerate() {
+                self.slots[*slot].row = row;
+            }
+        }
+        for sweep in 0..SWEEPS * 2 {
+            let forward = sweep % 2 == 0;
+            let columns: Vec<usize> =
+                if forward { (0..self.columns).collect() } else { (0..self.columns).rev().collect() };
+            for column in columns {
+                self.align_column(&mut order[column], forward);
+            }
+        }
+        let first = self.slots.iter().map(|slot| slot.row).min().unwrap_or(0);
+        self.slots.iter_mut().for_each(|slot| slot.row -= first);
+        self.rows = self.slots.iter().map(|slot| slot.row + 1).max().unwrap_or(0);
+    }
+
+    /// Moves each item of a column to the middle of its neighbours in the column before it or after it.
+    fn align_column(&mut self, column: &mut [usize], forward: bool) {
+        let preferred = |number: usize| {
+            let tied = self.segments.iter().filter_map(|segment| match forward {
+                true if segment.to == number => Some(segment.from),
+                false if segment.from == number => Some(segment.to),
+                _ => None,
+            });
+            let rows: Vec<usize> = tied.map(|other| self.slots[other].row).collect();
+            // Twice the row, so that the middle of two rows is an integer.
+            if rows.is_empty() { self.slots[number].row * 2 } else { rows.iter().sum::<usize>() * 2 / rows.len() }
+        };
+        let mut preferred_rows: Vec<(usize, usize)> =
+            column.iter().map(|number| (preferred(*number), *number)).collect();
+        preferred_rows.order_by_key(|(preferred, _)| *preferred);
+        let mut free = 0;
+        for (at, (preferred, number)) in preferred_rows.into_iter().enumerate() {
+            let row = (preferred / 2).max(free);
+            self.slots[number].row = row;
+            column[at] = number;
+            free = row + 1;
+        }
+    }
+
+    /// The place of an item.
+    pub(super) fn slot_of(&self, node: &PipelineNode) -> Option<&NodeSlot> {
+        self.slots.iter().find(|slot| slot.node.as_ref() == Some(node))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::picture::view::{Application, PipelineEdge, PipelineTopic};
+    use std::sync::Arc;
+
+    fn pipelines(applications: &[(&str, &[&str], &[&str])]) -> Pipelines {
+        let edges = |topics: &[&str]| -> Vec<PipelineEdge> {
+            topics.iter().map(|topic| PipelineEdge { topic: Arc::from(*topic), ..PipelineEdge::default() }).collect()
+        };
+        let one = |(name, reads, writes): &(&str, &[&str], &[&str])| Application {
+            name: Arc::from(*name),
+            reads: edges(reads),
+            writes: edges(writes),
+            ..Application::default()
+        };
+        let mut names: Vec<&str> =
+            applications.iter().flat_map(|(_, reads, writes)| reads.iter().chain(*writes)).copied().collect();
+        names.sort_unstable();
+        names.dedup();
+        let topic = |name: &str| PipelineTopic { name: Arc::from(name), ..PipelineTopic::default() };
+        Pipelines {
+            applications: applications.iter().map(one).collect(),
+            topics: names.into_iter().map(topic).collect(),
+            bottleneck: None,
+        }
+    }
+
+    fn at(plan: &GraphLayout, name: &str) -> (usize, usize) {
+        let slot = plan.slots.iter().find(|slot| slot.node.as_ref().is_some_and(|node| **node.name() == *name));
+        slot.map(|slot| (slot.column, slot.row)).unwrap_or_else(|| panic!("{name} has no place"))
+    }
+
+    #[test]
+    fn data_flow_from_left_to_right_and_straight() {
+        let plan = GraphLayout::new(&pipelines(&[
+            ("shop", &[], &["orders"]),
+            ("enrich", &["orders"], &["big-orders"]),
+            ("mail", &["big-orders"], &[]),
+        ]));
+        let names = ["shop", "orders", "enrich", "big-orders", "mail"];
+        assert_eq!(names.map(|name| at(&plan, name)), [(0, 0), (1, 0), (2, 0), (3, 0), (4, 0)]);
+        assert_eq!((plan.columns, plan.rows, plan.segments.len()), (5, 1, 4));
+    }
+
+    #[test]
+    fn nodes_and_passing_edges_never_share_a_slot() {
+        let plan = GraphLayout::new(&pipelines(&[
+            ("a", &[], &["t1", "t2", "t3"]),
+            ("b", &["t1", "t2"], &["t4"]),
+            ("c", &["t4", "t1"], &["t5"]),
+            ("d", &["t3", "t5"], &[]),
+            ("e", &["t1"], &[]),
+        ]));
+        let mut places: Vec<(usize, usize)> = plan.slots.iter().map(|slot| (slot.column, slot.row)).collect();
+        places.sort_unstable();
+        let count = places.len();
+        places.dedup();
+        assert_eq!(places.len(), count);
+        for segment in &plan.segments {
+            assert_eq!(plan.slots[segment.from].column + 1, plan.slots[segment.to].column);
+        }
+    }
+
+    #[test]
+    fn back_edges_have_no_line() {
+        let plan = GraphLayout::new(&pipelines(&[
+            ("a", &["t", "retry"], &["retry"]),
+            ("b", &["x"], &["y"]),
+            ("c", &["y"], &["x"]),
+        ]));
+        assert_eq!(plan.back_edges.len(), 2);
+        assert!(plan.columns >= 3);
+    }
+
+    #[test]
+    fn a_large_graph_is_laid_out_in_part_and_counts_omitted_nodes() {
+        let names: Vec<String> = (0..500).map(|number| format!("app-{number}")).collect();
+        let many: Vec<(&str, &[&str], &[&str])> =
+            names.iter().map(|name| (name.as_str(), &[][..], &["t"][..])).collect();
+        let plan = GraphLayout::new(&pipelines(&many));
+        assert_eq!(plan.omitted, 500 - NODES_MAX / 2);
+        assert_eq!(GraphLayout::new(&Pipelines::default()), GraphLayout::default());
+    }
+}

@@ -1,0 +1,38 @@
+//! The Records screen: the records of one topic. It replaces the Topics screen while it is open.
+
+mod help;
+mod keys;
+mod state;
+mod update;
+mod view;
+
+pub use state::{MAX_RECORDS, RecordsScreen};
+pub use view::form_area;
+
+pub(in crate::tui) use update::{on_view, open, refresh_value};
+pub(super) use view::{format_timestamp, to_single_line};
+
+use super::{ScreenSpec, defaults, topics};
+use crate::tui::keymap::KeyTable;
+use crate::tui::layout::TimelineShare;
+
+/// The parts of a screen; it has no tab of its own.
+pub const PARTS: ScreenSpec = ScreenSpec {
+    name: "Records",
+    tab: topics::PARTS.tab,
+    keys: KeyTable(keys::KEYS),
+    help: help::PARAGRAPHS,
+    share: TimelineShare::Usual,
+    request: |model, want| want.partition = model.messages.as_ref().and_then(RecordsScreen::current_partition),
+    on_view,
+    on_cluster_change: |model| model.messages = None,
+    on_key: update::on_key,
+    on_paste: update::on_paste,
+    filter_prompt: defaults::filter_prompt,
+    on_move: update::on_move,
+    on_click: update::on_click,
+    on_wheel: defaults::on_wheel,
+    headline: defaults::headline,
+    draw: view::draw,
+    draw_hints: view::draw_hints,
+};

@@ -1,0 +1,418 @@
+//! The state of the Records screen: the records that were read, their selection, and the filter.
+//!
+//! Invariants: at most [`MAX_RECORDS`] records are kept. In follow mode the oldest are dropped; otherwise reading stops when
+//! the limit is reached. A record is stored once, and the selected one stays selected.
+//!
+//! Not here: keys (`update`), drawing (`view`), and reading, which the cluster does.
+
+use crate::common::language::DisplayRecord;
+use crate::common::language::record_filter as query;
+use crate::common::language::record_filter::RecordFilter;
+use crate::common::language::values::parse_duration;
+use crate::common::picture::view::{ClusterView, PartitionName, ReadRequest, TailBatch, TailStart};
+use crate::sorted::{LargeMap, large};
+use crate::tui::list::ListState;
+use crate::tui::numbers::{format_clock, format_offset, format_span};
+use crate::tui::widgets::json::JsonLine;
+use std::sync::Arc;
+use tui_input::Input;
+
+/// How many records are kept.
+pub const MAX_RECORDS: usize = 2_000;
+/// The records of each partition that are read at first.
+const INITIAL_RECORDS: u32 = 50;
+/// The start of a search, unless the user chose another one.
+const ALL_RECORDS_LABEL: &str = "all records";
+/// The most records in one batch.
+const MAX_BATCH: usize = 500;
+
+/// Identifies a record, in the order of the list: time, partition, offset.
+pub type RecordPosition = (i64, i32, i64);
+
+/// The field in the query bar that the user edits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum QueryField {
+    /// Which records.
+    Where,
+    Offset,
+    Time,
+}
+
+/// A field that the user edits.
+#[derive(Debug, Clone)]
+pub struct QueryPrompt {
+    pub field: QueryField,
+    pub input: Input,
+}
+
+/// The value of the shown record, in lines. It may be long, so it is broken once and not for every view.
+#[derive(Debug, Clone, Default)]
+pub struct FormattedValue {
+    /// The record, the width, and whether the value is raw.
+    pub cache_key: Option<(RecordPosition, u16, bool)>,
+    /// The lines, each in parts with what they are.
+    pub lines: Vec<JsonLine>,
+}
+
+/// The state of the Records screen: the read request, the records that were read, and the selection.
+#[derive(Debug, Clone)]
+pub struct RecordsScreen {
+    pub topic: Arc<str>,
+    pub request: ReadRequest,
+    /// The condition, as the user typed it.
+    pub condition: String,
+    /// The start position, in words.
+    pub start_label: String,
+    /// The field that the user edits.
+    pub prompt: Option<QueryPrompt>,
+    /// The records so far.
+    pub records: LargeMap<RecordPosition, DisplayRecord>,
+    /// The list of the records; without a selection the newest is shown in follow mode, else the first.
+    pub list: ListState<RecordPosition>,
+    /// The number of records that were read.
+    pub read: u64,
+    /// Of those, the ones that meet the condition.
+    pub matched: u64,
+    /// Records that came faster than they could be shown.
+    pub skipped: u64,
+    /// Records up to the end that were not read yet.
+    pub remaining: u64,
+    /// The user stopped the reading.
+    pub is_stopped: bool,
+    /// Why there are no records.
+    pub error: String,
+    /// Values are shown unchanged, not as JSON.
+    pub is_raw: bool,
+    /// The record gets the keys, not the list.
+    pub is_detail_focused: bool,
+    /// The first visible line of the record.
+    pub detail_line: usize,
+    /// The lines of its value.
+    pub formatted: FormattedValue,
+    /// The time of the last view, to notice that time went back.
+    pub last_view_ms: u64,
+    /// Only records up to this time are shown, in milliseconds since 1970 UTC, if the user views the past.
+    pub until_ms: Option<i64>,
+}
+
+impl RecordsScreen {
+    /// The newest records of a topic, followed.
+    pub fn new(topic: &str) -> RecordsScreen {
+        let request =
+            ReadRequest { topic: topic.to_owned(), from: TailStart::Last(INITIAL_RECORDS), ..ReadRequest::default() };
+        RecordsScreen {
+            topic: Arc::from(topic),
+            request,
+            condition: String::new(),
+            start_label: default_start_label(),
+            prompt: None,
+            records: LargeMap::new(),
+            list: ListState::default(),
+            read: 0,
+            matched: 0,
+            skipped: 0,
+            remaining: 0,
+            is_stopped: false,
+            error: String::new(),
+            is_raw: false,
+            is_detail_focused: false,
+            detail_line: 0,
+            formatted: FormattedValue::default(),
+            last_view_ms: 0,
+            until_ms: None,
+        }
+    }
+
+    /// Whether new records are read, and are listed first.
+    pub fn is_following(&self) -> bool {
+        !self.request.from.reads_every_record()
+    }
+
+    /// How many records can be taken now.
+    pub fn capacity(&self) -> usize {
+        if self.is_stopped {
+            return 0;
+        }
+        if self.is_following() { MAX_BATCH } else { MAX_RECORDS.saturating_sub(self.records.len()).min(MAX_BATCH) }
+    }
+
+    /// Whether a search through the existing records is in progress.
+    pub fn is_searching(&self) -> bool {
+        self.is_filtered() && !self.is_following() && !self.is_stopped && self.remaining > 0 && self.capacity() > 0
+    }
+
+    /// How much of the existing records was read, in percent.
+    pub fn percent_read(&self) -> u64 {
+        self.read.saturating_mul(100) / (self.read + self.remaining).max(1)
+    }
+
+    /// Drops all records before they are read again.
+    pub fn reset(&mut self) {
+        self.records.clear();
+        self.formatted = FormattedValue::default();
+        (self.list.selected, self.detail_line) = (None, 0);
+        (self.read, self.matched, self.skipped, self.remaining) = (0, 0, 0, 0);
+        self.is_stopped = false;
+        self.error.clear();
+    }
+
+    /// Adds new records.
+    pub fn add_batch(&mut self, batch: TailBatch) {
+        self.error = batch.problem;
+        self.skipped += batch.skipped;
+        self.read += batch.read;
+        self.remaining = batch.left;
+        self.matched += batch.records.len() as u64;
+        for record in batch.records {
+            self.records.insert((record.timestamp_ms, record.partition, record.offset), record);
+        }
+        while self.records.len() > MAX_RECORDS {
+            self.records.pop_first();
+        }
+        if let Some(selected) = self.list.selected.filter(|position| !self.records.contains_key(position)) {
+            // It is no longer kept, so the oldest record replaces it.
+            self.list.selected = self.records.range(selected..).next().map(|(position, _)| *position);
+        }
+    }
+
+    /// The records in the order of the list.
+    pub fn in_list_order(&self) -> Box<dyn Iterator<Item = (&RecordPosition, &DisplayRecord)> + '_> {
+        if self.is_following() { Box::new(self.visible().rev()) } else { Box::new(self.visible()) }
+    }
+
+    /// The visible records, in the order of time. In the past these are the older ones of those that were read.
+    fn visible(&self) -> large::Iter<'_, RecordPosition, DisplayRecord> {
+        match self.until_ms {
+            Some(until_ms) => self.records.range(..=(until_ms, i32::MAX, i64::MAX)),
+            None => self.records.range(..),
+        }
+    }
+
+    pub fn visible_count(&self) -> usize {
+        self.visible().count()
+    }
+
+    /// Whether there is nothing to show.
+    pub fn is_empty(&self) -> bool {
+        self.visible().next().is_none()
+    }
+
+    /// The selected record, if it is shown.
+    fn selected(&self) -> Option<RecordPosition> {
+        self.list.selected.filter(|(timestamp_ms, ..)| self.until_ms.is_none_or(|until_ms| *timestamp_ms <= until_ms))
+    }
+
+    /// The index of the selected record in the list.
+    pub fn selected_index(&self) -> usize {
+        match self.selected() {
+            None => 0,
+            Some(position) if self.is_following() => {
+                self.visible().rev().take_while(|(shown, _)| **shown > position).count()
+            }
+            Some(position) => self.records.range(..position).count(),
+        }
+    }
+
+    /// Selects the record at an index of the list. The first index means the newest record in follow mode.
+    pub fn select(&mut self, index: usize) {
+        let index = index.min(self.visible_count().saturating_sub(1));
+        let position = self.in_list_order().nth(index).map(|(position, _)| *position);
+        self.list.selected = position.filter(|_| index > 0);
+        self.detail_line = 0;
+    }
+
+    /// The shown record, and its position.
+    pub fn current_entry(&self) -> Option<(&RecordPosition, &DisplayRecord)> {
+        match self.selected() {
+            Some(position) => self.records.get_key_value(&position),
+            None => self.in_list_order().next(),
+        }
+    }
+
+    /// The record in detail.
+    pub fn current_record(&self) -> Option<&DisplayRecord> {
+        self.current_entry().map(|(_, record)| record)
+    }
+
+    /// The partition of the record in detail.
+    pub fn current_partition(&self) -> Option<PartitionName> {
+        self.current_record()
+            .map(|record| PartitionName { topic: Arc::clone(&self.topic), partition: record.partition })
+    }
+
+    /// Parses the typed text into a request, or returns why it is invalid. `view` has the time.
+    ///
+    /// # Errors
+    /// A few words.
+    pub fn parse_prompt(&self, prompt: &QueryPrompt, view: &ClusterView) -> Result<(ReadRequest, String), String> {
+        let text = prompt.input.value().trim();
+        let mut request = self.request.clone();
+        let from = match prompt.field {
+            QueryField::Where => {
+                request.query = query::parse(text, view.wall_ms, view.utc_offset_s)?;
+                // A search starts at the oldest record, unless the user chose a start.
+                match (
+                    request.query != RecordFilter::default(),
+                    self.is_following(),
+                    self.start_label == ALL_RECORDS_LABEL,
+                ) {
+                    (true, true, _) => {
+                        request.from = TailStart::Start;
+                        ALL_RECORDS_LABEL.to_owned()
+                    }
+                    (false, _, true) => {
+                        request.from = TailStart::Last(INITIAL_RECORDS);
+                        default_start_label()
+                    }
+                    _ => self.start_label.clone(),
+                }
+            }
+            QueryField::Offset => parse_offset(text, &mut request)?,
+            QueryField::Time => parse_time(text, &mut request, view)?,
+        };
+        Ok((request, from))
+    }
+
+    /// Follows the newest records of every partition.
+    pub fn follow(&mut self) {
+        self.request.from = TailStart::Last(INITIAL_RECORDS);
+        self.request.partitions.clear();
+        self.start_label = default_start_label();
+        self.reset();
+    }
+
+    /// Whether there is a condition.
+    pub fn is_filtered(&self) -> bool {
+        self.request.query != RecordFilter::default()
+    }
+}
+
+fn default_start_label() -> String {
+    format!("last {INITIAL_RECORDS} of each")
+}
+
+/// `12,840` in every partition, `3:12840` in one, or `start`, `end`.
+fn parse_offset(text: &str, request: &mut ReadRequest) -> Result<String, String> {
+    let (partition, number) = text.split_once([':', '@']).map_or((None, text), |(left, right)| (Some(left), right));
+    let partitions = match partition.map(|text| text.trim().parse::<i32>()) {
+        None => Vec::new(),
+        Some(Ok(partition)) if partition >= 0 => vec![partition],
+        Some(_) => return Err("write OFFSET, or PARTITION:OFFSET".to_owned()),
+    };
+    let (from, label) = match number.trim() {
+        "start" => (TailStart::Start, "the start".to_owned()),
+        "end" => (TailStart::End, "now on".to_owned()),
+        number => {
+            let number = number.replace(',', "").parse::<i64>().ok().filter(|number| *number >= 0);
+            let number = number.ok_or("a number, start or end; 3:120 in partition 3")?;
+            (TailStart::Offset(number), format!("offset {}", format_offset(number)))
+        }
+    };
+    (request.from, request.partitions) = (from, partitions);
+    Ok(label)
+}
+
+/// `10m` or `-10m` ago, or a time of the day.
+fn parse_time(text: &str, request: &mut ReadRequest, view: &ClusterView) -> Result<String, String> {
+    if let (Some(virtual_time), true) = (text.strip_prefix('T'), view.host.world.is_some()) {
+        let joined: String = virtual_time.split_whitespace().collect();
+        let since = parse_duration(&joined).ok().and_then(|since| i64::try_from(since.as_millis()).ok());
+        let since = since.ok_or_else(|| format!("`{text}` is no time: write T 4.2s"))?;
+        let began = view.wall_ms.saturating_sub_unsigned(view.at_ms);
+        request.from = TailStart::Time(began.saturating_add(since));
+        return Ok(text.to_owned());
+    }
+    let is_ago = !text.contains(':') && !text.starts_with(['-', '−']) && text.parse::<i64>().is_err();
+    let ago = if is_ago { format!("-{text}") } else { text.to_owned() };
+    let at_ms = query::parse_time(&ago, view.wall_ms, view.utc_offset_s)?;
+    request.from = TailStart::Time(at_ms);
+    let distance = u64::try_from(view.wall_ms.saturating_sub(at_ms)).unwrap_or(0);
+    Ok(format!("{} ({} before now)", format_clock(at_ms, view.utc_offset_s, 0), format_span(distance)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn batch(offsets: std::ops::Range<i64>) -> TailBatch {
+        let record = |offset| DisplayRecord { offset, timestamp_ms: 10 * offset, ..DisplayRecord::default() };
+        TailBatch { records: offsets.map(record).collect(), read: 3, ..TailBatch::default() }
+    }
+
+    #[test]
+    fn the_selection_stays_while_records_are_added_and_evicted() {
+        let mut messages = RecordsScreen::new("orders");
+        messages.add_batch(batch(0..10));
+        assert_eq!(messages.current_record().map(|record| record.offset), Some(9), "the newest is followed");
+        messages.select(3);
+        assert_eq!((messages.current_record().map(|record| record.offset), messages.selected_index()), (Some(6), 3));
+        messages.add_batch(batch(10..14));
+        assert_eq!((messages.current_record().map(|record| record.offset), messages.selected_index()), (Some(6), 7));
+        messages.add_batch(batch(5..12));
+        assert_eq!(messages.records.len(), 14, "none is held twice");
+        messages.add_batch(batch(14..14 + MAX_RECORDS as i64));
+        assert_eq!(messages.records.len(), MAX_RECORDS);
+        assert_eq!(messages.current_record().map(|record| record.offset), Some(14), "the oldest kept took its place");
+        messages.select(0);
+        assert_eq!(messages.list.selected, None);
+    }
+
+    #[test]
+    fn browsing_begins_with_the_oldest_and_stops_when_full() {
+        let mut messages = RecordsScreen::new("orders");
+        messages.request.from = TailStart::Start;
+        messages.add_batch(batch(0..1_900));
+        assert_eq!((messages.current_record().map(|record| record.offset), messages.capacity()), (Some(0), 100));
+        messages.add_batch(batch(1_900..MAX_RECORDS as i64));
+        assert_eq!(messages.capacity(), 0);
+        messages.select(5);
+        assert_eq!(messages.selected_index(), 5);
+    }
+
+    /// A search only of the newest records would find nothing, and not show why.
+    #[test]
+    fn a_search_reads_all_records_reports_progress_and_can_be_stopped() {
+        let mut messages = RecordsScreen::new("orders");
+        let submit = |messages: &mut RecordsScreen, text: &str| {
+            let prompt = QueryPrompt { field: QueryField::Where, input: Input::new(text.to_owned()) };
+            let read = messages.parse_prompt(&prompt, &ClusterView::default()).expect("a condition");
+            (messages.request, messages.start_label) = read;
+            messages.reset();
+            messages.request.from
+        };
+        assert_eq!(submit(&mut messages, "eu-"), TailStart::Start);
+        messages.add_batch(TailBatch { read: 250, left: 750, ..TailBatch::default() });
+        assert_eq!((messages.is_searching(), messages.percent_read()), (true, 25));
+        messages.is_stopped = true;
+        assert_eq!((messages.is_searching(), messages.capacity()), (false, 0));
+        assert_eq!(submit(&mut messages, "us-"), TailStart::Start);
+        messages.add_batch(TailBatch { read: 1_000, left: 0, ..TailBatch::default() });
+        assert_eq!((messages.is_searching(), messages.percent_read()), (false, 100), "it goes on with what comes");
+        assert_eq!(
+            submit(&mut messages, ""),
+            TailStart::Last(INITIAL_RECORDS),
+            "without a condition the newest are followed"
+        );
+        messages.request.from = TailStart::Offset(7);
+        messages.start_label = "offset 7".to_owned();
+        assert_eq!(submit(&mut messages, "eu-"), TailStart::Offset(7), "who chose a beginning keeps it");
+    }
+
+    #[test]
+    fn the_prompt_sets_the_start_position() {
+        let messages = RecordsScreen::new("orders");
+        let view = ClusterView { wall_ms: 43_471_520, ..ClusterView::default() };
+        let read = |field, text: &str| {
+            let prompt = QueryPrompt { field, input: Input::new(text.to_owned()) };
+            messages.parse_prompt(&prompt, &view).map(|(request, _)| (request.from, request.partitions))
+        };
+        assert_eq!(read(QueryField::Offset, "12,840"), Ok((TailStart::Offset(12_840), vec![])));
+        assert_eq!(read(QueryField::Offset, "3:7"), Ok((TailStart::Offset(7), vec![3])));
+        assert_eq!(read(QueryField::Offset, "start"), Ok((TailStart::Start, vec![])));
+        assert!(read(QueryField::Offset, "x:7").is_err() && read(QueryField::Offset, "-1").is_err());
+        assert_eq!(read(QueryField::Time, "10m"), Ok((TailStart::Time(43_471_520 - 600_000), vec![])));
+        assert_eq!(read(QueryField::Time, "-10m"), read(QueryField::Time, "10m"));
+        assert_eq!(read(QueryField::Time, "12:04:31"), Ok((TailStart::Time(43_471_000), vec![])));
+        assert!(read(QueryField::Time, "later").is_err() && read(QueryField::Where, "price > 1").is_err());
+    }
+}

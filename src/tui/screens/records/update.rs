@@ -1,0 +1,242 @@
+//! Keys and mouse of the Records screen.
+//!
+//! Invariants: a new filter or start position reads the records again, with a [`Cmd::Read`]. Input takes effect with
+//! `↵`, and `Esc` discards it.
+
+use super::state::{QueryField, QueryPrompt, RecordsScreen};
+use super::view::{self, max_scroll, row_at, rows_in_view};
+use crate::client::dead_letter::{DeadLetterOrigin, is_error_header};
+use crate::common::language::DisplayRecord;
+use crate::tui::headline::HeadlineLevel;
+use crate::tui::layout::FrameLayout;
+use crate::tui::list::ListMove;
+use crate::tui::model::Model;
+use crate::tui::msg::Cmd;
+use crate::tui::overlays::{self, Overlay, form};
+use crate::tui::screens::{Click, Screen, query};
+use crate::tui::update::{dismiss, show_toast, time};
+use crossterm::event::{KeyCode, KeyEvent};
+use std::sync::Arc;
+use tui_input::Input;
+
+/// Opens a topic's records.
+pub(in crate::tui) fn open(model: &mut Model, topic: &str) -> Vec<Cmd> {
+    let messages = RecordsScreen { last_view_ms: model.view.at_ms, ..RecordsScreen::new(topic) };
+    let read = Cmd::Read(messages.request.clone());
+    model.messages = Some(messages);
+    vec![read]
+}
+
+/// A key of movement: along the records, or the lines of one.
+pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+    let (view, frame) = (Arc::clone(&model.view), model.frame());
+    let Some(messages) = model.messages.as_mut().filter(|_| !matches!(to, ListMove::Left | ListMove::Right)) else {
+        return Vec::new();
+    };
+    if messages.is_detail_focused {
+        let last = frame.map_or(0, |frame| max_scroll(messages, &view, frame));
+        messages.detail_line = to.apply(messages.detail_line.min(last), last + 1, 10);
+    } else {
+        let page = frame.map_or(10, rows_in_view).max(1);
+        messages.select(to.apply(messages.selected_index(), messages.visible_count(), page));
+    }
+    Vec::new()
+}
+
+/// Between the records and the selected one.
+pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
+    if let Some(messages) = &mut model.messages {
+        messages.is_detail_focused = !messages.is_detail_focused;
+    }
+    Vec::new()
+}
+
+/// Shows values unchanged, or as JSON.
+pub(super) fn toggle_raw(model: &mut Model) -> Vec<Cmd> {
+    if let Some(messages) = &mut model.messages {
+        messages.is_raw = !messages.is_raw;
+    }
+    Vec::new()
+}
+
+/// Opens the field for the condition.
+pub(super) fn prompt_condition(model: &mut Model) -> Vec<Cmd> {
+    let condition = model.messages.as_ref().map(|messages| messages.condition.clone());
+    open_prompt(model, QueryField::Where, condition.unwrap_or_default())
+}
+
+/// Opens the field for the first offset.
+pub(super) fn prompt_offset(model: &mut Model) -> Vec<Cmd> {
+    open_prompt(model, QueryField::Offset, String::new())
+}
+
+/// Opens the field for the first time.
+pub(super) fn prompt_time(model: &mut Model) -> Vec<Cmd> {
+    open_prompt(model, QueryField::Time, String::new())
+}
+
+fn open_prompt(model: &mut Model, field: QueryField, text: String) -> Vec<Cmd> {
+    if !time::reject_read_in_past(model)
+        && let Some(messages) = &mut model.messages
+    {
+        messages.prompt = Some(QueryPrompt { field, input: Input::new(text) });
+    }
+    Vec::new()
+}
+
+/// Opens the SQL editor for the topic, which replaces its records.
+pub(super) fn open_sql_editor(model: &mut Model) -> Vec<Cmd> {
+    let topic = model.messages.as_ref().map(|messages| messages.topic.to_string());
+    query::open(model, &topic.unwrap_or_default())
+}
+
+/// Reads the newest records, and follows new ones.
+pub(super) fn follow(model: &mut Model) -> Vec<Cmd> {
+    if time::reject_read_in_past(model) {
+        return Vec::new();
+    }
+    let Some(messages) = &mut model.messages else { return Vec::new() };
+    messages.follow();
+    vec![Cmd::Read(messages.request.clone())]
+}
+
+/// Returns to the present; in the present to the newest records.
+pub(super) fn go_live(model: &mut Model) -> Vec<Cmd> {
+    if model.past.is_some() || model.view.is_past() { time::go_live(model) } else { follow(model) }
+}
+
+/// Copies the record's value.
+pub(super) fn copy_value(model: &mut Model) -> Vec<Cmd> {
+    let value = model.messages.as_ref().and_then(|messages| messages.current_record()?.value.clone());
+    value.map(Cmd::Copy).into_iter().collect()
+}
+
+/// One step up: stops a search; then from the record to the list, to the newest record, to the topics.
+pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
+    if dismiss(model) {
+        return Vec::new();
+    }
+    let Some(messages) = &mut model.messages else { return Vec::new() };
+    if messages.is_searching() {
+        messages.is_stopped = true;
+        return vec![Cmd::StopReading];
+    }
+    if messages.is_detail_focused {
+        messages.is_detail_focused = false;
+    } else if messages.list.selected.is_some() {
+        messages.select(0);
+    } else {
+        model.messages = None;
+        return vec![Cmd::CloseTail];
+    }
+    Vec::new()
+}
+
+/// Opens the form with the selected record.
+pub(super) fn resend(model: &mut Model) -> Vec<Cmd> {
+    let Some(messages) = &model.messages else { return Vec::new() };
+    let Some(record) = messages.current_record().cloned() else { return Vec::new() };
+    let topic = messages.topic.to_string();
+    open_form(model, &topic, &record)
+}
+
+/// Opens the form that sends a record of a dead letter topic back to its first topic, without the error headers.
+pub(super) fn resend_dead_letter(model: &mut Model) -> Vec<Cmd> {
+    let Some(record) = model.messages.as_ref().and_then(RecordsScreen::current_record) else { return Vec::new() };
+    let headers = record.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
+    let Some(origin) = DeadLetterOrigin::from_headers(headers) else {
+        let text = "This record does not say where it came from: its headers name no topic.".to_owned();
+        show_toast(model, HeadlineLevel::Notice, text, "r sends one like it.".to_owned());
+        return Vec::new();
+    };
+    let headers = record.headers.iter().filter(|(name, _)| !is_error_header(name)).cloned().collect();
+    let record = DisplayRecord { partition: origin.partition.unwrap_or(-1), headers, ..record.clone() };
+    open_form(model, &origin.topic, &record)
+}
+
+fn open_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd> {
+    if record.is_binary {
+        let text = "This record holds bytes that are no text: it cannot be sent from here.".to_owned();
+        show_toast(model, HeadlineLevel::Notice, text, String::new());
+        return Vec::new();
+    }
+    let form = form::TopicForm::resend(topic, record, &model.view);
+    model.overlays.push(Overlay::Form(Box::new(form)));
+    vec![Cmd::RequestTopics(String::new())]
+}
+
+/// A key while the user edits a field of the query bar.
+pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
+    model.messages.as_ref()?.prompt.as_ref()?;
+    Some(on_prompt_key(model, key))
+}
+
+fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
+    // The mouse may have opened the past: the input waits for the present.
+    if key.code == KeyCode::Enter && time::reject_read_in_past(model) {
+        return Vec::new();
+    }
+    let view = Arc::clone(&model.view);
+    let Some(messages) = &mut model.messages else { return Vec::new() };
+    let Some(prompt) = &mut messages.prompt else { return Vec::new() };
+    match key.code {
+        KeyCode::Esc => messages.prompt = None,
+        KeyCode::Enter => {
+            let prompt = prompt.clone();
+            // An invalid text stays in the field, and the bar shows the error.
+            let Ok((request, from)) = messages.parse_prompt(&prompt, &view) else { return Vec::new() };
+            if prompt.field == QueryField::Where {
+                messages.condition = prompt.input.value().trim().to_owned();
+            }
+            (messages.request, messages.start_label, messages.prompt) = (request, from, None);
+            messages.reset();
+            return vec![Cmd::Read(messages.request.clone())];
+        }
+        _ => {
+            overlays::edit_input(&mut prompt.input, key);
+        }
+    }
+    Vec::new()
+}
+
+/// Pastes text into the field that the user edits.
+pub(super) fn on_paste(model: &mut Model, text: &str) {
+    if let Some(prompt) = model.messages.as_mut().and_then(|messages| messages.prompt.as_mut()) {
+        overlays::insert_text(&mut prompt.input, text.lines().next().unwrap_or_default());
+    }
+}
+
+/// A click selects a record, or gives the keys to the selected one.
+pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+    let messages = model.messages.as_mut().filter(|_| click.at.1 >= frame.body.y)?;
+    let index = row_at(messages, frame, click.at);
+    messages.is_detail_focused = index.is_none();
+    index.into_iter().for_each(|index| messages.select(index));
+    Some(Vec::new())
+}
+
+/// Breaks the shown value into lines again, if it or its width changed.
+pub(in crate::tui) fn refresh_value(model: &mut Model) {
+    let frame = model.frame().filter(|_| model.screen == Screen::Topics);
+    if let (Some(frame), Some(messages)) = (frame, &mut model.messages) {
+        view::refresh_value(messages, frame);
+    }
+}
+
+/// A new view. If time went back, the records are no longer valid and are read again.
+pub(in crate::tui) fn on_view(model: &mut Model) -> Vec<Cmd> {
+    let at_ms = model.view.at_ms;
+    let Some(messages) = &mut model.messages else { return Vec::new() };
+    messages.until_ms = model.past.map(|_| model.view.wall_ms);
+    if model.past.is_some() {
+        // The user views the past, but the cluster did not go back.
+        return Vec::new();
+    }
+    let went_back = at_ms < messages.last_view_ms;
+    messages.last_view_ms = at_ms;
+    if !went_back {
+        return Vec::new();
+    }
+    messages.reset();
+    vec![Cmd::Read(messages.request.clone())]
+}

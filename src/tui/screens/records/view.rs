@@ -1,0 +1,429 @@
+//! Draws the Records screen: the filter, the records, and the selected one as a whole.
+//!
+//! ```text
+//!  from last 50 of each   partitions all   where key ~ "eu-"   as json             ✓ 412 match of 71,204 read
+//! ╭─ orders ────────────────────── newest first   ● following ─╮ ╭─ orders-0 @ 12,844 ──────── json   v as it came ─╮
+//! │     P   OFFSET  TIME          KEY       VALUE               │ │ key      eu-4412                                │
+//! │ ●   0   12,844  12:04:31.332  eu-4412   {"id":88214,"total" │ │ time     12:04:31.332   3.2 s ago               │
+//! ╰─────────────────────────────────────────────────────────────╯ ╰─────────────────────────────────────────────────╯
+//! ```
+//! Invariants: only visible records are drawn. Control characters in data never reach the terminal.
+//!
+//! Not here: reading and filters (`cluster`), and keys (`update`).
+
+use super::keys;
+use super::state::{FormattedValue, QueryField, RecordsScreen};
+use crate::common::language::DisplayRecord;
+use crate::common::picture::view::{ClusterView, PartitionView, ReplicaRole};
+use crate::tui::keymap::KeyTable;
+use crate::tui::layout::{FrameLayout, WidthClass};
+use crate::tui::list::{index_at_row, visible_range};
+use crate::tui::model::Model;
+use crate::tui::numbers::{format_clock, format_count, format_offset, format_span, format_time};
+use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
+use crate::tui::theme::{Background, ColorRole};
+use crate::tui::widgets::hints::HintRow;
+use crate::tui::widgets::json;
+use crate::tui::widgets::panel::{draw_panel, has_borders};
+use crate::tui::{glyphs, overlays};
+use ratatui::layout::Rect;
+
+/// A record whose value is null.
+const TOMBSTONE: &str = "∅";
+
+/// With fewer rows there is no blank row between the parts of the record.
+const GAP_ROWS: usize = 12;
+
+/// The areas of the list and the record, below the query bar.
+fn areas(frame: FrameLayout) -> (Rect, Rect) {
+    let body = Rect { y: frame.body.y + 1, height: frame.body.height.saturating_sub(1), ..frame.body };
+    if frame.width >= WidthClass::Full {
+        let cells = body.width * 57 / 100;
+        let detail = Rect { x: body.x + cells, width: body.width - cells, ..body };
+        (Rect { width: cells, ..body }, detail)
+    } else {
+        let rows = body.height * 3 / 5;
+        (Rect { height: rows, ..body }, Rect { y: body.y + rows, height: body.height - rows, ..body })
+    }
+}
+
+/// The number of records in the list.
+pub(super) fn rows_in_view(frame: FrameLayout) -> usize {
+    usize::from(areas(frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
+}
+
+/// The index of the record in a row of the terminal; `None` outside the list.
+pub(super) fn row_at(messages: &RecordsScreen, frame: FrameLayout, (x, y): (u16, u16)) -> Option<usize> {
+    let (list, capacity) = (areas(frame).0, rows_in_view(frame));
+    let row = usize::from(y.checked_sub(list.y + 2).filter(|_| x < list.right())?);
+    index_at_row(row, first_row(messages, capacity), capacity, messages.records.len())
+}
+
+fn first_row(messages: &RecordsScreen, capacity: usize) -> usize {
+    visible_range(0, messages.selected_index(), capacity, messages.visible_count()).first
+}
+
+/// The area for a form beside the list on a wide terminal, so that both are visible.
+pub fn form_area(frame: FrameLayout) -> Option<Rect> {
+    (frame.width >= WidthClass::Full).then(|| areas(frame).1)
+}
+
+/// Draws the screen into the frame's body.
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+    let theme = pen.theme;
+    let Some(messages) = &model.messages else { return };
+    let validation = draw_query_bar(pen, messages, view, Rect { height: 1, ..frame.body });
+    let (list, detail) = areas(frame);
+    let (glyph, role, word) = match (messages.is_following(), messages.list.selected, messages.capacity()) {
+        _ if messages.is_stopped => (glyphs::HALTED, ColorRole::Lag, "stopped: f follows"),
+        (true, None, _) => (glyphs::ALIVE, ColorRole::Sync, "following"),
+        (true, Some(_), _) => (glyphs::HALTED, ColorRole::Lag, "held"),
+        (false, _, 0) => (glyphs::HALTED, ColorRole::Lag, "full: o continues"),
+        (false, ..) => (glyphs::ALIVE, ColorRole::Sync, "reading"),
+    };
+    let order = if messages.is_following() { "newest first   " } else { "oldest first   " };
+    let facts = [styled(order, theme.fg(ColorRole::Dim)), styled(format!("{glyph} {word}"), theme.fg(role))];
+    let inside = draw_panel(pen, list, &messages.topic, &facts, !messages.is_detail_focused, frame);
+    draw_list(pen, messages, view, inside);
+    if let Some(record) = messages.current_record() {
+        draw_record_panel(pen, messages, record, view, detail, frame);
+    }
+    if let Some((text, role)) = validation {
+        draw_validation(
+            pen,
+            &text,
+            role,
+            Rect { y: frame.body.y + 1, height: frame.body.height.saturating_sub(1), ..frame.body },
+        );
+    }
+}
+
+/// The verdict on the typed text, if it does not fit beside it: below the bar, over the list.
+fn draw_validation(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
+    for (line, y) in wrap(text, area.width.saturating_sub(2)).iter().zip(area.y..area.bottom()) {
+        pen.clear(Rect { y, height: 1, ..area }, Background::Raised);
+        pen.text(area.x + 1, y, area.width.saturating_sub(2), line, pen.theme.fg(role));
+    }
+}
+
+/// The shown record.
+fn draw_record_panel(
+    pen: &mut Pen<'_>,
+    messages: &RecordsScreen,
+    record: &DisplayRecord,
+    view: &ClusterView,
+    area: Rect,
+    frame: FrameLayout,
+) {
+    let theme = pen.theme;
+    let title = format!("{}-{} @ {}", messages.topic, record.partition, format_offset(record.offset));
+    let (now, other) = if messages.is_raw { ("as it came   ", " json") } else { ("json   ", " as it came") };
+    let facts = [
+        styled(now, theme.fg(ColorRole::Dim)),
+        styled("v", theme.bold(ColorRole::Focus)),
+        styled(other, theme.fg(ColorRole::Dim)),
+    ];
+    let inside = draw_panel(pen, area, &title, &facts, messages.is_detail_focused, frame);
+    draw_detail(pen, messages, record, view, inside);
+}
+
+/// The request, or the edited field with its verdict. Returns the verdict if there is no room for it in the bar.
+fn draw_query_bar(
+    pen: &mut Pen<'_>,
+    messages: &RecordsScreen,
+    view: &ClusterView,
+    area: Rect,
+) -> Option<(String, ColorRole)> {
+    let theme = pen.theme;
+    pen.set_background(area, Background::Raised);
+    let (mut x, y, end) = (area.x + 1, area.y, area.right().saturating_sub(1));
+    if let Some(prompt) = &messages.prompt {
+        let (label, help) = match prompt.field {
+            QueryField::Where => (
+                "where ",
+                "key ~ \"eu-\" and value.total > 100, partition = 2, time > -5m, header.source = web, or just text",
+            ),
+            QueryField::Offset => ("offset ", "12840 in every partition, 2:12840 in one, start, end"),
+            QueryField::Time if view.host.world.is_some() => ("time ", "10s ago, or T 4.2s"),
+            QueryField::Time => ("time ", "10m ago, or 12:04:31"),
+        };
+        x = pen.text(x, y, end.saturating_sub(x), label, theme.bold(ColorRole::Focus));
+        let cells = (area.width / 2).min(end.saturating_sub(x));
+        x = overlays::draw_input(pen, x, y, cells, &prompt.input, true) + 1;
+        let (text, role) = match messages.parse_prompt(prompt, view) {
+            _ if prompt.input.value().trim().is_empty() => (help.to_owned(), ColorRole::Dim),
+            Ok(_) => (format!("{} {} reads", glyphs::DONE, glyphs::ENTER), ColorRole::Sync),
+            Err(reason) => (format!("{} {reason}", glyphs::DEAD), ColorRole::Dead),
+        };
+        if x + width(&text) > end {
+            return Some((text, role));
+        }
+        pen.text(x, y, end.saturating_sub(x), &text, theme.fg(role));
+        return None;
+    }
+    let (role, status) = format_progress(messages);
+    let status = [styled(status, theme.fg(role))];
+    let until = pen.styled_text_right(x, end, y, &status).saturating_sub(2);
+    let partitions = match &messages.request.partitions[..] {
+        [] => "all".to_owned(),
+        some => some.iter().map(i32::to_string).collect::<Vec<_>>().join(","),
+    };
+    let condition = if messages.condition.is_empty() { "everything" } else { &messages.condition };
+    let view_as = if messages.is_raw { "text" } else { "json" };
+    for (label, value) in
+        [("from ", &*messages.start_label), ("partitions ", &*partitions), ("where ", condition), ("as ", view_as)]
+    {
+        if x + width(label) + 3 > until {
+            break;
+        }
+        x = pen.text(x, y, until - x, label, theme.fg(ColorRole::Focus));
+        x = pen.text(
+            x,
+            y,
+            until.saturating_sub(x),
+            &truncate_middle(value, until.saturating_sub(x)),
+            theme.bold(ColorRole::Text),
+        ) + 3;
+    }
+    None
+}
+
+/// `412 match of 71,204 read`, or why there are no records.
+fn format_progress(messages: &RecordsScreen) -> (ColorRole, String) {
+    if !messages.error.is_empty() {
+        return (ColorRole::Dead, format!("{} {}", glyphs::ATTENTION, messages.error));
+    }
+    let read = format_count(messages.read);
+    let mut text = if messages.is_filtered() {
+        format!("{} {} match of {read} read", glyphs::DONE, format_count(messages.matched))
+    } else {
+        format!("{} {read} read", glyphs::DONE)
+    };
+    if messages.is_searching() {
+        text.push_str(&format!(", {} %   Esc stops", messages.percent_read()));
+    } else if messages.is_stopped {
+        text.push_str(&format!(", stopped at {} %", messages.percent_read()));
+    }
+    if messages.skipped > 0 {
+        text.push_str(&format!(", {} came too fast", format_count(messages.skipped)));
+    }
+    (if messages.skipped > 0 { ColorRole::Lag } else { ColorRole::Sync }, text)
+}
+
+fn draw_list(pen: &mut Pen<'_>, messages: &RecordsScreen, view: &ClusterView, area: Rect) {
+    let theme = pen.theme;
+    if area.height == 0 {
+        return;
+    }
+    let key_cells = (area.width / 6).clamp(8, 20);
+    let heads = [(2, 4, "PART"), (6, 12, "OFFSET")];
+    for (at, cells, head) in heads {
+        pen.text_right(area.x + at, area.x + at + cells, area.y, head, theme.fg(ColorRole::Faint));
+    }
+    let (time_at, key_at) = (area.x + 20, area.x + 34);
+    let value_at = key_at + key_cells + 2;
+    for (x, head) in [(time_at, "TIME"), (key_at, "KEY"), (value_at, "VALUE")] {
+        pen.text(x, area.y, area.right().saturating_sub(x), head, theme.fg(ColorRole::Faint));
+    }
+    if messages.is_empty() {
+        let text = if messages.until_ms.is_some() {
+            "No record of this moment was read while it was the present: not recorded."
+        } else if messages.is_searching() {
+            "No record meets the condition so far: all records are read, the oldest first."
+        } else if messages.is_filtered() {
+            "No record meets the condition so far. / changes it, o and t begin elsewhere."
+        } else {
+            "No record yet. Records appear when they are committed. p sends one."
+        };
+        pen.text(area.x, area.y + 1, area.width, text, theme.fg(ColorRole::Dim));
+        return;
+    }
+    let rows = usize::from(area.height - 1);
+    let chosen = messages.selected_index();
+    let shown = visible_range(0, chosen, rows, messages.visible_count());
+    let listed = messages.in_list_order().enumerate().skip(shown.first).take(shown.count);
+    pen.more_line(area.x + 2, area.bottom() - 1, area.width, shown.below);
+    for (y, (index, (_, record))) in (area.y + 1..).zip(listed) {
+        if index == chosen {
+            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
+            pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+        }
+        let (glyph, role) = match record.value {
+            Some(_) => (glyphs::ALIVE, ColorRole::SyncLow),
+            None => (TOMBSTONE, ColorRole::Dim),
+        };
+        pen.text(area.x, y, 1, glyph, theme.fg(role));
+        pen.text_right(area.x + 2, area.x + 6, y, &record.partition.to_string(), theme.fg(ColorRole::Dim));
+        pen.text_right(area.x + 6, area.x + 18, y, &format_offset(record.offset), theme.bold(ColorRole::Text));
+        pen.text(time_at, y, 12, &format_timestamp(view, record.timestamp_ms), theme.fg(ColorRole::Dim));
+        let key = record.key.as_deref().map_or("–".to_owned(), to_single_line);
+        pen.text(key_at, y, key_cells, &truncate_middle(&key, key_cells), theme.fg(ColorRole::Client));
+        let value = record.value.as_deref().map_or("– tombstone".to_owned(), to_single_line);
+        let style = theme.fg(if record.value.is_some() { ColorRole::Text } else { ColorRole::Dim });
+        pen.text(value_at, y, area.right().saturating_sub(value_at), &value, style);
+    }
+}
+
+/// A record's time in the format of the header: in a simulated cluster the time since its start.
+pub(in crate::tui::screens) fn format_timestamp(view: &ClusterView, timestamp_ms: i64) -> String {
+    let since = timestamp_ms
+        .saturating_sub(view.wall_ms)
+        .checked_add_unsigned(view.at_ms)
+        .and_then(|ms| u64::try_from(ms).ok());
+    match since {
+        Some(at_ms) if view.host.world.is_some() => format_time(view, at_ms, 3),
+        _ => format_clock(timestamp_ms, view.utc_offset_s, 3),
+    }
+}
+
+/// Text on one line: control characters would move the terminal's cursor.
+pub(in crate::tui::screens) fn to_single_line(text: &str) -> String {
+    text.chars().take(400).map(|character| if character.is_control() { ' ' } else { character }).collect()
+}
+
+/// The first line of the record when its last one is visible.
+pub(super) fn max_scroll(messages: &RecordsScreen, view: &ClusterView, frame: FrameLayout) -> usize {
+    let Some(record) = messages.current_record() else { return 0 };
+    let rows = usize::from(areas(frame).1.height.saturating_sub(if has_borders(frame) { 2 } else { 1 }));
+    detail_line_count(messages, record, view, rows).saturating_sub(rows)
+}
+
+/// The number of lines of the record, if this many rows show it.
+fn detail_line_count(messages: &RecordsScreen, record: &DisplayRecord, view: &ClusterView, rows: usize) -> usize {
+    let gap = usize::from(rows >= GAP_ROWS);
+    let replica_rows = if record_placement(messages, view).is_some() { gap + 2 } else { 0 };
+    2 + usize::from(!record.headers.is_empty()) + gap + messages.formatted.lines.len() + replica_rows
+}
+
+/// The replicas of the record's partition, if the view has them.
+fn record_placement<'view>(messages: &RecordsScreen, view: &'view ClusterView) -> Option<&'view PartitionView> {
+    view.partition.as_ref().filter(|place| messages.current_partition().as_ref() == Some(&place.row.name))
+}
+
+fn draw_detail(pen: &mut Pen<'_>, messages: &RecordsScreen, record: &DisplayRecord, view: &ClusterView, area: Rect) {
+    let theme = pen.theme;
+    let mut lines: Vec<Vec<StyledText<'static>>> = Vec::new();
+    let labelled = |label: &str, text: String, style| {
+        vec![styled(format!("{label:<9}"), theme.fg(ColorRole::Dim)), styled(text, style)]
+    };
+    let key = record.key.as_deref().map_or("– (none)".to_owned(), to_single_line);
+    lines.push(labelled("key", key, theme.bold(ColorRole::Client)));
+    let age = u64::try_from(view.wall_ms.saturating_sub(record.timestamp_ms)).unwrap_or(0);
+    let mut time = labelled("time", format_timestamp(view, record.timestamp_ms), theme.fg(ColorRole::Text));
+    time.push(styled(format!("   {} ago", format_span(age)), theme.fg(ColorRole::Dim)));
+    if record.leader_epoch >= 0 {
+        time.push(styled("   epoch ", theme.fg(ColorRole::Dim)));
+        time.push(styled(record.leader_epoch.to_string(), theme.fg(ColorRole::Text)));
+    }
+    lines.push(time);
+    if !record.headers.is_empty() {
+        let mut headers = vec![styled("headers  ", theme.fg(ColorRole::Dim))];
+        for (name, value) in &record.headers {
+            headers.push(styled(format!("{} ", to_single_line(name)), theme.fg(ColorRole::Focus)));
+            headers.push(styled(format!("{}   ", to_single_line(value)), theme.fg(ColorRole::Text)));
+        }
+        lines.push(headers);
+    }
+    // With few rows there is no blank row.
+    let gap = usize::from(area.height) >= GAP_ROWS;
+    lines.extend(gap.then(Vec::new));
+    // Only the visible lines of the value are converted: it may have thousands.
+    let (before, value) = (lines.len(), &messages.formatted.lines);
+    if let Some(place) = record_placement(messages, view) {
+        lines.extend(gap.then(Vec::new));
+        lines.push(replica_pieces(pen, place, record.offset));
+        lines.push(group_pieces(pen, place, record.offset));
+    }
+    let all = lines.len() + value.len();
+    debug_assert_eq!(all, detail_line_count(messages, record, view, usize::from(area.height)));
+    let skip = messages.detail_line.min(all.saturating_sub(usize::from(area.height)));
+    for (y, place) in (area.y..area.bottom()).zip(skip..all) {
+        match place.checked_sub(before).and_then(|place| value.get(place)) {
+            Some(line) => {
+                let pieces = line.iter().map(|(role, text)| styled(to_single_line(text), theme.fg(*role)));
+                pen.styled_text(area.x, y, area.width, &pieces.collect::<Vec<_>>())
+            }
+            None if place < before => pen.styled_text(area.x, y, area.width, &lines[place]),
+            None => pen.styled_text(area.x, y, area.width, &lines[place - value.len()]),
+        };
+    }
+    let left = all - skip;
+    if left > usize::from(area.height) && area.height > 3 {
+        let text = format!(" … {} more lines ", left - usize::from(area.height) + 1);
+        let y = area.bottom() - 1;
+        pen.repeat(area.x, y, area.width, " ", theme.fg(ColorRole::Dim));
+        pen.text(area.x, y, area.width, &text, theme.fg(ColorRole::Dim));
+    }
+}
+
+/// Breaks the shown value into lines again, if it or its width has changed.
+pub(super) fn refresh_value(messages: &mut RecordsScreen, frame: FrameLayout) {
+    let cells = areas(frame).1.width.saturating_sub(if has_borders(frame) { 4 } else { 2 });
+    let Some((position, record)) = messages.current_entry() else { return };
+    let cache_key = Some((*position, cells, messages.is_raw));
+    if messages.formatted.cache_key != cache_key {
+        messages.formatted = FormattedValue { cache_key, lines: format_value(record, messages.is_raw, cells) };
+    }
+}
+
+fn format_value(record: &DisplayRecord, is_raw: bool, cells: u16) -> Vec<json::JsonLine> {
+    let Some(value) = &record.value else {
+        return vec![vec![(ColorRole::Dim, "∅ tombstone: deletes this key when the topic is compacted".to_owned())]];
+    };
+    let unfolded = if is_raw { None } else { json::pretty_lines(value) };
+    unfolded.unwrap_or_else(|| wrap(value, cells).into_iter().map(|line| vec![(ColorRole::Text, line)]).collect())
+}
+
+/// The brokers that have the record.
+fn replica_pieces(pen: &Pen<'_>, place: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
+    let theme = pen.theme;
+    let mut pieces = vec![styled("replicas ", theme.fg(ColorRole::Dim))];
+    for replica in &place.row.replicas {
+        // It was read, so it is committed: every in-sync replica has it, even if its last known log end is older.
+        let is_down = matches!(replica.role, ReplicaRole::Dead | ReplicaRole::LastComplete);
+        let is_in_log = replica.log_end.is_some_and(|end| end > record) && replica.log_start <= record;
+        let has = is_in_log || (replica.in_isr && !is_down && replica.log_start <= record);
+        let (glyph, role) = match replica.role {
+            _ if !has => (glyphs::DEAD, ColorRole::Dead),
+            ReplicaRole::Leader => (glyphs::LEADER, ColorRole::Lead),
+            _ if is_down => (glyphs::LAST_COPY, ColorRole::Dead),
+            ReplicaRole::Suspended => (glyphs::HALTED, ColorRole::Lag),
+            _ if replica.in_isr => (glyphs::ALIVE, ColorRole::Sync),
+            _ => (glyphs::OUT_OF_SYNC, ColorRole::Lag),
+        };
+        let text = match (has, is_down) {
+            (false, _) => format!("{glyph} {} does not have it   ", replica.broker),
+            (true, true) => format!("{glyph} {} is down   ", replica.broker),
+            (true, false) => format!("{glyph} {}   ", replica.broker),
+        };
+        pieces.push(styled(text, theme.fg(role)));
+    }
+    pieces
+}
+
+/// The groups that have read the record.
+fn group_pieces(pen: &Pen<'_>, place: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
+    let theme = pen.theme;
+    let mut pieces = vec![styled("read by  ", theme.fg(ColorRole::Dim))];
+    if place.groups.is_empty() {
+        pieces.push(styled("no group that commits", theme.fg(ColorRole::Dim)));
+    }
+    for (group, committed) in &place.groups {
+        let (text, role) = if *committed > record {
+            (format!("{group} {}   ", glyphs::DONE), ColorRole::Sync)
+        } else {
+            (format!("{group} not yet   "), ColorRole::Lag)
+        };
+        pieces.push(styled(text, theme.fg(role)));
+    }
+    pieces
+}
+
+/// The hint row of this screen.
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
+    let row = HintRow::begin(pen, frame);
+    if model.messages.as_ref().is_some_and(|messages| messages.prompt.is_some()) {
+        return row.draw_keys(pen, &[(glyphs::ENTER, "read"), ("Esc", "leave it")]);
+    }
+    row.draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
+}

@@ -1,0 +1,179 @@
+//! The details of the selected message: its fields, its bytes, and its purpose.
+//!
+//! Invariants: the selected field is marked in the bytes.
+//!
+//! Not here: decoding (the host does it, for one message).
+
+use super::view::selected_message;
+use crate::common::picture::view::{WireDetail, WireField, WireMessage, WireState, WireView};
+use crate::tui::model::Model;
+use crate::tui::numbers::format_count;
+use crate::tui::pen::{Pen, truncate_middle, width, wrap};
+use crate::tui::theme::{Background, ColorRole};
+use ratatui::layout::Rect;
+use std::ops::Range;
+
+/// Bytes in a row of the dump.
+const BYTES_PER_ROW: usize = 8;
+
+/// The title of the panel, and its facts.
+pub fn titles(wire: &WireView) -> (String, String) {
+    let Some(message) = detailed_message(wire) else { return ("Message".to_owned(), String::new()) };
+    let version = message.version.map_or_else(String::new, |version| format!(" v{version}"));
+    (format!("{}{version}", message.api), format!("{} bytes", format_count(message.size)))
+}
+
+fn detailed_message(wire: &WireView) -> Option<&WireMessage> {
+    let detail = wire.detail.as_ref()?;
+    wire.messages.iter().find(|message| message.id == detail.id)
+}
+
+/// The areas of the panel.
+struct DetailLayout {
+    list: Rect,
+    dump: Rect,
+    meaning: Vec<String>,
+}
+
+impl DetailLayout {
+    fn new(detail: &WireDetail, area: Rect) -> DetailLayout {
+        let mut meaning = wrap(detail.meaning, area.width);
+        meaning.truncate(3);
+        let rows = area.height.saturating_sub(3 + u16::try_from(meaning.len()).unwrap_or(3));
+        let dump_rows = match detail.bytes.len().div_ceil(BYTES_PER_ROW) {
+            0 => 0,
+            wanted => (rows / 3).min(u16::try_from(wanted + 1).unwrap_or(u16::MAX)),
+        };
+        let list = Rect { y: area.y + 2, height: rows.saturating_sub(dump_rows), ..area };
+        DetailLayout { list, dump: Rect { y: list.bottom(), height: dump_rows, ..area }, meaning }
+    }
+}
+
+/// The first visible field in a list of this many rows.
+fn first_field(model: &Model, detail: &WireDetail, rows: u16) -> usize {
+    let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
+    let room = usize::from(rows);
+    at.saturating_sub(room / 2).min(detail.fields.len().saturating_sub(room))
+}
+
+/// The first visible row of bytes, without the heading.
+fn first_row(model: &Model, detail: &WireDetail, height: u16) -> usize {
+    let rows = usize::from(height.saturating_sub(1));
+    let wanted = selected_bytes(model, detail).map_or(0, |range| range.start / BYTES_PER_ROW);
+    wanted.saturating_sub(rows / 2).min(detail.bytes.len().div_ceil(BYTES_PER_ROW).saturating_sub(rows))
+}
+
+/// The bytes of the selected field.
+fn selected_bytes(model: &Model, detail: &WireDetail) -> Option<Range<usize>> {
+    let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
+    detail.fields.get(at).filter(|_| model.wire.is_detail_focused)?.range.clone()
+}
+
+/// The field at a cell: that of the row, or the innermost one with the byte.
+pub fn field_at(model: &Model, wire: &WireView, area: Rect, x: u16, y: u16) -> Option<usize> {
+    let detail = wire.detail.as_ref()?;
+    let layout = DetailLayout::new(detail, area);
+    if layout.list.contains((x, y).into()) {
+        let index = first_field(model, detail, layout.list.height) + usize::from(y - layout.list.y);
+        return (index < detail.fields.len()).then_some(index);
+    }
+    let row = y.checked_sub(layout.dump.y + 1).filter(|_| layout.dump.contains((x, y).into()))?;
+    let column = usize::from(x.checked_sub(layout.dump.x + 5)?) / 3;
+    let row = first_row(model, detail, layout.dump.height) + usize::from(row);
+    let byte = row * BYTES_PER_ROW + column.min(BYTES_PER_ROW - 1);
+    let has = |field: &WireField| field.range.as_ref().is_some_and(|range| range.contains(&byte));
+    detail.fields.iter().rposition(has)
+}
+
+pub fn draw(pen: &mut Pen<'_>, model: &Model, wire: &WireView, area: Rect) {
+    let theme = pen.theme;
+    let (Some(detail), Some(message)) = (&wire.detail, selected_message(model, wire)) else { return };
+    let kind = if message.is_response { "answer" } else { "request" };
+    let ends = format!("{} → {}   {kind}", message.from, message.to);
+    let text = format!("{ends} {}", message.correlation_id);
+    let text = if width(&text) <= area.width { text } else { ends };
+    pen.text(area.x, area.y, area.width, &truncate_middle(&text, area.width), theme.bold(ColorRole::Client));
+    let (text, role) = delivery_status(message);
+    pen.text(area.x, area.y + 1, area.width, &text, theme.fg(role));
+    let DetailLayout { list, dump: bytes, meaning } = DetailLayout::new(detail, area);
+    draw_fields(pen, model, detail, list);
+    draw_hex_dump(pen, model, detail, bytes);
+    let y = area.bottom().saturating_sub(u16::try_from(meaning.len()).unwrap_or(0));
+    for (y, line) in (y..area.bottom()).zip(&meaning) {
+        pen.text(area.x, y, area.width, line, theme.fg(ColorRole::Dim));
+    }
+}
+
+fn delivery_status(message: &WireMessage) -> (String, ColorRole) {
+    let took = |at_us: u64| {
+        let us = at_us.saturating_sub(message.sent_us);
+        format!("{}.{} ms", us / 1_000, us / 100 % 10)
+    };
+    match (message.state, message.error) {
+        (WireState::Dropped(_, reason), _) => (format!("never arrives: {reason}"), ColorRole::Dead),
+        (_, Some(error)) => (error.to_owned(), ColorRole::Dead),
+        (WireState::Delivered(at_us), None) => (format!("arrived after {}", took(at_us)), ColorRole::Sync),
+        (WireState::InFlight(Some(at_us)), None) => {
+            (format!("in flight, arrives after {}", took(at_us)), ColorRole::Lag)
+        }
+        (WireState::InFlight(None), None) => ("in flight".to_owned(), ColorRole::Lag),
+        (WireState::Held, None) => ("held by the link until it is released".to_owned(), ColorRole::Lag),
+    }
+}
+
+fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &WireDetail, area: Rect) {
+    let theme = pen.theme;
+    let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
+    let first = first_field(model, detail, area.height);
+    let names = (area.width / 2).min(26);
+    let step = if area.width < 44 { 1 } else { 2 };
+    for (y, (index, field)) in (area.y..area.bottom()).zip(detail.fields.iter().enumerate().skip(first)) {
+        if index == at && model.wire.is_detail_focused {
+            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
+        }
+        let indent = u16::try_from(field.depth * step).unwrap_or(0).min(names.saturating_sub(9));
+        let name_cells = if field.value.is_empty() { area.width - indent } else { names - indent - 1 };
+        let name = truncate_middle(&field.name, name_cells).into_owned();
+        let x = pen.text(area.x + indent, y, name_cells, &name, theme.fg(ColorRole::Dim)).max(area.x + names);
+        let byte_range =
+            field.range.as_ref().map_or_else(String::new, |range| format!("{}–{}", range.start, range.end));
+        let has_range = model.wire.is_detail_focused && index == at && !byte_range.is_empty();
+        let cells = area.right().saturating_sub(x + if has_range { width(&byte_range) + 1 } else { 0 });
+        let after = pen.text(x, y, cells, &truncate_middle(&field.value, cells), theme.bold(ColorRole::Text));
+        let left = (x + cells).saturating_sub(after + 1);
+        if !field.note.is_empty() && width(&field.note) <= left {
+            pen.text(after + 1, y, left, &field.note, theme.fg(ColorRole::Dim));
+        }
+        if has_range {
+            pen.text_right(x, area.right(), y, &byte_range, theme.fg(ColorRole::Focus));
+        }
+    }
+    if detail.fields.is_empty() {
+        pen.text(area.x, area.y, area.width, "It cannot be written as bytes.", theme.fg(ColorRole::Dim));
+    }
+}
+
+fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &WireDetail, area: Rect) {
+    if area.height < 2 {
+        return;
+    }
+    let theme = pen.theme;
+    let marked = selected_bytes(model, detail);
+    pen.text(area.x, area.y, area.width, "BYTES", theme.fg(ColorRole::Faint));
+    let all = detail.bytes.len().div_ceil(BYTES_PER_ROW);
+    let first = first_row(model, detail, area.height);
+    for (row, y) in (first..all).zip(area.y + 1..area.bottom()) {
+        let from = row * BYTES_PER_ROW;
+        let bytes = &detail.bytes[from..(from + BYTES_PER_ROW).min(detail.bytes.len())];
+        let mut x = pen.text(area.x, y, 5, &format!("{from:04x} "), theme.fg(ColorRole::Faint));
+        for (index, byte) in bytes.iter().enumerate() {
+            let is_marked = marked.as_ref().is_some_and(|range| range.contains(&(from + index)));
+            let style = if is_marked { theme.bold(ColorRole::Focus) } else { theme.fg(ColorRole::Text) };
+            x = pen.text(x, y, 2, &format!("{byte:02x}"), style) + 1;
+        }
+        let text: String =
+            bytes.iter().map(|byte| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' }).collect();
+        let x = area.x + 6 + 3 * u16::try_from(BYTES_PER_ROW).unwrap_or(8);
+        pen.text(x, y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
+    }
+}

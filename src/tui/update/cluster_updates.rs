@@ -1,0 +1,124 @@
+//! Messages from the cluster: a new view, or the reply to a command.
+
+use super::{push_toast, show_toast};
+use crate::common::language::{Command, CommandOutcome, RunLimit};
+use crate::common::picture::view::{BrokerState, ClusterView, CommandReply, EventKind, TimelineEvent};
+use crate::tui::headline::HeadlineLevel;
+use crate::tui::model::Model;
+use crate::tui::msg::Cmd;
+use crate::tui::overlays::{Overlay, confirm::OutputDialog, toast::Toast};
+use crate::tui::screens::Screen;
+use std::sync::Arc;
+
+/// A new view: new events are announced, and selections follow.
+pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
+    model.view = Arc::clone(&view);
+    toast_new_events(model, &view);
+    Screen::ALL.into_iter().flat_map(|screen| (screen.parts().on_view)(model)).collect()
+}
+
+/// Turns new serious events into messages, with one for many of a kind.
+fn toast_new_events(model: &mut Model, view: &ClusterView) {
+    if model.past.is_some() {
+        // These events are announced when the user returns to the present.
+        return;
+    }
+    if view.lesson.is_some() && model.screen == Screen::Learn {
+        // The lesson explains them.
+        model.last_event = view.timeline.events.iter().map(|event| event.id).max().or(model.last_event);
+        return;
+    }
+    let newest = view.timeline.events.iter().map(|event| event.id).max();
+    let Some(last_id) = model.last_event else {
+        model.last_event = newest.or((view.at_ms > 0).then_some(0));
+        return;
+    };
+    let is_over = |id| view.timeline.events.iter().any(|event| event.id == id && event.until_ms.is_some());
+    model.toasts.retain(|toast| !toast.event.is_some_and(is_over));
+    let new: Vec<&TimelineEvent> = view.timeline.events.iter().filter(|event| event.id > last_id).collect();
+    // The headline shows a stalled high watermark: most continue before a user could read a message.
+    for kind in [EventKind::LeaderLost, EventKind::ControllerLost, EventKind::RecordsLost, EventKind::RuleBroken] {
+        let of_kind: Vec<&&TimelineEvent> =
+            new.iter().filter(|event| event.kind == kind && event.until_ms.is_none()).collect();
+        let Some(first) = of_kind.first() else { continue };
+        let level = if matches!(kind, EventKind::RecordsLost | EventKind::RuleBroken) {
+            HeadlineLevel::Bad
+        } else {
+            HeadlineLevel::Notice
+        };
+        let body = if of_kind.len() > 1 { format!("and {} more", of_kind.len() - 1) } else { String::new() };
+        push_toast(
+            model,
+            Toast {
+                level,
+                title: first.text.clone(),
+                body,
+                partition: first.partition.clone(),
+                broker: first.broker,
+                event: Some(first.id),
+                shown_at_ms: model.now_ms,
+            },
+        );
+    }
+    for event in new.iter().filter(|event| event.kind == EventKind::BrokerDied) {
+        let card = view.brokers.iter().find(|card| Some(card.id) == event.broker);
+        if let Some(BrokerState::Crashed { message }) = card.map(|card| &card.state) {
+            push_toast(
+                model,
+                Toast {
+                    level: HeadlineLevel::Bad,
+                    title: event.text.clone(),
+                    body: message.clone(),
+                    partition: None,
+                    broker: event.broker,
+                    event: None,
+                    shown_at_ms: model.now_ms,
+                },
+            );
+        }
+    }
+    model.last_event = Some(newest.unwrap_or(0).max(last_id));
+}
+
+/// Whether the clock in the header shows the effect of a command, so that a message would only be in the way.
+fn is_clock_command(line: &str) -> bool {
+    matches!(
+        line.parse(),
+        Ok(Command::Pause
+            | Command::Step { .. }
+            | Command::Speed { .. }
+            | Command::Run { far: RunLimit::Unlimited | RunLimit::For(_) }
+            | Command::Rewind { violation: false, .. })
+    )
+}
+
+/// The reply to a command.
+pub(super) fn on_reply(model: &mut Model, reply: CommandReply) {
+    match reply.outcome {
+        CommandOutcome::Progress(text) => {
+            let title = reply.line;
+            model.toasts.retain(|old| old.title != title);
+            show_toast(model, HeadlineLevel::Notice, title, text);
+        }
+        CommandOutcome::Done { summary, output } => {
+            model.toasts.retain(|old| old.title != reply.line);
+            if model.view.host.world.is_some() && is_clock_command(&reply.line) {
+                return;
+            }
+            if output.is_empty() {
+                let title = if summary.is_empty() { reply.line } else { summary };
+                show_toast(model, HeadlineLevel::Good, title, String::new());
+            } else {
+                model.overlays.push(Overlay::Output(OutputDialog { line: reply.line, lines: output, scroll: 0 }));
+            }
+        }
+        CommandOutcome::Failed { reason, next } => {
+            model.toasts.retain(|old| old.title != reply.line);
+            // The consumer was not paused, so the next key press must not resume it.
+            if let Some(name) = reply.line.strip_prefix("consume pause ") {
+                model.groups.paused.retain(|paused| **paused != *name);
+            }
+            show_toast(model, HeadlineLevel::Bad, reason, next);
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Text in large letters: each is four cells wide and four high, from a font of eight by eight points.
+//!
+//! Not here: how many letters fit, and the text (`screens/learn/presenter`).
+
+use crate::tui::pen::Pen;
+use font8x8::{BASIC_FONTS, BLOCK_FONTS, BOX_FONTS, GREEK_FONTS, LATIN_FONTS, MISC_FONTS, UnicodeFonts};
+use ratatui::layout::Rect;
+use ratatui::style::Style;
+
+/// The width and height of a large letter in cells: each cell shows two by two points.
+pub const LARGE_LETTER_CELLS: u16 = 4;
+
+/// What a cell shows, by its points: top left 1, top right 2, bottom left 4, bottom right 8.
+const QUADRANTS: [char; 16] = [' ', '▘', '▝', '▀', '▖', '▌', '▞', '▛', '▗', '▚', '▐', '▜', '▄', '▙', '▟', '█'];
+
+/// The points of a letter, a byte for each row with the leftmost point lowest; `None` if there are none.
+fn glyph_bitmap(letter: char) -> Option<[u8; 8]> {
+    let fonts: [&dyn UnicodeFonts; 6] =
+        [&BASIC_FONTS, &LATIN_FONTS, &GREEK_FONTS, &BLOCK_FONTS, &BOX_FONTS, &MISC_FONTS];
+    fonts.iter().find_map(|font| font.get(letter))
+}
+
+/// Draws lines of text. What does not fit in the area is cut off.
+pub fn draw_large_text(pen: &mut Pen<'_>, area: Rect, lines: &[String], style: Style) {
+    let area = area.intersection(pen.buffer.area);
+    let tops = (area.y..area.bottom()).step_by(usize::from(LARGE_LETTER_CELLS));
+    for (line, top) in lines.iter().zip(tops) {
+        let lefts = (area.x..area.right()).step_by(usize::from(LARGE_LETTER_CELLS));
+        for (letter, left) in line.chars().zip(lefts) {
+            let Some(bitmap) = glyph_bitmap(letter) else { continue };
+            let place = Rect::new(left, top, LARGE_LETTER_CELLS, LARGE_LETTER_CELLS).intersection(area);
+            for cell in place.positions() {
+                let pair = |row: u8| usize::from(row >> (2 * (cell.x - left)) & 3);
+                let row = usize::from(2 * (cell.y - top));
+                let quadrant = pair(bitmap[row]) | pair(bitmap[row + 1]) << 2;
+                pen.buffer[cell].set_char(QUADRANTS[quadrant]).set_style(style);
+            }
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Wraps text with several styles.
+//!
+//! Not here: text in one style ([`pen::wrap`](crate::tui::pen::wrap)).
+
+use crate::tui::pen::{StyledText, styled, width};
+use ratatui::style::Style;
+use std::borrow::Cow;
+
+pub type StyledRow = Vec<StyledText<'static>>;
+
+/// An unbreakable part: characters between two spaces, in any styles.
+#[derive(Default)]
+struct Word {
+    parts: StyledRow,
+    cells: u16,
+}
+
+impl Word {
+    fn push(&mut self, character: char, style: Style) {
+        let mut bytes = [0; 4];
+        self.cells += width(character.encode_utf8(&mut bytes));
+        append(&mut self.parts, character.encode_utf8(&mut bytes), style);
+    }
+}
+
+/// Adds text to a row, or to its last piece if the style is the same.
+fn append(row: &mut StyledRow, text: &str, style: Style) {
+    match row.last_mut() {
+        Some((last, same)) if *same == style => last.to_mut().push_str(text),
+        _ => row.push(styled(text.to_owned(), style)),
+    }
+}
+
+/// `pieces` in rows of at most `cells` cells; a word that is too long is broken too.
+pub fn wrap(pieces: &[(Cow<'_, str>, Style)], cells: u16) -> Vec<StyledRow> {
+    let cells = cells.max(1);
+    let (mut rows, mut used): (Vec<StyledRow>, u16) = (vec![StyledRow::new()], 0);
+    let mut space = None;
+    let mut word = Word::default();
+    let mut put = |word: &mut Word, space: &mut Option<Style>| {
+        let word = std::mem::take(word);
+        if word.cells == 0 {
+            return;
+        }
+        let before = space.take().filter(|_| used > 0);
+        if used > 0 && used + u16::from(before.is_some()) + word.cells > cells {
+            rows.push(StyledRow::new());
+            used = 0;
+        } else if let Some(style) = before {
+            append(rows.last_mut().expect("a row"), " ", style);
+            used += 1;
+        }
+        let row = rows.last_mut().expect("a row");
+        word.parts.iter().for_each(|(text, style)| append(row, text, *style));
+        used += word.cells;
+    };
+    for (text, style) in pieces {
+        for character in text.chars() {
+            if character.is_whitespace() {
+                put(&mut word, &mut space);
+                space = Some(*style);
+                continue;
+            }
+            if word.cells >= cells {
+                put(&mut word, &mut space);
+            }
+            word.push(character, *style);
+        }
+    }
+    put(&mut word, &mut space);
+    rows
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ratatui::style::Modifier;
+
+    fn plain_text(rows: &[StyledRow]) -> Vec<String> {
+        rows.iter().map(|row| row.iter().map(|(text, _)| &**text).collect()).collect()
+    }
+
+    #[test]
+    fn words_keep_together_whatever_their_styles_and_keep_them() {
+        let strong = Style::new().add_modifier(Modifier::BOLD);
+        let text =
+            [styled("It is the ", Style::new()), styled("leader", strong), styled(", and no other.", Style::new())];
+        let rows = wrap(&text, 12);
+        assert_eq!(plain_text(&rows), ["It is the", "leader, and", "no other."]);
+        assert_eq!(rows[1][0], styled("leader".to_owned(), strong));
+    }
+
+    #[test]
+    fn words_that_are_too_long_are_broken_and_nothing_is_a_row() {
+        assert_eq!(plain_text(&wrap(&[styled("a bcdefgh", Style::new())], 3)), ["a", "bcd", "efg", "h"]);
+        assert_eq!(plain_text(&wrap(&[], 3)), [""]);
+    }
+}
