@@ -15,7 +15,7 @@ use kafkarium::engine::group::OFFSETS_TOPIC;
 use kafkarium::protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium::protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
 use kafkarium::protocol::error::ErrorCode;
-use kafkarium::sorted::LargeSet;
+use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -34,7 +34,7 @@ const TOPIC: &str = "orders";
 const TIMEOUT: Duration = Duration::from_secs(60);
 const HEARTBEAT: Duration = Duration::from_millis(200);
 
-type Partitions = LargeSet<i32>;
+type Partitions = BTreeSet<i32>;
 
 fn main() {
     let home = tempfile::tempdir().expect("a folder");
@@ -138,7 +138,7 @@ fn time_to_stable(group: &str, run: fn(BenchMember)) -> Duration {
     wait_until("the group has settled", || {
         let owned = owned.lock().expect("no member fails");
         owned.iter().all(|places| places.len() == PARTITIONS_PER_MEMBER)
-            && owned.iter().flatten().collect::<LargeSet<_>>().len() == PARTITIONS
+            && owned.iter().flatten().collect::<BTreeSet<_>>().len() == PARTITIONS
     });
     let took = started.elapsed();
     is_over.store(true, Ordering::Relaxed);

@@ -13,8 +13,8 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::protocol::StrBytes;
 use kafkarium::protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium::protocol::records::BatchBuilder;
-use kafkarium::sorted::LargeMap;
 use rustix::process::{Pid, Signal, kill_process};
+use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -262,7 +262,7 @@ fn produce_probe(partition: i32) -> io::Result<()> {
 
 /// One record into each partition.
 fn fill(topics: &[&str]) -> io::Result<()> {
-    let mut led: LargeMap<i32, LargeMap<&str, Vec<i32>>> = LargeMap::new();
+    let mut led: BTreeMap<i32, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
     let found = metadata(topics)?;
     for (name, topic) in topics.iter().zip(&found.topics) {
         for partition in &topic.partitions {

@@ -17,8 +17,8 @@
 //! ends) rather than write a table that is wrong.
 
 use kafkarium::protocol::api::ApiKey;
-use kafkarium::sorted::SortedMap;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::{env, error, fs};
@@ -195,14 +195,14 @@ struct TableWriter<'a> {
     prefix: String,
     first: i16,
     last: i16,
-    common: SortedMap<&'a str, &'a Value>,
-    written: SortedMap<String, String>,
+    common: BTreeMap<&'a str, &'a Value>,
+    written: BTreeMap<String, String>,
     out: String,
 }
 
 impl<'a> TableWriter<'a> {
     fn new(name: &str, first: i16, last: i16, message: &'a Value) -> Result<TableWriter<'a>> {
-        let mut common = SortedMap::new();
+        let mut common = BTreeMap::new();
         for shape in message["commonStructs"].as_array().into_iter().flatten() {
             common.insert(string_field(shape, "name")?, &shape["fields"]);
         }
@@ -211,7 +211,7 @@ impl<'a> TableWriter<'a> {
             first,
             last,
             common,
-            written: SortedMap::new(),
+            written: BTreeMap::new(),
             out: String::new(),
         })
     }

@@ -28,6 +28,5 @@ pub use kafkarium_engine::engine;
 pub use kafkarium_http::http;
 pub use kafkarium_kit::kit;
 pub use kafkarium_protocol::protocol;
-pub use kafkarium_sorted::{caught, sorted};
 pub use kafkarium_tui::tui;
 pub use kit::Cluster;

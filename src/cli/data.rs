@@ -11,7 +11,6 @@ use crate::cluster::hosts::data_dir::{self, DataDir, DataDirError};
 use crate::cluster::hosts::options::DataLocation;
 use crate::common::escape;
 use crate::common::language::values::ByteSize;
-use crate::sorted::Sorting;
 use clap::{Args, Subcommand};
 use std::fs;
 use std::io::{self, BufRead, IsTerminal, Write};
@@ -138,6 +137,6 @@ fn files_below(folder: &Path) -> Vec<(PathBuf, u64)> {
             }
         }
     }
-    files.order();
+    files.sort();
     files
 }

@@ -16,12 +16,12 @@ use super::formulas::Formulas;
 use super::input;
 use crate::client::metadata::TopicPartition;
 use crate::common::files::{self, ByteRecord, CsvRows, MixedSeparators};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
 
 /// Offsets by partition.
-type Offsets = SortedMap<TopicPartition, i64>;
+type Offsets = BTreeMap<TopicPartition, i64>;
 
 /// Reads the offsets of a group.
 pub fn read(path: &Path, group: &str) -> Result<Offsets, CliError> {

@@ -23,10 +23,10 @@ use crate::common::language::values::{ByteSize, Rate, Setting, parse_duration, u
 use crate::common::language::{Acks, parse_acks};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::records::Compression;
-use crate::sorted::LargeMap;
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Read};
 use std::path::PathBuf;
@@ -165,7 +165,7 @@ struct ProduceStats {
     input_failure: Option<CliError>,
     window: SendWindow,
     /// Records on their way: their size, and since when.
-    in_flight: LargeMap<u64, (usize, Instant)>,
+    in_flight: BTreeMap<u64, (usize, Instant)>,
     /// The current stall was reported.
     is_stall_reported: bool,
 }

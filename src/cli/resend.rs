@@ -18,9 +18,9 @@ use crate::common::admin::groups::offsets;
 use crate::common::admin::groups::topic_lock::{TopicLock, TopicLockError};
 use crate::common::admin::topic_copy::{self, OffsetSpec};
 use crate::common::language::record_filter;
-use crate::sorted::SortedMap;
 use clap::Args;
 use serde_json::json;
+use std::collections::BTreeMap;
 
 /// How many times in a row the resend is restarted.
 const ATTEMPTS_MAX: u32 = 10;
@@ -104,13 +104,13 @@ impl ResendArgs {
                 .map(|(n, t)| (n.clone(), partitions(t)))
                 .collect(),
         };
-        let mut by_topic: SortedMap<String, u64> = SortedMap::new();
+        let mut by_topic: BTreeMap<String, u64> = BTreeMap::new();
         let stats = self.send(&options, &mut by_topic)?;
         self.print_summary(&stats, &by_topic)
     }
 
     /// What was sent before of each partition, and how far it goes now.
-    fn partition_states(&self) -> Result<SortedMap<TopicPartition, ResendPartition>, CliError> {
+    fn partition_states(&self) -> Result<BTreeMap<TopicPartition, ResendPartition>, CliError> {
         let names = [self.topic.clone()];
         let list_offsets =
             |which| topic_copy::list_offsets(&names, which, &mut self.cluster.transport()?).map_err(failed_error);
@@ -154,7 +154,7 @@ impl ResendArgs {
         })
     }
 
-    fn send(&self, options: &ResendOptions, by_topic: &mut SortedMap<String, u64>) -> Result<ResendStats, CliError> {
+    fn send(&self, options: &ResendOptions, by_topic: &mut BTreeMap<String, u64>) -> Result<ResendStats, CliError> {
         let internal = |error: std::io::Error| CliError::new(ExitStatus::Internal, error.to_string());
         let is_ending = shutdown_flag().map_err(internal)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(internal)?;
@@ -202,7 +202,7 @@ impl ResendArgs {
         Ok(stats)
     }
 
-    fn print_summary(&self, stats: &ResendStats, by_topic: &SortedMap<String, u64>) -> CliResult {
+    fn print_summary(&self, stats: &ResendStats, by_topic: &BTreeMap<String, u64>) -> CliResult {
         if self.output == OutputFormat::Text {
             let rows: Vec<Vec<String>> =
                 by_topic.iter().map(|(topic, count)| vec![topic.clone(), count.to_string()]).collect();

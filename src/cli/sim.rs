@@ -10,8 +10,8 @@ use crate::cluster::hosts::sim::run::{self, RunReport, SimOptions, shrink};
 use crate::common::escape;
 use crate::common::picture::ledger;
 use crate::engine::mutant::Mutant;
-use crate::sorted::{SortedMap, Sorting};
 use clap::Args;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
 use std::io::{self, IsTerminal};
@@ -184,7 +184,7 @@ impl SimArgs {
 }
 
 /// What happened in runs, one kind a line.
-fn format_counts(counts: &SortedMap<&'static str, u64>) -> String {
+fn format_counts(counts: &BTreeMap<&'static str, u64>) -> String {
     let mut text = String::new();
     for (what, count) in counts {
         writeln!(text, "{count:>10} {what}").expect("a string takes everything");
@@ -208,7 +208,7 @@ fn format_ledger(account: &ledger::LedgerReport) -> String {
 /// What came of all runs so far.
 #[derive(Default)]
 struct SimSummary {
-    counts: SortedMap<&'static str, u64>,
+    counts: BTreeMap<&'static str, u64>,
     done: u64,
     /// The last seed that was run.
     last: u64,
@@ -296,7 +296,7 @@ fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
         progress.clear();
         Ok::<(), CliError>(())
     })?;
-    summary.failed.order();
+    summary.failed.sort();
     summary.failed.dedup_by_key(|(seed, _)| *seed);
     output::print_text(&summary.to_text(began))?;
     Ok(summary)
@@ -341,7 +341,7 @@ fn sort_by_seed(
     first: u64,
     reports: impl IntoIterator<Item = (RunReport, bool)>,
 ) -> impl Iterator<Item = (RunReport, bool)> {
-    let mut early: SortedMap<u64, (RunReport, bool)> = SortedMap::new();
+    let mut early: BTreeMap<u64, (RunReport, bool)> = BTreeMap::new();
     let mut next = first;
     reports.into_iter().flat_map(move |(report, is_deterministic)| {
         early.insert(report.seed, (report, is_deterministic));

@@ -161,9 +161,9 @@ const METADATA_PREFIX: &str = "kafkarium-done-1";
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sorted::SortedSet;
     use bytes::Bytes;
     use proptest::prelude::*;
+    use std::collections::BTreeSet;
 
     fn origin(headers: &[(&str, &[u8])]) -> Option<(String, Option<i32>)> {
         DeadLetterOrigin::from_headers(headers.iter().copied()).map(|origin| (origin.topic, origin.partition))
@@ -215,11 +215,11 @@ mod tests {
             before in 0..20_i64,
             ranges in proptest::collection::vec((0..80_i64, 0..6_i64), 0..20),
         ) {
-            let (mut done, mut plain) = (ProcessedOffsets::up_to(before), (0..before).collect::<SortedSet<i64>>());
+            let (mut done, mut plain) = (ProcessedOffsets::up_to(before), (0..before).collect::<BTreeSet<i64>>());
             for (first, length) in ranges {
                 done.add(first, first + length);
                 plain.extend(first..first + length);
-                let known: SortedSet<i64> = (0..100).filter(|offset| done.contains(*offset)).collect();
+                let known: BTreeSet<i64> = (0..100).filter(|offset| done.contains(*offset)).collect();
                 prop_assert_eq!(&known, &plain);
                 prop_assert!(!done.contains(done.before), "the offset is the first that is not");
                 prop_assert_eq!(ProcessedOffsets::new(done.before, &done.to_metadata()), Some(done.clone()));

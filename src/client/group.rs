@@ -11,8 +11,7 @@ use crate::client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetR
 use crate::client::member::{GroupMember, MemberEvent, MemberOptions, OffsetAndEpoch};
 use crate::client::metadata::TopicPartition;
 use crate::client::{Client, Output, RequestResult};
-use crate::sorted::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// A consumer in a group: it fetches the partitions that are assigned to its member, and commits processed offsets.
 #[derive(Debug, Clone)]
@@ -23,7 +22,7 @@ pub struct GroupConsumer {
     /// Read, and not handed out yet.
     buffered: VecDeque<ConsumerRecord>,
     /// The positions after the records that the caller has taken, to commit them when they are processed.
-    taken: SortedMap<TopicPartition, OffsetAndEpoch>,
+    taken: BTreeMap<TopicPartition, OffsetAndEpoch>,
     events: Vec<MemberEvent>,
     errors: Vec<String>,
     is_paused: bool,
@@ -37,7 +36,7 @@ impl GroupConsumer {
             member: GroupMember::new(member),
             consumer: Consumer::unassigned(options),
             buffered: VecDeque::new(),
-            taken: SortedMap::new(),
+            taken: BTreeMap::new(),
             events: Vec::new(),
             errors: Vec::new(),
             is_paused: false,
@@ -54,7 +53,7 @@ impl GroupConsumer {
     pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
         self.buffered.extend(self.consumer.take_records());
         let records: Vec<ConsumerRecord> = self.buffered.drain(..limit.min(self.buffered.len())).collect();
-        let mut ahead: SortedMap<&TopicPartition, OffsetAndEpoch> = SortedMap::new();
+        let mut ahead: BTreeMap<&TopicPartition, OffsetAndEpoch> = BTreeMap::new();
         for waiting in self.buffered.iter().rev() {
             let position = OffsetAndEpoch { offset: waiting.record.offset, leader_epoch: waiting.leader_epoch };
             ahead.insert(&waiting.partition, position);
@@ -141,7 +140,7 @@ impl GroupConsumer {
         }
     }
 
-    fn assign_partitions(&mut self, assigned: &SortedMap<TopicPartition, Option<OffsetAndEpoch>>) {
+    fn assign_partitions(&mut self, assigned: &BTreeMap<TopicPartition, Option<OffsetAndEpoch>>) {
         for (partition, committed) in assigned {
             // Records that were taken before the partition was revoked do not count.
             self.taken.remove(partition);

@@ -1,7 +1,6 @@
 //! The crate of a layer: re-exports the layers below it, so that a path is the same in every crate. `mod.rs` describes the layer.
 
 pub use kafkarium_protocol::protocol;
-pub use kafkarium_sorted::sorted;
 
 #[path = "mod.rs"]
 pub mod client;

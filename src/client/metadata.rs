@@ -3,11 +3,11 @@
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{MetadataRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The highest age of metadata while people watch and add partitions by hand, in milliseconds.
 pub const INTERACTIVE_MAX_AGE_MS: u64 = 10_000;
@@ -42,9 +42,9 @@ pub fn topic_name(name: &str) -> TopicName {
 /// A client's cache of partition leaders, topic ids and topic errors.
 #[derive(Debug, Clone, Default)]
 pub struct MetadataCache {
-    leaders: SortedMap<TopicPartition, (Option<BrokerId>, i32)>,
-    errors: SortedMap<String, ErrorCode>,
-    ids: SortedMap<String, uuid::Uuid>,
+    leaders: BTreeMap<TopicPartition, (Option<BrokerId>, i32)>,
+    errors: BTreeMap<String, ErrorCode>,
+    ids: BTreeMap<String, uuid::Uuid>,
 }
 
 impl MetadataCache {

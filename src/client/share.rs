@@ -17,7 +17,6 @@ use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::records;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::share_acknowledge_request as acknowledge;
 use kafka_protocol::messages::share_fetch_request as fetch;
 use kafka_protocol::messages::{
@@ -25,6 +24,7 @@ use kafka_protocol::messages::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use uuid::Uuid;
 
@@ -133,7 +133,7 @@ struct ShareSessionState {
     number: u64,
     epoch: i32,
     /// The partitions of the session that the leader knows.
-    known: SortedSet<TopicPartition>,
+    known: BTreeSet<TopicPartition>,
     is_in_flight: bool,
     not_before_ms: u64,
     /// The number of consecutive responses without records.
@@ -151,7 +151,7 @@ enum LeaveState {
 #[derive(Debug, Clone)]
 pub struct ShareConsumer {
     options: ShareConsumerOptions,
-    calls: SortedMap<u64, PendingRequest>,
+    calls: BTreeMap<u64, PendingRequest>,
     last_call: u64,
     last_session: u64,
     coordinator: Option<BrokerId>,
@@ -164,8 +164,8 @@ pub struct ShareConsumer {
     heartbeat_at_ms: u64,
     /// Its last heartbeat got a response. Otherwise an assignment may be lost, and it requests a full response.
     has_heartbeat_response: bool,
-    assigned: SortedSet<(Uuid, i32)>,
-    sessions: SortedMap<BrokerId, ShareSessionState>,
+    assigned: BTreeSet<(Uuid, i32)>,
+    sessions: BTreeMap<BrokerId, ShareSessionState>,
     /// Records that it has acquired and not acknowledged.
     unacknowledged: Vec<AcquiredRange>,
     pending_acks: Vec<PendingAck>,
@@ -184,7 +184,7 @@ impl ShareConsumer {
     pub fn new(options: ShareConsumerOptions, last_call: u64) -> ShareConsumer {
         ShareConsumer {
             options,
-            calls: SortedMap::new(),
+            calls: BTreeMap::new(),
             last_call,
             last_session: 0,
             coordinator: None,
@@ -195,8 +195,8 @@ impl ShareConsumer {
             epoch: 0,
             heartbeat_at_ms: 0,
             has_heartbeat_response: false,
-            assigned: SortedSet::new(),
-            sessions: SortedMap::new(),
+            assigned: BTreeSet::new(),
+            sessions: BTreeMap::new(),
             unacknowledged: Vec::new(),
             pending_acks: Vec::new(),
             is_full: false,
@@ -385,8 +385,8 @@ impl ShareConsumer {
     }
 
     /// The partitions that it reads from each broker, for known leaders.
-    fn partitions_by_leader(&self) -> SortedMap<BrokerId, SortedSet<TopicPartition>> {
-        let mut by_leader: SortedMap<BrokerId, SortedSet<TopicPartition>> = SortedMap::new();
+    fn partitions_by_leader(&self) -> BTreeMap<BrokerId, BTreeSet<TopicPartition>> {
+        let mut by_leader: BTreeMap<BrokerId, BTreeSet<TopicPartition>> = BTreeMap::new();
         for (topic, number) in self.assigned.iter() {
             let Some(name) = self.metadata.name_of(*topic) else { continue };
             let partition = TopicPartition::new(name, *number);
@@ -400,7 +400,7 @@ impl ShareConsumer {
     /// Fetches from each leader, and acknowledges its records.
     fn poll_sessions(&mut self, now_ms: u64, output: &mut Output) {
         let mut by_leader = self.partitions_by_leader();
-        if by_leader.values().map(SortedSet::len).sum::<usize>() < self.assigned.len() {
+        if by_leader.values().map(BTreeSet::len).sum::<usize>() < self.assigned.len() {
             // Some partitions have no leader, or an unknown one.
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
         }
@@ -448,7 +448,7 @@ impl ShareConsumer {
         acks: Vec<PendingAck>,
         is_last: bool,
     ) {
-        let mut topics: SortedMap<Uuid, SortedMap<i32, Vec<acknowledge::AcknowledgementBatch>>> = SortedMap::new();
+        let mut topics: BTreeMap<Uuid, BTreeMap<i32, Vec<acknowledge::AcknowledgementBatch>>> = BTreeMap::new();
         for (of, ack_type) in &acks {
             let batch = acknowledge::AcknowledgementBatch::default()
                 .with_first_offset(of.first)
@@ -462,7 +462,7 @@ impl ShareConsumer {
                 .with_partition_index(number)
                 .with_acknowledgement_batches(batches)
         };
-        let topic = |(id, partitions): (Uuid, SortedMap<i32, _>)| {
+        let topic = |(id, partitions): (Uuid, BTreeMap<i32, _>)| {
             let partitions = partitions.into_iter().map(partition).collect();
             acknowledge::AcknowledgeTopic::default().with_topic_id(id).with_partitions(partitions)
         };
@@ -490,11 +490,11 @@ impl ShareConsumer {
         output: &mut Output,
         broker: BrokerId,
         acks: Vec<PendingAck>,
-        assigned: SortedSet<TopicPartition>,
+        assigned: BTreeSet<TopicPartition>,
     ) {
         let id_of = |partition: &TopicPartition| self.metadata.id_of(&partition.topic).unwrap_or_default();
         let session = &self.sessions[&broker];
-        let mut topics: SortedMap<Uuid, SortedMap<i32, Vec<fetch::AcknowledgementBatch>>> = SortedMap::new();
+        let mut topics: BTreeMap<Uuid, BTreeMap<i32, Vec<fetch::AcknowledgementBatch>>> = BTreeMap::new();
         for partition in assigned.difference(&session.known) {
             topics.entry(id_of(partition)).or_default().entry(partition.partition).or_default();
         }
@@ -509,7 +509,7 @@ impl ShareConsumer {
             batches.sort_by_key(|batch| batch.first_offset);
             fetch::FetchPartition::default().with_partition_index(number).with_acknowledgement_batches(batches)
         };
-        let topic = |(id, partitions): (Uuid, SortedMap<i32, _>)| {
+        let topic = |(id, partitions): (Uuid, BTreeMap<i32, _>)| {
             let partitions = partitions.into_iter().map(partition).collect();
             fetch::FetchTopic::default().with_topic_id(id).with_partitions(partitions)
         };
@@ -616,20 +616,20 @@ impl ShareConsumer {
         };
         let wait_ms = response.as_ref().map_or(0, Response::throttled_ms);
         let (error, codes) = match response {
-            None => (ErrorCode::NetworkException, SortedMap::new()),
+            None => (ErrorCode::NetworkException, BTreeMap::new()),
             Some(Response::ShareAcknowledge(response)) => {
                 let topics = response.responses.iter();
                 let codes = topics.flat_map(|topic| {
                     topic.partitions.iter().map(|of| ((topic.topic_id, of.partition_index), of.error_code))
                 });
-                (ErrorCode::from_code(response.error_code), codes.collect::<SortedMap<_, _>>())
+                (ErrorCode::from_code(response.error_code), codes.collect::<BTreeMap<_, _>>())
             }
             Some(Response::ShareFetch(response)) => {
                 let topics = response.responses.iter();
                 let codes = topics.flat_map(|topic| {
                     topic.partitions.iter().map(|of| ((topic.topic_id, of.partition_index), of.acknowledge_error_code))
                 });
-                let codes = codes.collect::<SortedMap<_, _>>();
+                let codes = codes.collect::<BTreeMap<_, _>>();
                 if response.error_code == 0 {
                     let had = self.unacknowledged.len();
                     self.collect_acquired(now_ms, broker, number, requested_ms, &response);
@@ -640,7 +640,7 @@ impl ShareConsumer {
                 }
                 (ErrorCode::from_code(response.error_code), codes)
             }
-            Some(_) => (ErrorCode::UnknownServerError, SortedMap::new()),
+            Some(_) => (ErrorCode::UnknownServerError, BTreeMap::new()),
         };
         self.complete_acks(now_ms, acks, |of| {
             let codes = codes.get(&(of.topic, of.partition.partition)).map(|code| ErrorCode::from_code(*code));

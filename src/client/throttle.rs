@@ -2,11 +2,11 @@
 
 use crate::protocol::codec::Response;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// The time until which each broker throttles this client.
 #[derive(Debug, Clone, Default)]
-pub struct BrokerThrottles(SortedMap<BrokerId, u64>);
+pub struct BrokerThrottles(BTreeMap<BrokerId, u64>);
 
 impl BrokerThrottles {
     /// Notes the throttle time in a broker's response.

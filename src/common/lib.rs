@@ -5,7 +5,6 @@
 pub use kafkarium_client::client;
 pub use kafkarium_engine::engine;
 pub use kafkarium_protocol::protocol;
-pub use kafkarium_sorted::sorted;
 
 #[path = "mod.rs"]
 pub mod common;

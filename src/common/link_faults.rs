@@ -13,9 +13,8 @@ use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
-use crate::sorted::SortedMap;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 /// A directed link: sender and receiver.
@@ -115,7 +114,7 @@ struct LinkState {
 /// All links of a cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Links {
-    states: SortedMap<Link, LinkState>,
+    states: BTreeMap<Link, LinkState>,
     drops: Vec<DropRule>,
 }
 

@@ -15,7 +15,7 @@ use crate::engine::quorum::Quorum;
 use crate::engine::time::Instant;
 use crate::protocol::codec::Response;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 /// The origin of a request to the controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,7 +58,7 @@ pub struct ReadyResponse {
 pub struct ActiveController {
     controller: Controller,
     /// By the offset that has to be committed first, in order of arrival.
-    waiting: LargeMap<(i64, u64), (RequestOrigin, ControllerReply)>,
+    waiting: BTreeMap<(i64, u64), (RequestOrigin, ControllerReply)>,
     next_sequence: u64,
 }
 
@@ -71,7 +71,7 @@ impl ActiveController {
         config: &ClusterConfig,
     ) -> ActiveController {
         let (controller, decision) = Controller::activate(image, &mut controller_env(cx, quorum, config));
-        let mut active = ActiveController { controller, waiting: LargeMap::new(), next_sequence: 0 };
+        let mut active = ActiveController { controller, waiting: BTreeMap::new(), next_sequence: 0 };
         active.apply_decision(cx, quorum, decision, None);
         active
     }

@@ -40,7 +40,7 @@ use crate::protocol::ids::{BrokerId, ConnectionId, PartitionId};
 use crate::protocol::peer::{
     AllocateProducerIdsRequest, ForwardResponse, PeerBody, PeerMessage, PeerRequest, PeerResponse,
 };
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The state machine of one broker. It owns the quorum, the controller, the replicas and the coordinators, and routes
@@ -76,7 +76,7 @@ pub struct Broker {
     /// The usage of clients; `None` without quotas.
     quotas: Option<Box<QuotaManager>>,
     /// Topics whose automatic creation was requested, with the time of the next attempt.
-    pub(in crate::engine) auto_creating: LargeMap<String, Instant>,
+    pub(in crate::engine) auto_creating: BTreeMap<String, Instant>,
     /// The controller that gets this broker's own requests.
     last_controller: Option<BrokerId>,
     /// When the next part of the committed metadata is applied, if one step was not enough.
@@ -120,7 +120,7 @@ impl Broker {
             access: config.cluster.has_authorizer.then(Box::default),
             telemetry: ClientMetricsManager::default(),
             quotas: None,
-            auto_creating: LargeMap::new(),
+            auto_creating: BTreeMap::new(),
             last_controller: None,
             apply_more_at: None,
             is_stopped: false,

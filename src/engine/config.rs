@@ -331,7 +331,7 @@ pub struct ClusterConfig {
     pub clients: ClientFacingConfig,
     /// Settings without a field, by Kafka's name: the brokers' static configuration. DescribeConfigs returns them, and
     /// topics inherit them where the broker's key is a topic key's default.
-    pub properties: crate::sorted::SortedMap<String, String>,
+    pub properties: std::collections::BTreeMap<String, String>,
     /// `authorizer.class.name`: whether ACLs are checked.
     pub has_authorizer: bool,
     /// `super.users`, `allow.everyone.if.no.acl.found` and `connections.max.reauth.ms`.
@@ -413,7 +413,7 @@ impl ClusterConfig {
             share: ShareGroupConfig::preset(timing, brokers),
             streams: StreamsGroupConfig::preset(timing),
             clients: ClientFacingConfig::default(),
-            properties: crate::sorted::SortedMap::new(),
+            properties: std::collections::BTreeMap::new(),
             has_authorizer: false,
             access: AccessConfig::default(),
             ssl_principal_mapping_rules: "DEFAULT".to_owned(),
@@ -450,7 +450,7 @@ pub struct BrokerConfig {
     /// `broker.rack`.
     pub rack: Option<String>,
     /// The voters of a new cluster (id and directory). They apply until the metadata log has others.
-    pub initial_voters: crate::sorted::SortedMap<BrokerId, DirectoryId>,
+    pub initial_voters: std::collections::BTreeMap<BrokerId, DirectoryId>,
     /// The configuration that all brokers share.
     pub cluster: ClusterConfig,
 }

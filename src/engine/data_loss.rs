@@ -11,9 +11,9 @@
 use crate::engine::io::{Ctx, LogRead, StorageOp};
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::{PartitionId, TopicId};
-use crate::sorted::LargeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The prefix of the keys of all loss markers.
 pub const PREFIX: &str = "lost/";
@@ -38,7 +38,7 @@ pub struct LogLoss {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StoreLosses {
     /// By partition, with the metadata log. A log can be missing completely.
-    pub partitions: LargeMap<PartitionId, LogLoss>,
+    pub partitions: BTreeMap<PartitionId, LogLoss>,
     /// Why named values may be outdated (votes, high watermarks, epochs).
     pub values: Option<String>,
     /// Why nothing in the store could be read, not even the list of its content.
@@ -133,7 +133,7 @@ mod tests {
         let loss = LogLoss { from: 7, until: Some(9), is_certain: true, reason: "a bad byte".to_owned() };
         let orders = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), 3);
         let losses = StoreLosses {
-            partitions: LargeMap::from([(orders, loss.clone()), (PartitionId::METADATA, loss)]),
+            partitions: BTreeMap::from([(orders, loss.clone()), (PartitionId::METADATA, loss)]),
             values: Some("the same".to_owned()),
             everything: Some("no table".to_owned()),
         };

@@ -18,6 +18,7 @@ pub mod lifecycle;
 pub mod log;
 pub mod mutant;
 pub mod observe;
+pub mod panics;
 pub mod pattern;
 pub mod prng;
 pub mod producer_ids;

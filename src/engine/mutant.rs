@@ -622,15 +622,14 @@ pub const MUTANTS: &[MutantInfo] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sorted::LargeSet;
-    use crate::sorted::SortedSet;
+    use std::collections::BTreeSet;
 
     #[test]
     fn every_mutant_has_one_description_and_a_unique_name() {
         // The last value of the enum: a value that is added after it without a story is seen here.
         let count = Mutant::MovedTooEarly as usize + 1;
-        let mutants: LargeSet<Mutant> = Mutant::all().collect();
-        let names: SortedSet<&str> = MUTANTS.iter().map(|info| info.name).collect();
+        let mutants: BTreeSet<Mutant> = Mutant::all().collect();
+        let names: BTreeSet<&str> = MUTANTS.iter().map(|info| info.name).collect();
         assert_eq!((mutants.len(), names.len(), MUTANTS.len()), (count, count, count));
         for mutant in Mutant::all() {
             assert_eq!(Mutant::by_name(mutant.name()), Some(mutant));

@@ -112,7 +112,7 @@ mod tests {
         let mut a = Prng::new(1);
         let mut b = Prng::new(1);
         assert_ne!(a.fork("links").next_u64(), b.fork("disks").next_u64());
-        let drawn: crate::sorted::LargeSet<u64> = (0..200).map(|_| a.range(3, 5)).collect();
+        let drawn: std::collections::BTreeSet<u64> = (0..200).map(|_| a.range(3, 5)).collect();
         assert_eq!(drawn.into_iter().collect::<Vec<_>>(), [3, 4, 5]);
         assert_eq!(a.range(u64::MAX, u64::MAX), u64::MAX);
     }

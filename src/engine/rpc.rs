@@ -5,7 +5,7 @@ use crate::engine::io::{Ctx, RequestToken, Wake};
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
-use crate::sorted::{LargeMap, LargeSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The part of the broker that gets the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,8 +64,8 @@ pub struct RpcResult {
 #[derive(Debug, Clone, Default)]
 pub struct Rpc {
     last_id: u64,
-    in_flight: LargeMap<u64, InFlightRpc>,
-    deadlines: LargeSet<(Instant, u64)>,
+    in_flight: BTreeMap<u64, InFlightRpc>,
+    deadlines: BTreeSet<(Instant, u64)>,
 }
 
 impl Rpc {

@@ -11,9 +11,9 @@ use crate::engine::prng::Prng;
 use crate::engine::time::{Instant, WallTime};
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::{BrokerId, LogId};
-use crate::sorted::LargeMap;
 use bytes::Bytes;
 use proptest::test_runner::Config as ProptestConfig;
+use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
 /// The number of proptest's cases without `PROPTEST_CASES`.
@@ -29,8 +29,8 @@ pub fn proptest_cases(usual: u32) -> ProptestConfig {
 /// A store in memory. A clone is independent, such as the synced part in a test of power loss.
 #[derive(Debug, Clone, Default)]
 pub struct MemoryStore {
-    logs: LargeMap<LogId, MemoryLog>,
-    meta: LargeMap<String, Bytes>,
+    logs: BTreeMap<LogId, MemoryLog>,
+    meta: BTreeMap<String, Bytes>,
     ops: Vec<StorageOp>,
     /// The opposite of [`LogRead::has_capacity`].
     pub full: bool,

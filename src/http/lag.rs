@@ -9,7 +9,7 @@
 //! Not here: the lag in records, which needs no history.
 
 use crate::common::picture::cluster_api::ClusterReport;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The most points of a partition.
@@ -21,7 +21,7 @@ type Sample = (u64, i64);
 /// Samples of each partition's high watermark over time, to compute lag in seconds.
 #[derive(Debug, Default)]
 pub(super) struct WatermarkHistory {
-    samples: LargeMap<(Arc<str>, i32), Vec<Sample>>,
+    samples: BTreeMap<(Arc<str>, i32), Vec<Sample>>,
 }
 
 impl WatermarkHistory {

@@ -4,7 +4,6 @@
 
 pub use kafkarium_client::client;
 pub use kafkarium_common::common;
-pub use kafkarium_sorted::sorted;
 
 #[path = "mod.rs"]
 pub mod http;

@@ -10,7 +10,7 @@
 
 use super::lag::WatermarkHistory;
 use crate::common::picture::cluster_api::{BrokerReport, ClusterReport, Latency, PartitionReport};
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 
 /// How a metric's value changes.
@@ -126,7 +126,7 @@ fn per_broker<T: Display>(source: &MetricSource, out: &mut SampleWriter, value: 
 
 /// Counts the partitions of a kind that each running broker leads.
 fn count_by_leader(source: &MetricSource, out: &mut SampleWriter, matches: impl Fn(&PartitionReport) -> Option<bool>) {
-    let mut counts: LargeMap<i32, Option<u32>> = LargeMap::new();
+    let mut counts: BTreeMap<i32, Option<u32>> = BTreeMap::new();
     for partition in &source.report.partitions {
         let Some(leader) = partition.leader else { continue };
         let count = counts.entry(leader).or_insert(Some(0));

@@ -342,16 +342,16 @@ impl HttpService for ClusterService {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sorted::LargeSet;
+    use std::collections::BTreeSet;
 
     #[test]
     fn every_route_is_described_and_no_other() {
-        let described: LargeSet<String> = list_endpoints()
+        let described: BTreeSet<String> = list_endpoints()
             .into_iter()
             .map(|(request, _)| request.split(' ').nth(1).expect("a path").to_owned())
             .collect();
         let routes = guarded_routes().into_iter().chain(public_routes()).map(|route| route.path.to_owned());
-        let served: LargeSet<String> = routes.filter(|path| !["/", "/openapi.json"].contains(&path.as_str())).collect();
+        let served: BTreeSet<String> = routes.filter(|path| !["/", "/openapi.json"].contains(&path.as_str())).collect();
         assert_eq!(described, served);
         let version = serde_json::from_str::<Value>(OPENAPI_JSON).expect("JSON")["info"]["version"].clone();
         assert_eq!(version, env!("CARGO_PKG_VERSION"));

@@ -7,8 +7,8 @@
 //!
 //! Not here: the assignment (`client::member::assignor`).
 
-use crate::sorted::SortedMap;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use std::collections::BTreeMap;
 
 /// The version that is written.
 const VERSION: i16 = 3;
@@ -92,7 +92,7 @@ fn put_string(to: &mut BytesMut, text: &str) {
 }
 
 fn put_partitions(to: &mut BytesMut, partitions: &TopicPartitionList) {
-    let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for (topic, partition) in partitions {
         topics.entry(topic).or_default().push(*partition);
     }

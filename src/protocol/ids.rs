@@ -1,4 +1,4 @@
-//! The ids in messages and between the layers. All are `Copy`, ordered and printable, for `SortedMap` keys and traces.
+//! The ids in messages and between the layers. All are `Copy`, ordered and printable, for `BTreeMap` keys and traces.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

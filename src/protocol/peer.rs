@@ -7,8 +7,8 @@ use crate::protocol::codec::{AdminRequest, RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, DirectoryId, EpochEnd, LeaderHint, PartitionId};
 use crate::protocol::share_state::{ShareStateRequest, ShareStateResponse};
-use crate::sorted::SortedMap;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The event that caused something: its broker, and its number there. Hosts (commands, links) use [`EventId::HOST`] as
@@ -310,7 +310,7 @@ pub struct RegisterBrokerRequest {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DamagedReplicas {
     /// Each with the offset up to which it is complete.
-    pub partitions: SortedMap<PartitionId, i64>,
+    pub partitions: BTreeMap<PartitionId, i64>,
     /// Whether all other replicas are empty.
     pub everything: bool,
 }
@@ -337,7 +337,7 @@ pub struct BrokerHeartbeatRequest {
     pub want_shut_down: bool,
     /// Damaged replicas that the metadata does not list yet (as Kafka's `offlineLogDirs`), each with the offset up to
     /// which it is complete.
-    pub damaged: SortedMap<PartitionId, i64>,
+    pub damaged: BTreeMap<PartitionId, i64>,
 }
 
 /// The response to [`BrokerHeartbeatRequest`].

@@ -14,7 +14,6 @@ use super::msg::Cmd;
 use super::screens::{Screen, ScreenSpec};
 use super::update::{self, changes, time};
 use crate::common::picture::view::HostInfo;
-use crate::sorted::Sorting;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 /// What a key does.
@@ -214,7 +213,7 @@ impl KeyTable {
         let host = &model.view.host;
         let mut hints: Vec<Hint> =
             self.0.iter().filter(|row| row.need.is_met(host)).filter_map(|row| row.hint).collect();
-        hints.order_by_key(|hint| hint.position);
+        hints.sort_by_key(|hint| hint.position);
         let labels = hints.into_iter().map(|hint| (hint.keys, (hint.label)(model)));
         labels.filter(|(_, label)| !label.is_empty()).collect()
     }
@@ -394,8 +393,8 @@ pub fn key_for_command(name: &str) -> Option<&'static str> {
 mod tests {
     use super::*;
     use crate::common::picture::view::{AttachedStatus, Capabilities};
-    use crate::sorted::SortedSet;
     use crate::tui::screens::records;
+    use std::collections::BTreeSet;
 
     fn tables() -> impl Iterator<Item = &'static ScreenSpec> {
         Screen::ALL.into_iter().map(Screen::parts).chain([&records::PARTS])
@@ -408,7 +407,7 @@ mod tests {
     #[test]
     fn no_screen_binds_a_key_twice() {
         for parts in tables() {
-            let mut bound: SortedSet<&str> = MOVES.iter().flat_map(|(keys, _)| key_names(keys)).collect();
+            let mut bound: BTreeSet<&str> = MOVES.iter().flat_map(|(keys, _)| key_names(keys)).collect();
             let own = parts.keys.0.iter().filter(|row| row.action.is_some());
             let is_replaced = |word: &str| own.clone().any(|row| row.overrides_shared && row.has_key(word));
             let shared = KEYMAP.iter().filter(|row| row.action.is_some()).flat_map(|row| key_names(row.keys));
@@ -477,7 +476,7 @@ mod tests {
         ]);
         let modifiers = [KeyModifiers::NONE, KeyModifiers::CONTROL];
         let pressed = codes.flat_map(|code| modifiers.map(|held| key_name(&KeyEvent::new(code, held))));
-        let pressed: SortedSet<String> = pressed.flatten().collect();
+        let pressed: BTreeSet<String> = pressed.flatten().collect();
         let own = tables().flat_map(|parts| parts.keys.0).chain(KEYMAP).map(|row| row.keys);
         for word in own.chain(MOVES.map(|(keys, _)| keys)).flat_map(key_names) {
             assert!(pressed.contains(word), "no key is called {word}");

@@ -8,7 +8,6 @@
 //! ```
 
 use crate::common::picture::view::{BrokerCard, BrokerId, BrokerState, PartitionRow};
-use crate::sorted::Sorting;
 use crate::tui::widgets::logbar::BarShape;
 use ratatui::layout::Rect;
 
@@ -338,9 +337,9 @@ fn visible_brokers(input: LayoutInput<'_>, fit: usize) -> Vec<usize> {
                 3
             }
         };
-        order.order_by_key(rank);
+        order.sort_by_key(rank);
         order.truncate(fit);
-        order.order();
+        order.sort();
     }
     order
 }

@@ -6,7 +6,6 @@ pub use kafkarium_client::client;
 pub use kafkarium_common::common;
 pub use kafkarium_engine::engine;
 pub use kafkarium_protocol::protocol;
-pub use kafkarium_sorted::{caught, sorted};
 
 #[path = "mod.rs"]
 pub mod tui;

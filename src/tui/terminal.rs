@@ -6,8 +6,8 @@
 //!
 //! Not here: drawing.
 
-use crate::caught::is_expected;
 use crate::common::escape;
+use crate::engine::panics::is_expected;
 use crossterm::cursor::{Hide, Show};
 use crossterm::event::{DisableBracketedPaste, DisableMouseCapture, EnableBracketedPaste, EnableMouseCapture};
 use crossterm::execute;

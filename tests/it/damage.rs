@@ -11,8 +11,8 @@ use kafkarium::engine::prng::Prng;
 use kafkarium::protocol::batch::Batch;
 use kafkarium::protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium::protocol::records::BatchBuilder;
-use kafkarium::sorted::LargeMap;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -24,12 +24,12 @@ const SECTOR_SIZES: [usize; 3] = [512, 4096, 65_536];
 
 /// A folder's files.
 #[derive(Clone)]
-pub struct FolderImage(LargeMap<PathBuf, Vec<u8>>);
+pub struct FolderImage(BTreeMap<PathBuf, Vec<u8>>);
 
 impl FolderImage {
     /// Reads a folder with all below it.
     pub fn read(folder: &Path) -> FolderImage {
-        let mut files = FolderImage(LargeMap::new());
+        let mut files = FolderImage(BTreeMap::new());
         files.read_subfolder(folder, Path::new(""));
         files
     }
@@ -102,8 +102,8 @@ impl FolderImage {
 /// What was written to a store, and is safe.
 #[derive(Default, Clone)]
 struct ExpectedData {
-    logs: LargeMap<LogId, (PartitionId, Vec<Batch>)>,
-    values: LargeMap<String, Bytes>,
+    logs: BTreeMap<LogId, (PartitionId, Vec<Batch>)>,
+    values: BTreeMap<String, Bytes>,
 }
 
 fn random_batch(offset: i64, rng: &mut Prng) -> Batch {
@@ -202,7 +202,7 @@ fn assert_losses_reported(store: &BrokerStore, expected: &ExpectedData, what: &s
             continue;
         };
         let (read, holes) = read_with_holes(store, *log, info.end_offset);
-        let read: LargeMap<i64, Batch> = read.into_iter().map(|batch| (batch.header.base_offset, batch)).collect();
+        let read: BTreeMap<i64, Batch> = read.into_iter().map(|batch| (batch.header.base_offset, batch)).collect();
         let is_reported = |offset: i64| {
             let is_in = |loss: &LogLoss| offset >= loss.from && loss.until.is_none_or(|until| offset < until);
             holes.iter().any(|hole| hole.contains(&offset)) || losses.partitions.get(partition).is_some_and(is_in)

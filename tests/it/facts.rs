@@ -17,8 +17,8 @@ use kafkarium::common::picture::view::{
     ConsoleBackend, ExplainSubject, GroupState, GroupsRequest, PartitionName, ViewRequest,
 };
 use kafkarium::http::HttpServer;
-use kafkarium::sorted::LargeMap;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -129,8 +129,8 @@ impl ClusterUnderTest {
     }
 
     /// The facts that each interface reports.
-    fn collect_reports(&mut self) -> LargeMap<&'static str, LargeMap<String, String>> {
-        LargeMap::from([
+    fn collect_reports(&mut self) -> BTreeMap<&'static str, BTreeMap<String, String>> {
+        BTreeMap::from([
             ("expect", self.by_expect()),
             ("status", self.by_status()),
             ("console", self.by_console()),
@@ -150,7 +150,7 @@ impl ClusterUnderTest {
         own.map(|one| format!("{}-{}", text(&one["topic"]), one["partition"])).collect()
     }
 
-    fn by_expect(&self) -> LargeMap<String, String> {
+    fn by_expect(&self) -> BTreeMap<String, String> {
         let of_partitions =
             self.partition_names().into_iter().flat_map(|name| [format!("leader {name}"), format!("isr {name}")]);
         let counts = ["leaderless", "under-replicated", "alive"].map(str::to_owned);
@@ -158,7 +158,7 @@ impl ClusterUnderTest {
             of_partitions.chain(counts).chain(["lag billing", "members billing"].map(str::to_owned)).collect();
         // In parallel: a remote client waits for the cluster's response to each.
         let api = &*self.api;
-        let mut reported: LargeMap<String, String> = std::thread::scope(|scope| {
+        let mut reported: BTreeMap<String, String> = std::thread::scope(|scope| {
             let queries = queries.iter().map(|what| {
                 let is_list = what.starts_with("leader ") || what.starts_with("isr ");
                 let other = if is_list { "none" } else { "0" };
@@ -175,10 +175,10 @@ impl ClusterUnderTest {
         reported
     }
 
-    fn by_status(&self) -> LargeMap<String, String> {
+    fn by_status(&self) -> BTreeMap<String, String> {
         let Reply::Done { data, .. } = execute(&*self.api, "status") else { panic!("{}: no status", self.name) };
         let running = data["brokers"].as_object().into_iter().flatten().filter(|(_, state)| *state == "Running");
-        let mut reported = LargeMap::from([("alive".to_owned(), running.count().to_string())]);
+        let mut reported = BTreeMap::from([("alive".to_owned(), running.count().to_string())]);
         // If no broker answers, it does not report partitions.
         if let Some(partitions) = data["partitions"].as_object() {
             reported.insert("leaderless".to_owned(), partitions["leaderless"].to_string());
@@ -187,10 +187,10 @@ impl ClusterUnderTest {
         reported
     }
 
-    fn by_console(&mut self) -> LargeMap<String, String> {
+    fn by_console(&mut self) -> BTreeMap<String, String> {
         let groups = Some(GroupsRequest { row_count: 50, ..GroupsRequest::default() });
         let view = self.backend.view(&ViewRequest { row_count: 500, groups, ..ViewRequest::default() });
-        let mut reported = LargeMap::from([("leaderless".to_owned(), view.totals.no_leader.to_string())]);
+        let mut reported = BTreeMap::from([("leaderless".to_owned(), view.totals.no_leader.to_string())]);
         let under_replicated = view.rows.rows.iter().filter(|row| row.is_under_replicated).count();
         reported.insert("under-replicated".to_owned(), under_replicated.to_string());
         for row in view.rows.rows.iter().filter(|row| !row.name.is_internal()) {
@@ -205,12 +205,12 @@ impl ClusterUnderTest {
     }
 
     /// What the questions say that "why?" answers.
-    fn by_explanation(&mut self) -> LargeMap<String, String> {
+    fn by_explanation(&mut self) -> BTreeMap<String, String> {
         let mut question = |about| {
             let view = self.backend.view(&ViewRequest { explain: Some(about), ..ViewRequest::default() });
             view.explanation.as_ref().map(|why| why.question.clone()).unwrap_or_default()
         };
-        let mut reported = LargeMap::new();
+        let mut reported = BTreeMap::new();
         for (topic, number) in [("orders", 0), ("solo", 0)] {
             let name = PartitionName::new(topic, number);
             let title = question(ExplainSubject::Partition(name.clone()));
@@ -226,8 +226,8 @@ impl ClusterUnderTest {
         reported
     }
 
-    fn by_http(&self) -> LargeMap<String, String> {
-        let (url, mut reported) = (self.http.url(), LargeMap::new());
+    fn by_http(&self) -> BTreeMap<String, String> {
+        let (url, mut reported) = (self.http.url(), BTreeMap::new());
         let partitions = get_json(&url, "/partitions");
         let partitions = partitions.as_array().expect("a list");
         let count =
@@ -248,14 +248,14 @@ impl ClusterUnderTest {
     }
 
     /// A metric without a known value is missing.
-    fn by_metrics(&self) -> LargeMap<String, String> {
+    fn by_metrics(&self) -> BTreeMap<String, String> {
         let page = http_get(&self.http.url(), "/metrics");
         let samples = |name: &'static str| {
             let lines =
                 page.lines().filter_map(move |line| line.strip_prefix(name)?.strip_prefix('{')?.split_once("} "));
             lines.map(|(labels, value)| (labels.to_owned(), value.to_owned())).collect::<Vec<_>>()
         };
-        let mut reported = LargeMap::new();
+        let mut reported = BTreeMap::new();
         let short = samples("kafka_topic_partition_under_replicated_partition");
         reported
             .insert("under-replicated".to_owned(), short.iter().filter(|(_, value)| value == "1").count().to_string());
@@ -317,7 +317,7 @@ fn start_live(folder: &std::path::Path) -> LiveCluster {
 
 /// The differences between interfaces, a line each.
 fn differences(targets: &mut [ClusterUnderTest]) -> Vec<String> {
-    let mut values: LargeMap<String, Vec<(String, String)>> = LargeMap::new();
+    let mut values: BTreeMap<String, Vec<(String, String)>> = BTreeMap::new();
     let reported: Vec<_> = std::thread::scope(|scope| {
         let reported: Vec<_> = targets
             .iter_mut()

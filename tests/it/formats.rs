@@ -6,7 +6,6 @@ use crate::crash_points::{record_crash_points, sample_crash_points};
 use crate::live::crash_points::{reports_damage, start};
 use crate::support::{ServerProcess, TIMEOUT, eventually, on_all_cores};
 use kafkarium::cluster::hosts::options::ClusterOptions;
-use kafkarium::sorted::LargeMap;
 use rdkafka::admin::{
     AdminClient, AdminOptions, ConfigSource, NewTopic, OwnedResourceSpecifier, ResourceSpecifier, TopicReplication,
 };
@@ -16,6 +15,7 @@ use rdkafka::message::{Header, Headers, OwnedHeaders};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -46,11 +46,11 @@ pub struct PartitionContents {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopicContents {
-    settings: LargeMap<String, String>,
-    pub partitions: LargeMap<i32, PartitionContents>,
+    settings: BTreeMap<String, String>,
+    pub partitions: BTreeMap<i32, PartitionContents>,
 }
 
-pub type ClusterContents = LargeMap<String, TopicContents>;
+pub type ClusterContents = BTreeMap<String, TopicContents>;
 
 pub fn client_config(servers: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
@@ -103,7 +103,7 @@ pub fn read_contents(servers: &str) -> ClusterContents {
     let mut contents = ClusterContents::new();
     for topic in topics {
         let name = topic.name();
-        let mut partitions = LargeMap::new();
+        let mut partitions = BTreeMap::new();
         for partition in topic.partitions().iter().map(rdkafka::metadata::MetadataPartition::id) {
             // Leaders may move for a moment after a start.
             let (start, _) = eventually("offsets", || consumer.fetch_watermarks(name, partition, TIMEOUT).ok());
@@ -137,7 +137,7 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
 }
 
 /// What was set for the topics themselves.
-fn topic_configs(servers: &str, topics: &[&str]) -> LargeMap<String, LargeMap<String, String>> {
+fn topic_configs(servers: &str, topics: &[&str]) -> BTreeMap<String, BTreeMap<String, String>> {
     let resources: Vec<ResourceSpecifier> = topics.iter().map(|topic| ResourceSpecifier::Topic(topic)).collect();
     let admin = admin(servers);
     let described = eventually("settings", || block_on(admin.describe_configs(&resources, &AdminOptions::new())).ok());
@@ -156,7 +156,7 @@ fn after_compaction(mut contents: ClusterContents) -> ClusterContents {
         .values_mut()
         .filter(|topic| topic.settings.get("cleanup.policy").is_some_and(|policy| policy == "compact"));
     for partition in compacted.flat_map(|topic| topic.partitions.values_mut()) {
-        let newest: LargeMap<_, _> =
+        let newest: BTreeMap<_, _> =
             partition.records.iter().map(|record| (record.key.clone(), record.offset)).collect();
         partition.records.retain(|record| newest[&record.key] == record.offset);
         partition.read_committed.retain(|offset| newest.values().any(|newest| newest == offset));

@@ -4,9 +4,9 @@
 
 use crate::support::{ServerProcess, TIMEOUT, eventually, kafkarium_command};
 use kafkarium::http::{OPENAPI_JSON, metrics::METRICS};
-use kafkarium::sorted::LargeSet;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -325,14 +325,14 @@ fn with_a_token_requests_without_it_are_rejected() {
 }
 
 /// Words of a text that are names of metrics.
-fn metric_names(text: &str) -> LargeSet<&str> {
+fn metric_names(text: &str) -> BTreeSet<&str> {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
     words.filter(|word| word.starts_with("kafka_") && *word != "kafka_exporter").collect()
 }
 
 #[test]
 fn dashboards_and_alerts_name_only_existing_metrics() {
-    let known: LargeSet<&str> = METRICS.iter().map(|metric| metric.name).collect();
+    let known: BTreeSet<&str> = METRICS.iter().map(|metric| metric.name).collect();
     for file in ["contrib/grafana/kafka.json", "contrib/prometheus/alerts.yml"] {
         let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect(file);
         let metric_names = metric_names(&text);

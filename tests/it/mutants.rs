@@ -8,7 +8,7 @@ use crate::support::on_all_cores;
 use kafkarium::cluster::hosts::sim::run::SimOptions;
 use kafkarium::cluster::hosts::sim::run::mutants::{MutantEntry, parse_table, search};
 use kafkarium::engine::mutant::Mutant;
-use kafkarium::sorted::LargeMap;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Mutex;
@@ -38,8 +38,8 @@ enum SearchKind {
 }
 
 /// Of each rule the mutant that breaks it soonest, if that is easily found.
-fn representative_mutants(table: &str, recorded: &LargeMap<Mutant, MutantEntry>) -> Vec<Mutant> {
-    let mut of_rule: LargeMap<&str, (u64, Mutant)> = LargeMap::new();
+fn representative_mutants(table: &str, recorded: &BTreeMap<Mutant, MutantEntry>) -> Vec<Mutant> {
+    let mut of_rule: BTreeMap<&str, (u64, Mutant)> = BTreeMap::new();
     for line in table.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
         let mutant = cells.get(1).and_then(|name| Mutant::by_name(name.trim_matches('`')));
@@ -54,7 +54,7 @@ fn representative_mutants(table: &str, recorded: &LargeMap<Mutant, MutantEntry>)
 }
 
 /// The recorded seeds first: those that take longest come before the short hunts on new ones.
-fn plan_searches(recorded: &LargeMap<Mutant, MutantEntry>, representative: &[Mutant]) -> Vec<MutantSearch> {
+fn plan_searches(recorded: &BTreeMap<Mutant, MutantEntry>, representative: &[Mutant]) -> Vec<MutantSearch> {
     let seed_count = std::env::var("MUTANT_SEEDS").ok().map(|count| count.parse().expect("MUTANT_SEEDS is a number"));
     let new: Vec<u64> = (FIRST_NEW_SEED..FIRST_NEW_SEED + seed_count.unwrap_or(0)).collect();
     let meant = recorded.iter().filter(|(mutant, _)| seed_count.is_some() || representative.contains(mutant));

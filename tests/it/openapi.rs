@@ -4,8 +4,8 @@
 use crate::http::{BackgroundProcess, get_json, http_request};
 use crate::support::{ServerProcess, eventually};
 use kafkarium::http::OPENAPI_JSON;
-use kafkarium::sorted::LargeSet;
 use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
 
 fn openapi_spec() -> Value {
     serde_json::from_str(OPENAPI_JSON).expect("JSON")
@@ -40,7 +40,7 @@ fn assert_keys(what: &str, value: &Value, needed: &[&str], allowed: &[&str]) {
 }
 
 /// Every reference in a value.
-fn collect_refs(value: &Value, found: &mut LargeSet<String>) {
+fn collect_refs(value: &Value, found: &mut BTreeSet<String>) {
     match value {
         Value::Object(fields) => {
             found.extend(fields.get("$ref").and_then(Value::as_str).map(str::to_owned));
@@ -55,8 +55,8 @@ fn check_operation(all: &Value, path: &str, method: &str, operation: &Value) {
     let what = format!("{method} {path}");
     let allowed = ["description", "parameters", "requestBody", "security"];
     assert_keys(&what, operation, &["summary", "operationId", "responses"], &allowed);
-    let in_path: LargeSet<&str> = path.split('{').skip(1).filter_map(|part| part.split('}').next()).collect();
-    let mut declared = LargeSet::new();
+    let in_path: BTreeSet<&str> = path.split('{').skip(1).filter_map(|part| part.split('}').next()).collect();
+    let mut declared = BTreeSet::new();
     for parameter in operation["parameters"].as_array().into_iter().flatten() {
         let parameter = resolve_ref(all, parameter);
         assert_keys(&what, parameter, &["name", "in", "schema"], &["description", "required"]);
@@ -189,7 +189,7 @@ fn the_description_keeps_the_rules_of_openapi() {
     assert_keys("the description", &all, &["openapi", "info", "paths"], &["components", "security", "servers"]);
     assert!(text(&all, "openapi").starts_with("3.1."));
     assert_keys("info", &all["info"], &["title", "version"], &["description", "license"]);
-    let mut names = LargeSet::new();
+    let mut names = BTreeSet::new();
     for (path, methods) in object(&all["paths"]) {
         assert!(path.starts_with('/'), "{path}");
         for (method, operation) in object(methods) {
@@ -204,7 +204,7 @@ fn the_description_keeps_the_rules_of_openapi() {
     let schemes = object(&all["components"]["securitySchemes"]);
     let required_schemes = all["security"].as_array().into_iter().flatten().flat_map(|choice| object(choice).keys());
     required_schemes.for_each(|name| assert!(schemes.contains_key(name), "{name} is no security scheme"));
-    let mut used = LargeSet::new();
+    let mut used = BTreeSet::new();
     collect_refs(&all, &mut used);
     for kind in ["schemas", "responses"] {
         for name in object(&all["components"][kind]).keys() {

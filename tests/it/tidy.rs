@@ -10,7 +10,6 @@ const COLUMNS_MAX: usize = 160;
 
 /// A layer, and the layers of ours that it must not name.
 const LAYERS: &[(&str, &[&str])] = &[
-    ("sorted", &["protocol", "engine", "client", "common", "cluster", "tui", "http", "cli", "kit"]),
     ("protocol", &["engine", "client", "common", "cluster", "tui", "http", "cli", "kit"]),
     ("engine", &["client", "common", "cluster", "tui", "http", "cli", "kit"]),
     ("client", &["engine", "common", "cluster", "tui", "http", "cli", "kit"]),

@@ -16,7 +16,7 @@ use crate::client::metadata::TopicPartition;
 use crate::common::admin;
 use crate::common::admin::topic_copy::{self, ClusterInfo, OffsetSpec};
 use crate::common::language::{Command, Reply, TopicCommand};
-use crate::sorted::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -32,7 +32,7 @@ pub struct SourceChanges {
     /// Ends the copy that is under way.
     ending: Mutex<Option<Arc<AtomicBool>>>,
     /// The copy's topics that were written to.
-    copied: Mutex<SortedSet<String>>,
+    copied: Mutex<BTreeSet<String>>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -74,11 +74,11 @@ impl SourceChanges {
 /// # Errors
 /// If some are gone, unless that is allowed: then the copy goes on behind them.
 pub fn check_gaps(
-    partitions: &mut SortedMap<TopicPartition, PartitionCopy>,
+    partitions: &mut BTreeMap<TopicPartition, PartitionCopy>,
     allows_gaps: bool,
     from: &ConnectionArgs,
 ) -> Result<bool, CliError> {
-    let names: SortedSet<String> = partitions.keys().map(|at| at.topic.clone()).collect();
+    let names: BTreeSet<String> = partitions.keys().map(|at| at.topic.clone()).collect();
     let names: Vec<String> = names.into_iter().collect();
     let firsts =
         topic_copy::list_offsets(&names, OffsetSpec::Earliest, &mut from.transport()?).map_err(failed_error)?;

@@ -13,7 +13,7 @@ use crate::client::copying::PartitionCopy;
 use crate::client::metadata::TopicPartition;
 use crate::common::admin::groups::offsets;
 use crate::common::language::Reply;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::mem;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -24,9 +24,9 @@ const GROUPS_PER_CONNECTION: usize = 100;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// An offset of each partition.
-type Offsets = SortedMap<TopicPartition, i64>;
+type Offsets = BTreeMap<TopicPartition, i64>;
 /// The committed offsets of groups in one of the clusters.
-pub type OffsetsByGroup = SortedMap<String, Offsets>;
+pub type OffsetsByGroup = BTreeMap<String, Offsets>;
 
 /// The committed offsets of the groups that are copied. With `retries` it waits until a dead broker is replaced.
 pub fn fetch_group_offsets(

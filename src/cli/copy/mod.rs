@@ -27,7 +27,6 @@ use crate::common::admin::topic_copy;
 use crate::common::language::Reply;
 use crate::common::language::record_filter::{self, RecordFilter};
 use crate::common::language::values::StartPosition;
-use crate::sorted::{SortedMap, Sorting};
 use changes::{SourceChanges, SourceWatcher};
 use clap::Args;
 use groups::{OffsetSync, OffsetSyncGuard, OffsetsByGroup};
@@ -37,6 +36,7 @@ use plan::{CopyPlan, PlannedTopic, failed_error};
 use progress::CopyProgressLine;
 pub(super) use progress::format_eta;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -179,7 +179,7 @@ impl CopyArgs {
     fn print_dry_run(
         &self,
         plan: &CopyPlan,
-        progress: &SortedMap<TopicPartition, (Copied, bool)>,
+        progress: &BTreeMap<TopicPartition, (Copied, bool)>,
         groups: &OffsetsByGroup,
     ) -> CliResult {
         let mut rows = Vec::new();
@@ -187,7 +187,7 @@ impl CopyArgs {
             let spans = plan.offset_ranges.iter().filter(|(at, _)| at.topic == topic.from);
             let left = spans.map(|(at, (_, end))| u64::try_from(end - progress[at].0.next).unwrap_or(0));
             let left = left.map(|left| left.min(self.max.unwrap_or(u64::MAX))).sum::<u64>();
-            let settings: SortedMap<&str, &str> =
+            let settings: BTreeMap<&str, &str> =
                 topic.settings.overrides.iter().map(|setting| (setting.key.as_str(), setting.value.as_str())).collect();
             let replicas = if topic.exists { "as it is".to_owned() } else { topic.replicas.to_string() };
             let row = [topic.from.clone(), topic.to.clone(), topic.partitions.to_string(), replicas, left.to_string()];
@@ -219,14 +219,14 @@ impl CopyArgs {
         plan: &CopyPlan,
         groups: &OffsetsByGroup,
         clusters: &CopyClusters,
-    ) -> Result<SortedMap<TopicPartition, PartitionCopy>, CliError> {
+    ) -> Result<BTreeMap<TopicPartition, PartitionCopy>, CliError> {
         let mut progress = plan.progress(&stored_progress(plan, &clusters.to)?);
         let names: Vec<String> = plan.topics.iter().map(|topic| topic.to.clone()).collect();
         let settings =
             topic_copy::visible_settings(&names, &mut clusters.to.retrying_transport()?).map_err(failed_error)?;
         let lane = |(from, to, topic): (&TopicPartition, TopicPartition, &PlannedTopic)| {
             let mut marks: Vec<i64> = groups.values().filter_map(|offsets| offsets.get(from).copied()).collect();
-            marks.order();
+            marks.sort();
             let bytes_max =
                 settings.get(&to.topic).map_or(topic.settings.max_message_bytes, |settings| settings.max_message_bytes);
             let lane = PartitionCopy {
@@ -254,7 +254,7 @@ impl CopyArgs {
         groups: &OffsetsByGroup,
         clusters: &CopyClusters,
         lock: CopyLock,
-    ) -> Result<(SortedMap<TopicPartition, PartitionCopy>, TransferOutcome), CliError> {
+    ) -> Result<(BTreeMap<TopicPartition, PartitionCopy>, TransferOutcome), CliError> {
         let sync = (self.follow && !self.groups.is_empty()).then(OffsetSync::default);
         std::thread::scope(|scope| {
             if let Some(sync) = &sync {
@@ -274,7 +274,7 @@ impl CopyArgs {
         clusters: &CopyClusters,
         mut lock: CopyLock,
         sync: Option<&OffsetSync>,
-    ) -> Result<(SortedMap<TopicPartition, PartitionCopy>, TransferOutcome), CliError> {
+    ) -> Result<(BTreeMap<TopicPartition, PartitionCopy>, TransferOutcome), CliError> {
         let mut options = CopyOptions {
             from: clusters.from.connection_config()?,
             to: clusters.to.connection_config()?,
@@ -286,7 +286,7 @@ impl CopyArgs {
         let is_ending = shutdown_flag().map_err(internal)?;
         let _watch = SourceWatcher::start(self, plan, &clusters.from, &is_ending)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(internal)?;
-        let starts: SortedMap<TopicPartition, i64> =
+        let starts: BTreeMap<TopicPartition, i64> =
             plan.partitions().map(|(from, to, _)| (to, plan.offset_ranges[from].0)).collect();
         let start = |lane: &PartitionCopy| starts.get(&lane.to).copied().unwrap_or(0);
         let (mut attempts, mut progress) = (0, CopyProgressLine::new());
@@ -329,7 +329,7 @@ impl CopyArgs {
     }
 
     /// Prints what was copied.
-    fn print_summary(&self, plan: &CopyPlan, lanes: &SortedMap<TopicPartition, PartitionCopy>) -> CliResult {
+    fn print_summary(&self, plan: &CopyPlan, lanes: &BTreeMap<TopicPartition, PartitionCopy>) -> CliResult {
         if self.changes.needs_restart() {
             return Ok(());
         }
@@ -349,7 +349,7 @@ impl CopyArgs {
     fn commit_group_offsets(
         &self,
         groups: &OffsetsByGroup,
-        lanes: &SortedMap<TopicPartition, PartitionCopy>,
+        lanes: &BTreeMap<TopicPartition, PartitionCopy>,
         to: &ConnectionArgs,
     ) -> CliResult {
         if self.changes.needs_restart() {
@@ -408,12 +408,12 @@ fn create_topics(plan: &CopyPlan, to: &ConnectionArgs) -> CliResult {
 /// Stores the start offset of each partition, so that a resumed copy starts there too.
 fn store_start_offsets(
     plan: &CopyPlan,
-    progress: &SortedMap<TopicPartition, (Copied, bool)>,
+    progress: &BTreeMap<TopicPartition, (Copied, bool)>,
     lock: &CopyLock,
     to: &ConnectionArgs,
 ) -> CliResult {
     let fresh = plan.partitions().filter(|(from, ..)| !progress[*from].1);
-    let notes: SortedMap<TopicPartition, (i64, String)> =
+    let notes: BTreeMap<TopicPartition, (i64, String)> =
         fresh.map(|(from, to, _)| (to, (0, progress[from].0.to_string()))).collect();
     if notes.is_empty() {
         return Ok(());

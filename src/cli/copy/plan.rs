@@ -14,11 +14,11 @@ use crate::client::metadata::TopicPartition;
 use crate::common::admin::topic_copy::{self, ClusterInfo, OffsetSpec, TopicSettings};
 use crate::common::language::values::StartPosition;
 use crate::common::language::values::pluralize;
-use crate::sorted::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 /// Offsets of partitions.
-type Offsets = SortedMap<TopicPartition, i64>;
+type Offsets = BTreeMap<TopicPartition, i64>;
 
 /// A topic to be copied.
 #[derive(Debug, Clone)]
@@ -45,7 +45,7 @@ pub struct PlannedTopic {
 pub struct CopyPlan {
     pub topics: Vec<PlannedTopic>,
     /// First offset, and the one after the last, of each partition that is copied.
-    pub offset_ranges: SortedMap<TopicPartition, (i64, i64)>,
+    pub offset_ranges: BTreeMap<TopicPartition, (i64, i64)>,
     /// The name of the copy: the group in the target that stores its progress.
     pub name: String,
     /// The transactional id of its producer. Copies of other topics are at work beside it, and have others.
@@ -126,7 +126,7 @@ impl CopyPlan {
 
     /// Each partition of the original with the copy's, and the topic.
     pub fn partitions(&self) -> impl Iterator<Item = (&TopicPartition, TopicPartition, &PlannedTopic)> {
-        let topics: SortedMap<&str, &PlannedTopic> =
+        let topics: BTreeMap<&str, &PlannedTopic> =
             self.topics.iter().map(|topic| (topic.from.as_str(), topic)).collect();
         self.offset_ranges.keys().map(move |from| {
             let topic = topics[from.topic.as_str()];
@@ -137,8 +137,8 @@ impl CopyPlan {
     /// The progress of each partition, from the group in the target; new ones start at their first offset.
     pub fn progress(
         &self,
-        notes: &SortedMap<TopicPartition, (i64, String)>,
-    ) -> SortedMap<TopicPartition, (CopyProgress, bool)> {
+        notes: &BTreeMap<TopicPartition, (i64, String)>,
+    ) -> BTreeMap<TopicPartition, (CopyProgress, bool)> {
         let known = |(from, to, topic): (&TopicPartition, TopicPartition, &PlannedTopic)| {
             let known = notes.get(&to).and_then(|(_, note)| note.parse::<CopyProgress>().ok());
             let known = known.filter(|known| known.source == topic.id);
@@ -151,7 +151,7 @@ impl CopyPlan {
     /// Fails if the target topic has records that this copy has not written.
     pub fn check_target_empty(
         &self,
-        progress: &SortedMap<TopicPartition, (CopyProgress, bool)>,
+        progress: &BTreeMap<TopicPartition, (CopyProgress, bool)>,
         changes: &SourceChanges,
         to: &ConnectionArgs,
     ) -> Result<(), CliError> {
@@ -167,7 +167,7 @@ impl CopyPlan {
         let has_others = |(from, at, _): &(&TopicPartition, TopicPartition, &PlannedTopic)| {
             !progress[*from].1 && ends.get(at).copied().unwrap_or(0) > starts.get(at).copied().unwrap_or(0)
         };
-        let found: SortedSet<String> = self.partitions().filter(has_others).map(|(_, at, _)| at.topic).collect();
+        let found: BTreeSet<String> = self.partitions().filter(has_others).map(|(_, at, _)| at.topic).collect();
         // A recreated topic continues after the records of the previous one.
         let found: Vec<String> = found.into_iter().filter(|topic| !changes.has_copied(topic)).collect();
         if found.is_empty() {
@@ -198,7 +198,7 @@ fn select_topics(copy: &CopyArgs, source: &ClusterInfo) -> Result<Vec<String>, C
 
 /// What each topic's copy is called.
 fn target_names(copy: &CopyArgs, names: &[String], is_same_cluster: bool) -> Result<Vec<(String, String)>, CliError> {
-    let mut taken: SortedMap<String, &String> = SortedMap::new();
+    let mut taken: BTreeMap<String, &String> = BTreeMap::new();
     let mut pairs = Vec::new();
     for name in names {
         let to = copy.rename.iter().find_map(|rename| rename.apply(name)).unwrap_or_else(|| name.clone());
@@ -223,7 +223,7 @@ fn offset_ranges(
     copy: &CopyArgs,
     names: &[String],
     from: &ConnectionArgs,
-) -> Result<SortedMap<TopicPartition, (i64, i64)>, CliError> {
+) -> Result<BTreeMap<TopicPartition, (i64, i64)>, CliError> {
     let list_offsets = |which: OffsetSpec| {
         topic_copy::list_offsets(names, which, &mut from.retrying_transport()?).map_err(failed_error)
     };

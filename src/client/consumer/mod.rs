@@ -22,13 +22,13 @@ use crate::protocol::error::ErrorCode;
 use crate::protocol::fetch::{FetchReply, FetchReplyPartition};
 use crate::protocol::ids::BrokerId;
 use crate::protocol::records::{self, Record};
-use crate::sorted::{SortedMap, SortedSet};
 use fetch_size::FetchSizer;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest};
 use kafka_protocol::protocol::StrBytes;
 use preferred_replica::PreferredReplica;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 /// The start position.
@@ -124,10 +124,10 @@ enum PendingRequest {
     /// The start offsets of partitions, for the assignment with this number.
     Offsets(Vec<TopicPartition>, u64),
     /// Whether positions are in another leader's log.
-    Validation(SortedMap<TopicPartition, validation::PendingValidation>),
+    Validation(BTreeMap<TopicPartition, validation::PendingValidation>),
     /// With the requested offsets, and the time in milliseconds: a response counts only if the position has not changed
     /// since.
-    Fetch(BrokerId, SortedMap<TopicPartition, i64>, u64),
+    Fetch(BrokerId, BTreeMap<TopicPartition, i64>, u64),
 }
 
 /// The position in an assigned partition.
@@ -192,9 +192,9 @@ pub struct Consumer {
     /// The partitions are assigned one by one, not by topic.
     is_manually_assigned: bool,
     assignments: u64,
-    positions: SortedMap<TopicPartition, FetchPosition>,
-    calls: SortedMap<u64, PendingRequest>,
-    fetching_from: SortedSet<BrokerId>,
+    positions: BTreeMap<TopicPartition, FetchPosition>,
+    calls: BTreeMap<u64, PendingRequest>,
+    fetching_from: BTreeSet<BrokerId>,
     throttled: BrokerThrottles,
     sizer: FetchSizer,
     last_call: u64,
@@ -203,7 +203,7 @@ pub struct Consumer {
     metadata_until_ms: u64,
     /// The broker that returned the leader has old metadata: the next request goes to another one.
     has_stale_metadata: bool,
-    brokers: SortedSet<BrokerId>,
+    brokers: BTreeSet<BrokerId>,
     /// The last broker that got such a request.
     last_metadata_broker: Option<BrokerId>,
     not_before_ms: u64,
@@ -228,15 +228,15 @@ impl Consumer {
             metadata: MetadataCache::default(),
             is_manually_assigned: false,
             assignments: 0,
-            positions: SortedMap::new(),
-            calls: SortedMap::new(),
-            fetching_from: SortedSet::new(),
+            positions: BTreeMap::new(),
+            calls: BTreeMap::new(),
+            fetching_from: BTreeSet::new(),
             throttled: BrokerThrottles::default(),
             last_call: 0,
             needs_metadata: true,
             metadata_until_ms: u64::MAX,
             has_stale_metadata: false,
-            brokers: SortedSet::new(),
+            brokers: BTreeSet::new(),
             last_metadata_broker: None,
             not_before_ms: 0,
             records: Vec::new(),
@@ -377,7 +377,7 @@ impl Consumer {
 
     /// Asks the leaders for the start offsets.
     fn request_offsets(&mut self, now_ms: u64, output: &mut Output) {
-        let mut by_leader: SortedMap<BrokerId, Vec<(TopicPartition, i64, i32)>> = SortedMap::new();
+        let mut by_leader: BTreeMap<BrokerId, Vec<(TopicPartition, i64, i32)>> = BTreeMap::new();
         for (partition, position) in &mut self.positions {
             if position.next.is_some() || position.is_in_flight {
                 continue;
@@ -401,7 +401,7 @@ impl Consumer {
             }
         }
         for (leader, requested) in by_leader {
-            let mut topics: SortedMap<String, Vec<ListOffsetsPartition>> = SortedMap::new();
+            let mut topics: BTreeMap<String, Vec<ListOffsetsPartition>> = BTreeMap::new();
             for (partition, timestamp, epoch) in &requested {
                 let part = ListOffsetsPartition::default()
                     .with_partition_index(partition.partition)
@@ -467,8 +467,8 @@ impl Consumer {
     }
 
     fn send_fetches(&mut self, now_ms: u64, output: &mut Output) {
-        let mut by_leader: SortedMap<BrokerId, Vec<FetchTopic>> = SortedMap::new();
-        let mut requested: SortedMap<BrokerId, SortedMap<TopicPartition, i64>> = SortedMap::new();
+        let mut by_leader: BTreeMap<BrokerId, Vec<FetchTopic>> = BTreeMap::new();
+        let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
         let (first, max_bytes) = (self.sizer.first_partition(), i32::try_from(self.sizer.bytes()).unwrap_or(i32::MAX));
         let later = self.positions.range::<TopicPartition, _>((Bound::Included(first), Bound::Unbounded));
         for (partition, position) in later.chain(self.positions.range::<TopicPartition, _>(..first)) {
@@ -537,7 +537,7 @@ impl Consumer {
         &mut self,
         now_ms: u64,
         from: BrokerId,
-        requested: &SortedMap<TopicPartition, i64>,
+        requested: &BTreeMap<TopicPartition, i64>,
         reply: FetchReply,
     ) {
         // The records of a throttled response are returned later.
@@ -651,7 +651,7 @@ impl Consumer {
         }
         let mut aborted = part.aborted.unwrap_or_default();
         aborted.sort_by_key(|transaction| transaction.first_offset);
-        let mut hidden: SortedSet<i64> = SortedSet::new();
+        let mut hidden: BTreeSet<i64> = BTreeSet::new();
         for batch in &part.records {
             let header = &batch.header;
             while aborted.first().is_some_and(|transaction| transaction.first_offset <= header.last_offset()) {

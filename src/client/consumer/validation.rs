@@ -15,10 +15,10 @@ use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, EpochEnd};
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
+use std::collections::BTreeMap;
 
 /// The leader of a partition, and its epoch.
 pub(super) type LeaderAndEpoch = (BrokerId, i32);
@@ -55,7 +55,7 @@ impl Consumer {
 
     /// Asks new leaders whether their logs contain the positions.
     pub(super) fn validate_positions(&mut self, now_ms: u64, output: &mut Output) {
-        let mut by_leader: SortedMap<BrokerId, SortedMap<TopicPartition, PendingValidation>> = SortedMap::new();
+        let mut by_leader: BTreeMap<BrokerId, BTreeMap<TopicPartition, PendingValidation>> = BTreeMap::new();
         let is_new =
             |(partition, position): &(&TopicPartition, &FetchPosition)| !self.is_position_valid(partition, position);
         let due: Vec<TopicPartition> = self.positions.iter().filter(is_new).map(|(one, _)| one.clone()).collect();
@@ -97,10 +97,10 @@ impl Consumer {
     pub(super) fn on_epoch_ends(
         &mut self,
         now_ms: u64,
-        pending: &SortedMap<TopicPartition, PendingValidation>,
+        pending: &BTreeMap<TopicPartition, PendingValidation>,
         response: Option<&Response>,
     ) {
-        let mut results: SortedMap<TopicPartition, Result<EpochEnd, ErrorCode>> = SortedMap::new();
+        let mut results: BTreeMap<TopicPartition, Result<EpochEnd, ErrorCode>> = BTreeMap::new();
         if let Some(Response::OffsetForLeaderEpoch(response)) = response {
             for topic in &response.topics {
                 for part in &topic.partitions {
@@ -173,8 +173,8 @@ impl Consumer {
     }
 }
 
-fn build_request(pending: &SortedMap<TopicPartition, PendingValidation>) -> OffsetForLeaderEpochRequest {
-    let mut topics: SortedMap<&str, Vec<OffsetForLeaderPartition>> = SortedMap::new();
+fn build_request(pending: &BTreeMap<TopicPartition, PendingValidation>) -> OffsetForLeaderEpochRequest {
+    let mut topics: BTreeMap<&str, Vec<OffsetForLeaderPartition>> = BTreeMap::new();
     for (partition, pending) in pending {
         let part = OffsetForLeaderPartition::default()
             .with_partition(partition.partition)

@@ -16,10 +16,9 @@ use crate::client::consumer::ConsumerBatch;
 use crate::client::member::OffsetAndEpoch;
 use crate::client::metadata::TopicPartition;
 use crate::protocol::batch::Batch;
-use crate::sorted::SortedMap;
 use offset_map::OffsetMap;
 use packing::{BatchPacker, PackedBatch, RecordFilter};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::str::FromStr;
 use uuid::Uuid;
@@ -127,13 +126,13 @@ struct InFlightCopy {
 #[derive(Debug, Clone)]
 pub struct Copier {
     /// By source partition.
-    partitions: SortedMap<TopicPartition, PartitionCopyState>,
+    partitions: BTreeMap<TopicPartition, PartitionCopyState>,
     buffered_bytes: usize,
 }
 
 impl Copier {
     /// Copies these partitions. The keys are the source partitions.
-    pub fn new(copies: SortedMap<TopicPartition, PartitionCopy>) -> Copier {
+    pub fn new(copies: BTreeMap<TopicPartition, PartitionCopy>) -> Copier {
         let to_state = |(from, copy): (TopicPartition, PartitionCopy)| {
             let read_to = copy.progress.next;
             (from, PartitionCopyState { copy, buffered: VecDeque::new(), read_to, in_flight: None })
@@ -177,10 +176,10 @@ impl Copier {
         &mut self,
         bytes: usize,
         filter: Option<RecordFilter>,
-    ) -> Result<Option<SortedMap<TopicPartition, Vec<Batch>>>, String> {
+    ) -> Result<Option<BTreeMap<TopicPartition, Vec<Batch>>>, String> {
         let waiting = self.partitions.values().filter(|state| !state.buffered.is_empty()).count();
         let share = (bytes / waiting.max(1)).max(SHARE_BYTES_MIN);
-        let mut batches = SortedMap::new();
+        let mut batches = BTreeMap::new();
         for state in self.partitions.values_mut().filter(|state| !state.copy.is_done()) {
             let (packed, released) = state.prepare_batches(share, filter)?;
             self.buffered_bytes -= released;
@@ -195,9 +194,9 @@ impl Copier {
     /// them.
     pub fn on_written(
         &mut self,
-        at: &SortedMap<TopicPartition, Vec<i64>>,
-    ) -> (SortedMap<TopicPartition, OffsetAndEpoch>, SortedMap<TopicPartition, String>) {
-        let (mut positions, mut metadata) = (SortedMap::new(), SortedMap::new());
+        at: &BTreeMap<TopicPartition, Vec<i64>>,
+    ) -> (BTreeMap<TopicPartition, OffsetAndEpoch>, BTreeMap<TopicPartition, String>) {
+        let (mut positions, mut metadata) = (BTreeMap::new(), BTreeMap::new());
         for state in self.partitions.values_mut() {
             let Some(in_flight) = &mut state.in_flight else { continue };
             let offset_map = &mut in_flight.after.offset_map;

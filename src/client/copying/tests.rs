@@ -3,7 +3,7 @@
 use super::*;
 use crate::client::consumer::ConsumerRecord;
 use crate::protocol::records::{self, BatchBuilder, Compression};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 fn from() -> TopicPartition {
     TopicPartition::new("orders", 0)
@@ -27,7 +27,7 @@ fn read(offsets: std::ops::Range<i64>, next: i64) -> ConsumerBatch {
     ConsumerBatch { partition: from(), batch: builder.build().expect("a batch"), from: next }
 }
 
-fn values(batches: &SortedMap<TopicPartition, Vec<Batch>>) -> Vec<i64> {
+fn values(batches: &BTreeMap<TopicPartition, Vec<Batch>>) -> Vec<i64> {
     let records = batches.values().flatten().flat_map(|batch| records::decode(batch).expect("records"));
     records.map(|record| record.timestamp).collect()
 }
@@ -75,7 +75,7 @@ fn a_filter_and_a_limit_skip_records_permanently() {
     copying.add_fetched(vec![read(11..19, 10)], |_| Some(19));
     let batches = copying.next_transaction(1 << 20, Some(&filter)).expect("readable").expect("it has come further");
     assert!(batches.is_empty());
-    copying.on_written(&SortedMap::new());
+    copying.on_written(&BTreeMap::new());
     copying.on_committed();
     assert_eq!(copying.copies().map(|(_, partition_copy)| partition_copy.progress.next).collect::<Vec<_>>(), [19]);
     copying.add_fetched(vec![read(19..70, 19), read(70..90, 70)], |_| Some(90));

@@ -10,7 +10,7 @@
 
 use crate::client::metadata::TopicPartition;
 use crate::protocol::consumer_protocol::Subscription;
-use crate::sorted::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An assignor, with its name in the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +47,7 @@ impl Assignor {
     }
 
     /// Assigns the partitions of topics (with their numbers) to members. The result contains every member.
-    pub fn assign(self, members: &[MemberSubscription], partitions: &SortedMap<String, i32>) -> Assignments {
+    pub fn assign(self, members: &[MemberSubscription], partitions: &BTreeMap<String, i32>) -> Assignments {
         let mut members: Vec<&MemberSubscription> = members.iter().collect();
         members.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
         match self {
@@ -81,7 +81,7 @@ impl MemberSubscription {
 }
 
 /// The assignment of each member, by its id.
-pub type Assignments = SortedMap<String, Vec<TopicPartition>>;
+pub type Assignments = BTreeMap<String, Vec<TopicPartition>>;
 
 fn empty_assignments(members: &[&MemberSubscription]) -> Assignments {
     members.iter().map(|subscriber| (subscriber.member.clone(), Vec::new())).collect()
@@ -91,7 +91,7 @@ fn assign_to(assignments: &mut Assignments, member: &str, partition: TopicPartit
     assignments.get_mut(member).expect("every member is there").push(partition);
 }
 
-fn range(members: &[&MemberSubscription], partitions: &SortedMap<String, i32>) -> Assignments {
+fn range(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> Assignments {
     let mut assignments = empty_assignments(members);
     for (topic, count) in partitions {
         let takers: Vec<_> = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).collect();
@@ -111,7 +111,7 @@ fn range(members: &[&MemberSubscription], partitions: &SortedMap<String, i32>) -
     assignments
 }
 
-fn round_robin(members: &[&MemberSubscription], partitions: &SortedMap<String, i32>) -> Assignments {
+fn round_robin(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> Assignments {
     let mut assignments = empty_assignments(members);
     let mut cycle = members.iter().cycle();
     for (topic, count) in partitions {
@@ -127,11 +127,11 @@ fn round_robin(members: &[&MemberSubscription], partitions: &SortedMap<String, i
 }
 
 /// The partitions of each member, by its index in Kafka's order.
-type PartitionsByMember = Vec<SortedSet<TopicPartition>>;
+type PartitionsByMember = Vec<BTreeSet<TopicPartition>>;
 
-fn cooperative_sticky(members: &[&MemberSubscription], partitions: &SortedMap<String, i32>) -> Assignments {
+fn cooperative_sticky(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> Assignments {
     let owned = current_owners(members, partitions);
-    let mut loads: PartitionsByMember = vec![SortedSet::new(); members.len()];
+    let mut loads: PartitionsByMember = vec![BTreeSet::new(); members.len()];
     for (partition, owner) in &owned {
         if let OwnerClaim::One { index, .. } = owner {
             loads[*index].insert(partition.clone());
@@ -169,9 +169,9 @@ enum OwnerClaim {
 /// Claims to existing partitions whose topics their owners still subscribe to; the latest generation counts.
 fn current_owners(
     members: &[&MemberSubscription],
-    partitions: &SortedMap<String, i32>,
-) -> SortedMap<TopicPartition, OwnerClaim> {
-    let mut owned: SortedMap<TopicPartition, OwnerClaim> = SortedMap::new();
+    partitions: &BTreeMap<String, i32>,
+) -> BTreeMap<TopicPartition, OwnerClaim> {
+    let mut owned: BTreeMap<TopicPartition, OwnerClaim> = BTreeMap::new();
     for (index, subscriber) in members.iter().enumerate() {
         let generation = subscriber.subscription.generation;
         for (topic, number) in &subscriber.subscription.owned {
@@ -195,8 +195,8 @@ fn current_owners(
 /// Partitions without an owner go to the member with the fewest, those with the fewest subscribers first.
 fn assign_unowned(
     members: &[&MemberSubscription],
-    partitions: &SortedMap<String, i32>,
-    owned: &SortedMap<TopicPartition, OwnerClaim>,
+    partitions: &BTreeMap<String, i32>,
+    owned: &BTreeMap<TopicPartition, OwnerClaim>,
     loads: &mut PartitionsByMember,
 ) {
     let mut free: Vec<(usize, TopicPartition)> = Vec::new();
@@ -258,7 +258,7 @@ mod tests {
         MemberSubscription { member: member.to_owned(), instance: None, subscription }
     }
 
-    fn counts(topics: &[(&str, i32)]) -> SortedMap<String, i32> {
+    fn counts(topics: &[(&str, i32)]) -> BTreeMap<String, i32> {
         topics.iter().map(|(topic, count)| ((*topic).to_owned(), *count)).collect()
     }
 
@@ -334,7 +334,7 @@ mod tests {
                     subscriber(&format!("m{index}"), &subscribed, &[], 1)
                 })
                 .collect();
-            let mut taken = SortedSet::new();
+            let mut taken = BTreeSet::new();
             for (member, topic, number) in had {
                 let member = member % members.len();
                 if taken.insert((topic, number)) {
@@ -348,13 +348,13 @@ mod tests {
                 .sum();
             let expected = usize::try_from(expected).expect("positive");
             let given = |shared: &Assignments| shared.values().map(Vec::len).sum::<usize>();
-            let mut last = SortedMap::new();
+            let mut last = BTreeMap::new();
             for round in 0..ROUNDS_MAX {
                 if given(&last) == expected {
                     break;
                 }
                 let shared = Assignor::CooperativeSticky.assign(&members, &partitions);
-                let mut owners: SortedMap<&TopicPartition, &str> = SortedMap::new();
+                let mut owners: BTreeMap<&TopicPartition, &str> = BTreeMap::new();
                 for (member, given) in &shared {
                     for partition in given {
                         prop_assert!(owners.insert(partition, member).is_none(), "{partition} has two owners");

@@ -18,7 +18,6 @@ use crate::protocol::consumer_protocol::{
     Subscription, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
 };
 use crate::protocol::error::ErrorCode;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -27,6 +26,7 @@ use kafka_protocol::messages::{
     SyncGroupRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The protocol type of the group.
 const PROTOCOL_TYPE: &str = "consumer";
@@ -57,7 +57,7 @@ struct WatchedTopics {
     topics: Vec<String>,
     /// The partitions of existing topics; `None` as long as they are unknown, because the assignment is from before a
     /// restart.
-    partitions: Option<SortedMap<String, i32>>,
+    partitions: Option<BTreeMap<String, i32>>,
     check_at_ms: u64,
 }
 
@@ -230,14 +230,14 @@ impl GroupMember {
     }
 
     /// The number of partitions of each existing topic.
-    fn count_partitions(&mut self, topics: &[String], response: &Response) -> SortedMap<String, i32> {
+    fn count_partitions(&mut self, topics: &[String], response: &Response) -> BTreeMap<String, i32> {
         let mut metadata = MetadataCache::default();
         self.addresses.extend(metadata.update(response));
         let count = |topic: &String| i32::try_from(metadata.partitions(topic).len()).unwrap_or(i32::MAX);
         topics.iter().map(|topic| (topic.clone(), count(topic))).filter(|(_, count)| *count > 0).collect()
     }
 
-    fn watch_interval_ms(&self, topics: &[String], partitions: &SortedMap<String, i32>) -> u64 {
+    fn watch_interval_ms(&self, topics: &[String], partitions: &BTreeMap<String, i32>) -> u64 {
         let is_complete = topics.iter().all(|topic| partitions.contains_key(topic));
         let age_ms = self.options.metadata_max_age_ms;
         if is_complete { age_ms } else { age_ms.min(MISSING_TOPIC_MS) }
@@ -293,12 +293,12 @@ impl GroupMember {
 
     /// Takes a new assignment: revokes partitions that are not in it, and then joins again so that other members get
     /// them (KIP-429).
-    fn apply_assignment(&mut self, now_ms: u64, given: SortedSet<TopicPartition>) {
+    fn apply_assignment(&mut self, now_ms: u64, given: BTreeSet<TopicPartition>) {
         self.classic.phase = ClassicPhase::Stable;
         self.classic.rejoin_reason = "";
         self.classic.heartbeat_at_ms = now_ms + u64::from(self.options.heartbeat_interval_ms);
         self.commit_at_ms = self.next_commit_ms(now_ms);
-        let revoked: SortedSet<TopicPartition> = self.owned.difference(&given).cloned().collect();
+        let revoked: BTreeSet<TopicPartition> = self.owned.difference(&given).cloned().collect();
         let added = given.difference(&self.owned).cloned();
         self.awaiting_offsets.extend(added);
         self.awaiting_offsets.retain(|partition| given.contains(partition));
@@ -407,8 +407,8 @@ impl GroupMember {
             CoordinatorOutcome::Success if group.group_state.as_str() == STABLE => {
                 let given =
                     group.members.iter().filter_map(|member| decode_assignment(member.member_assignment.clone()));
-                let given: SortedSet<(String, i32)> = given.flatten().collect();
-                let mut partitions = SortedMap::new();
+                let given: BTreeSet<(String, i32)> = given.flatten().collect();
+                let mut partitions = BTreeMap::new();
                 for (topic, _) in given {
                     *partitions.entry(topic).or_insert(0) += 1;
                 }
@@ -453,7 +453,7 @@ impl GroupMember {
 
 /// All subscribed topics.
 fn subscribed_topics(candidates: &[MemberSubscription]) -> Vec<String> {
-    let subscribed: SortedSet<&String> =
+    let subscribed: BTreeSet<&String> =
         candidates.iter().flat_map(|candidate| &candidate.subscription.topics).collect();
     subscribed.into_iter().cloned().collect()
 }

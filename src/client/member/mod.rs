@@ -21,10 +21,10 @@ use crate::client::metadata::TopicPartition;
 use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
 use assignor::Assignor;
 use classic::ClassicState;
 use reconcile::ReconciliationState;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The group protocol (`group.protocol`).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,11 +103,11 @@ pub enum MemberEvent {
         partitions: usize,
     },
     /// New partitions, each with its committed offset.
-    Assigned(SortedMap<TopicPartition, Option<OffsetAndEpoch>>),
+    Assigned(BTreeMap<TopicPartition, Option<OffsetAndEpoch>>),
     /// Revoked partitions. Their processed offsets are committed before another member gets them.
-    Revoked(SortedSet<TopicPartition>),
+    Revoked(BTreeSet<TopicPartition>),
     /// The member was removed, so other members may have these partitions already. Nothing can be committed for them.
-    Lost(SortedSet<TopicPartition>),
+    Lost(BTreeSet<TopicPartition>),
     /// A temporary error.
     Warning(String),
 }
@@ -140,17 +140,17 @@ enum PendingRequest {
     /// In the protocol of KIP-848, with the partitions that it reports.
     ConsumerHeartbeat {
         epoch: i32,
-        owned: Option<SortedSet<TopicPartition>>,
+        owned: Option<BTreeSet<TopicPartition>>,
     },
     /// The names of the topics in an assignment.
     TopicNames,
     OffsetFetch {
         generation: i32,
-        partitions: SortedSet<TopicPartition>,
+        partitions: BTreeSet<TopicPartition>,
     },
     Commit {
         generation: i32,
-        positions: SortedMap<TopicPartition, OffsetAndEpoch>,
+        positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
     },
     /// The leader checks whether topics have changed.
     Watch {
@@ -177,7 +177,7 @@ enum LeaveState {
 #[derive(Debug, Clone)]
 pub struct GroupMember {
     options: MemberOptions,
-    calls: SortedMap<u64, PendingRequest>,
+    calls: BTreeMap<u64, PendingRequest>,
     last_call: u64,
     coordinator: Option<BrokerId>,
     /// Before this nothing that failed is tried again.
@@ -189,15 +189,15 @@ pub struct GroupMember {
     member_id: String,
     /// −1 outside of any.
     generation: i32,
-    owned: SortedSet<TopicPartition>,
+    owned: BTreeSet<TopicPartition>,
     /// Owned partitions whose committed offsets are not known yet.
-    awaiting_offsets: SortedSet<TopicPartition>,
+    awaiting_offsets: BTreeSet<TopicPartition>,
     /// Revoked partitions whose offsets are not committed yet.
-    revoking: SortedSet<TopicPartition>,
-    processed: SortedMap<TopicPartition, OffsetAndEpoch>,
-    committed: SortedMap<TopicPartition, OffsetAndEpoch>,
+    revoking: BTreeSet<TopicPartition>,
+    processed: BTreeMap<TopicPartition, OffsetAndEpoch>,
+    committed: BTreeMap<TopicPartition, OffsetAndEpoch>,
     /// The committed offsets of the assigned partitions, from the coordinator.
-    fetched_offsets: SortedMap<TopicPartition, i64>,
+    fetched_offsets: BTreeMap<TopicPartition, i64>,
     commit_at_ms: u64,
     is_commit_requested: bool,
     leaving: LeaveState,
@@ -219,7 +219,7 @@ impl GroupMember {
         };
         GroupMember {
             options,
-            calls: SortedMap::new(),
+            calls: BTreeMap::new(),
             last_call: 0,
             coordinator: None,
             not_before_ms: 0,
@@ -228,12 +228,12 @@ impl GroupMember {
             reconciling: ReconciliationState::default(),
             member_id,
             generation: -1,
-            owned: SortedSet::new(),
-            awaiting_offsets: SortedSet::new(),
-            revoking: SortedSet::new(),
-            processed: SortedMap::new(),
-            committed: SortedMap::new(),
-            fetched_offsets: SortedMap::new(),
+            owned: BTreeSet::new(),
+            awaiting_offsets: BTreeSet::new(),
+            revoking: BTreeSet::new(),
+            processed: BTreeMap::new(),
+            committed: BTreeMap::new(),
+            fetched_offsets: BTreeMap::new(),
             commit_at_ms: 0,
             is_commit_requested: false,
             leaving: LeaveState::Staying,
@@ -248,7 +248,7 @@ impl GroupMember {
     }
 
     /// Its partitions.
-    pub fn owned(&self) -> &SortedSet<TopicPartition> {
+    pub fn owned(&self) -> &BTreeSet<TopicPartition> {
         &self.owned
     }
 
@@ -378,7 +378,7 @@ impl GroupMember {
     }
 
     /// Stops reading partitions, whose processed offsets still have to be committed.
-    fn revoke(&mut self, partitions: SortedSet<TopicPartition>) {
+    fn revoke(&mut self, partitions: BTreeSet<TopicPartition>) {
         if partitions.is_empty() {
             return;
         }

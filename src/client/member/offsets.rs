@@ -12,11 +12,11 @@ use crate::client::metadata::{TopicPartition, topic_name};
 use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl GroupMember {
     /// Requests the committed offsets of new partitions.
@@ -31,7 +31,7 @@ impl GroupMember {
         if self.has_in_flight(|pending| matches!(pending, PendingRequest::OffsetFetch { .. })) {
             return;
         }
-        let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
+        let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for partition in &self.awaiting_offsets {
             topics.entry(&partition.topic).or_default().push(partition.partition);
         }
@@ -55,7 +55,7 @@ impl GroupMember {
         &mut self,
         now_ms: u64,
         generation: i32,
-        requested: &SortedSet<TopicPartition>,
+        requested: &BTreeSet<TopicPartition>,
         response: Option<Response>,
     ) {
         let Some(Response::OffsetFetch(OffsetFetchResponse { groups, .. })) = response else { return };
@@ -65,7 +65,7 @@ impl GroupMember {
         {
             return;
         }
-        let mut positions = SortedMap::new();
+        let mut positions = BTreeMap::new();
         for topic in &group.topics {
             for part in &topic.partitions {
                 let partition = TopicPartition::new(&topic.name.0, part.partition_index);
@@ -141,7 +141,7 @@ impl GroupMember {
         let is_new = |(partition, position): &(&TopicPartition, &OffsetAndEpoch)| {
             self.committed.get(*partition).is_none_or(|known| known.offset != position.offset)
         };
-        let positions: SortedMap<TopicPartition, OffsetAndEpoch> =
+        let positions: BTreeMap<TopicPartition, OffsetAndEpoch> =
             self.processed.iter().filter(is_new).map(|(partition, position)| (partition.clone(), *position)).collect();
         if positions.is_empty() {
             if self.commit_at_ms != u64::MAX {
@@ -154,8 +154,8 @@ impl GroupMember {
         self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
     }
 
-    fn commit_request(&self, positions: &SortedMap<TopicPartition, OffsetAndEpoch>) -> Request {
-        let mut topics: SortedMap<&str, Vec<OffsetCommitRequestPartition>> = SortedMap::new();
+    fn commit_request(&self, positions: &BTreeMap<TopicPartition, OffsetAndEpoch>) -> Request {
+        let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
         for (partition, position) in positions {
             let part = OffsetCommitRequestPartition::default()
                 .with_partition_index(partition.partition)
@@ -181,7 +181,7 @@ impl GroupMember {
         &mut self,
         now_ms: u64,
         generation: i32,
-        positions: SortedMap<TopicPartition, OffsetAndEpoch>,
+        positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
         response: Option<Response>,
     ) {
         if generation != self.generation {

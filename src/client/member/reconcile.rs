@@ -14,9 +14,9 @@ use crate::client::metadata::{MetadataCache, TopicPartition, topic_name};
 use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 /// The epoch in which a member joins.
@@ -30,10 +30,10 @@ const STATIC_LEAVE_EPOCH: i32 = -2;
 #[derive(Debug, Clone, Default)]
 pub(super) struct ReconciliationState {
     /// Its target assignment, until it has reached it.
-    target: Option<SortedMap<Uuid, Vec<i32>>>,
+    target: Option<BTreeMap<Uuid, Vec<i32>>>,
     topics: MetadataCache,
     /// The partitions that it last reported; `None` if the next heartbeat needs all fields.
-    reported: Option<SortedSet<TopicPartition>>,
+    reported: Option<BTreeSet<TopicPartition>>,
     heartbeat_at_ms: u64,
     /// Its epoch is outdated, so it sends no other requests until it has the new one.
     is_stale: bool,
@@ -89,7 +89,7 @@ impl GroupMember {
 
     fn move_to_target(&mut self, now_ms: u64, output: &mut Output) {
         let Some(target) = &self.reconciling.target else { return };
-        let mut given = SortedSet::new();
+        let mut given = BTreeSet::new();
         for (id, numbers) in target {
             let Some(name) = self.reconciling.topics.name_of(*id) else {
                 if !self.has_in_flight(|pending| *pending == PendingRequest::TopicNames) {
@@ -100,7 +100,7 @@ impl GroupMember {
             };
             given.extend(numbers.iter().map(|number| TopicPartition::new(name, *number)));
         }
-        let revoked: SortedSet<TopicPartition> = self.owned.difference(&given).cloned().collect();
+        let revoked: BTreeSet<TopicPartition> = self.owned.difference(&given).cloned().collect();
         if !revoked.is_empty() {
             self.revoke(revoked);
             self.reconciling.release_until_ms = Some(self.release_until_ms(now_ms));
@@ -146,11 +146,11 @@ impl GroupMember {
     }
 
     /// The partitions that it reports as owned: also those that are revoked and not committed yet.
-    fn owned_and_revoking(&self) -> SortedSet<TopicPartition> {
+    fn owned_and_revoking(&self) -> BTreeSet<TopicPartition> {
         self.owned.union(&self.revoking).cloned().collect()
     }
 
-    fn heartbeat_request(&self, epoch: i32, is_full: bool, owned: Option<&SortedSet<TopicPartition>>) -> Request {
+    fn heartbeat_request(&self, epoch: i32, is_full: bool, owned: Option<&BTreeSet<TopicPartition>>) -> Request {
         let mut request = ConsumerGroupHeartbeatRequest::default()
             .with_group_id(self.group_id())
             .with_member_id(text(&self.member_id))
@@ -165,7 +165,7 @@ impl GroupMember {
                 .with_subscribed_topic_names(Some(topics));
         }
         if let Some(owned) = owned {
-            let mut topics: SortedMap<Uuid, Vec<i32>> = SortedMap::new();
+            let mut topics: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
             for partition in owned {
                 // A topic that was deleted has no id; the coordinator knows that.
                 let Some(id) = self.reconciling.topics.id_of(&partition.topic) else { continue };
@@ -181,7 +181,7 @@ impl GroupMember {
         &mut self,
         now_ms: u64,
         epoch: i32,
-        owned: Option<SortedSet<TopicPartition>>,
+        owned: Option<BTreeSet<TopicPartition>>,
         response: Option<Response>,
     ) {
         if epoch != self.generation {

@@ -15,11 +15,10 @@ use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::records::{self, BatchBuilder, Compression, RecordError};
-use crate::sorted::SortedMap;
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// The overhead of a record in a batch, in bytes: its lengths, timestamp and offset.
 const RECORD_OVERHEAD_BYTES: usize = 8;
@@ -198,9 +197,9 @@ pub struct Producer {
     options: ProducerOptions,
     metadata: MetadataCache,
     topics: Vec<String>,
-    queues: SortedMap<TopicPartition, PartitionQueue>,
+    queues: BTreeMap<TopicPartition, PartitionQueue>,
     unrouted: VecDeque<(u64, ProducerRecord, u64)>,
-    calls: SortedMap<u64, PendingRequest>,
+    calls: BTreeMap<u64, PendingRequest>,
     last_call: u64,
     last_record: u64,
     round_robin: i32,
@@ -230,9 +229,9 @@ impl Producer {
             options,
             metadata: MetadataCache::default(),
             topics: Vec::new(),
-            queues: SortedMap::new(),
+            queues: BTreeMap::new(),
             unrouted: VecDeque::new(),
-            calls: SortedMap::new(),
+            calls: BTreeMap::new(),
             last_call: 0,
             last_record: 0,
             round_robin: 0,
@@ -390,7 +389,7 @@ impl Producer {
 
     /// Sends batches that are ready: one request per broker, and one batch per partition.
     fn send_batches(&mut self, now_ms: u64, output: &mut Output) {
-        let mut ready: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();
+        let mut ready: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
         for (partition, queue) in &mut self.queues {
             if queue.in_flight || (queue.sealed.is_none() && queue.open.is_empty()) {
                 continue;
@@ -413,7 +412,7 @@ impl Producer {
             }
         }
         for (leader, partitions) in ready {
-            let mut data: SortedMap<String, Vec<PartitionProduceData>> = SortedMap::new();
+            let mut data: BTreeMap<String, Vec<PartitionProduceData>> = BTreeMap::new();
             for partition in &partitions {
                 if let Some(bytes) = self.seal_batch(partition) {
                     let part =

@@ -14,7 +14,7 @@ use crate::client::metadata::{MetadataCache, TopicPartition};
 use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::Response;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 
 /// How often a batch is repeated unchanged after OUT_OF_ORDER_SEQUENCE_NUMBER, before its sequence counts as lost.
 pub(super) const OUT_OF_ORDER_MAX: u32 = 10;
@@ -26,7 +26,7 @@ pub(super) struct OutOfOrderState {
     leader_epoch: i32,
     /// How often in a row.
     times: u32,
-    confirmed_by: SortedSet<BrokerId>,
+    confirmed_by: BTreeSet<BrokerId>,
 }
 
 impl Producer {
@@ -35,7 +35,7 @@ impl Producer {
         let (leader, leader_epoch) = (self.metadata.leader(partition), self.metadata.leader_epoch(partition));
         let Some(queue) = self.queues.get_mut(partition) else { return };
         let is_same = |refused: &OutOfOrderState| (refused.leader, refused.leader_epoch) == (leader, leader_epoch);
-        let initial = || OutOfOrderState { leader, leader_epoch, times: 0, confirmed_by: SortedSet::new() };
+        let initial = || OutOfOrderState { leader, leader_epoch, times: 0, confirmed_by: BTreeSet::new() };
         let mut refused = queue.out_of_order.take().filter(is_same).unwrap_or_else(initial);
         refused.times += 1;
         if refused.times <= OUT_OF_ORDER_MAX || refused.confirmed_by.len() * 2 <= self.brokers.len() {

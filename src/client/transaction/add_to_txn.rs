@@ -10,10 +10,10 @@ use crate::client::{Output, RequestTarget};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, GroupId, ProducerId};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 
 impl TransactionalProducer {
     /// Makes the producer compatible with brokers before Kafka 4.
@@ -42,7 +42,7 @@ impl TransactionalProducer {
         if self.must_wait(&PendingRequest::AddPartitions, now_ms, output) {
             return;
         }
-        let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
+        let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for partition in self.job.iter().flat_map(|job| job.parts.keys()) {
             topics.entry(&partition.topic).or_default().push(partition.partition);
         }

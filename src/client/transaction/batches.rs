@@ -6,14 +6,14 @@
 use super::{ActiveTransaction, GroupOffsets, PartitionWrite, Transaction, TransactionalProducer};
 use crate::client::metadata::TopicPartition;
 use crate::protocol::batch::Batch;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 impl TransactionalProducer {
     /// Starts a transaction that writes these batches, in order within a partition, and then waits for [`set_offsets`](Self::set_offsets). It commits.
     ///
     /// # Panics
     /// If another transaction has not ended.
-    pub fn begin_batches(&mut self, batches: SortedMap<TopicPartition, Vec<Batch>>) {
+    pub fn begin_batches(&mut self, batches: BTreeMap<TopicPartition, Vec<Batch>>) {
         assert!(!self.is_busy(), "one transaction at a time");
         batches.keys().for_each(|partition| self.add_topic(&partition.topic));
         let transaction = Transaction { records: Vec::new(), offsets: None, commits: true };
@@ -28,7 +28,7 @@ impl TransactionalProducer {
 
     /// The first offset of each batch in the current transaction, when all are written and it waits for
     /// [`set_offsets`](Self::set_offsets).
-    pub fn written_offsets(&self) -> Option<SortedMap<TopicPartition, Vec<i64>>> {
+    pub fn written_offsets(&self) -> Option<BTreeMap<TopicPartition, Vec<i64>>> {
         let job = self.job.as_ref().filter(|job| job.awaits_offsets)?;
         // Before the first turn the batches are not prepared.
         let is_split = job.raw_batches.len() == job.parts.len();
@@ -49,9 +49,9 @@ impl TransactionalProducer {
 
 /// The batches with a producer id and epoch, and sequence numbers from the first one on.
 pub(super) fn stamp_batches(
-    raw_batches: &SortedMap<TopicPartition, Vec<Batch>>,
+    raw_batches: &BTreeMap<TopicPartition, Vec<Batch>>,
     (id, epoch): (i64, i16),
-) -> SortedMap<TopicPartition, PartitionWrite> {
+) -> BTreeMap<TopicPartition, PartitionWrite> {
     let part = |(partition, batches): (&TopicPartition, &Vec<Batch>)| {
         let mut sequence = 0;
         let stamped = batches.iter().map(|batch| {
@@ -82,7 +82,7 @@ mod tests {
     #[derive(Default)]
     struct FakeBroker {
         /// The first offset of each batch, by its first sequence number.
-        log: SortedMap<i32, i64>,
+        log: BTreeMap<i32, i64>,
         next: i32,
         /// The number of batches that it accepts before it refuses one, once.
         refuses_after: Option<usize>,

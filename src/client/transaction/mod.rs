@@ -20,7 +20,6 @@ use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::records::BatchBuilder;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::txn_offset_commit_request::{
@@ -31,6 +30,7 @@ use kafka_protocol::messages::{
     ProducerId, TransactionalId, TxnOffsetCommitRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 
 /// The type of transaction coordinators in FindCoordinator (`CoordinatorType.TRANSACTION`).
 const TRANSACTION_COORDINATOR: i8 = 1;
@@ -75,7 +75,7 @@ pub struct GroupOffsets {
     /// Its generation, or epoch; −1 for none.
     pub generation: i32,
     /// The next offset of each partition.
-    pub positions: SortedMap<TopicPartition, OffsetAndEpoch>,
+    pub positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
 }
 
 /// How a transaction ended.
@@ -125,10 +125,10 @@ impl PartitionWrite {
 struct ActiveTransaction {
     transaction: Transaction,
     /// Batches that are written instead of records.
-    raw_batches: SortedMap<TopicPartition, Vec<Batch>>,
-    parts: SortedMap<TopicPartition, PartitionWrite>,
+    raw_batches: BTreeMap<TopicPartition, Vec<Batch>>,
+    parts: BTreeMap<TopicPartition, PartitionWrite>,
     /// The metadata of committed offsets, by partition.
-    commit_metadata: SortedMap<TopicPartition, String>,
+    commit_metadata: BTreeMap<TopicPartition, String>,
     /// The caller provides the group's offsets after everything is written.
     awaits_offsets: bool,
     are_partitions_added: bool,
@@ -142,9 +142,9 @@ impl ActiveTransaction {
         ActiveTransaction {
             are_offsets_committed: transaction.offsets.is_none(),
             transaction,
-            raw_batches: SortedMap::new(),
-            parts: SortedMap::new(),
-            commit_metadata: SortedMap::new(),
+            raw_batches: BTreeMap::new(),
+            parts: BTreeMap::new(),
+            commit_metadata: BTreeMap::new(),
             awaits_offsets: false,
             are_partitions_added: false,
             is_group_added: false,
@@ -177,7 +177,7 @@ pub struct TransactionalProducer {
     group_coordinator: Option<BrokerId>,
     producer: Option<(i64, i16)>,
     job: Option<ActiveTransaction>,
-    calls: SortedMap<u64, PendingRequest>,
+    calls: BTreeMap<u64, PendingRequest>,
     last_call: u64,
     needs_metadata: bool,
     metadata_not_before_ms: u64,
@@ -203,7 +203,7 @@ impl TransactionalProducer {
             group_coordinator: None,
             producer: None,
             job: None,
-            calls: SortedMap::new(),
+            calls: BTreeMap::new(),
             last_call: 0,
             needs_metadata: true,
             metadata_not_before_ms: 0,
@@ -233,7 +233,7 @@ impl TransactionalProducer {
     ///
     /// # Panics
     /// If there is no transaction.
-    pub fn set_commit_metadata(&mut self, commit_metadata: SortedMap<TopicPartition, String>) {
+    pub fn set_commit_metadata(&mut self, commit_metadata: BTreeMap<TopicPartition, String>) {
         self.job.as_mut().expect("a transaction is under way").commit_metadata = commit_metadata;
     }
 
@@ -417,7 +417,7 @@ impl TransactionalProducer {
                 PendingRequest::GroupCoordinator,
             );
         };
-        let mut topics: SortedMap<&str, Vec<TxnOffsetCommitRequestPartition>> = SortedMap::new();
+        let mut topics: BTreeMap<&str, Vec<TxnOffsetCommitRequestPartition>> = BTreeMap::new();
         for (partition, position) in &offsets.positions {
             let metadata = job.commit_metadata.get(partition).map_or("", String::as_str);
             let part = TxnOffsetCommitRequestPartition::default()
@@ -677,8 +677,8 @@ impl Client for TransactionalProducer {
 }
 
 /// One batch for each partition, each the first of the producer epoch there.
-fn batch_records(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> SortedMap<TopicPartition, PartitionWrite> {
-    let mut builders: SortedMap<TopicPartition, BatchBuilder> = SortedMap::new();
+fn batch_records(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> BTreeMap<TopicPartition, PartitionWrite> {
+    let mut builders: BTreeMap<TopicPartition, BatchBuilder> = BTreeMap::new();
     for record in records {
         let partition = TopicPartition::new(&record.topic, record.partition.expect("a partition is named"));
         let builder =

@@ -13,11 +13,11 @@
 //! Not here: the commands ([`CommandExecutor`]).
 
 use crate::common::language::{CommandExecutor, Reply, run_line};
-use crate::sorted::SortedMap;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::fs::{DirBuilder, Permissions};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::Shutdown;
@@ -79,11 +79,11 @@ struct ServerState {
     executor: Arc<dyn CommandExecutor>,
     is_stopped: AtomicBool,
     /// Open connections, to be closed at the end. The key is a running number.
-    connections: Mutex<SortedMap<u64, UnixStream>>,
+    connections: Mutex<BTreeMap<u64, UnixStream>>,
 }
 
 impl ServerState {
-    fn connections(&self) -> MutexGuard<'_, SortedMap<u64, UnixStream>> {
+    fn connections(&self) -> MutexGuard<'_, BTreeMap<u64, UnixStream>> {
         // The map is consistent after every operation, even if a thread panicked.
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -103,7 +103,7 @@ impl ControlServer {
         let shared = Arc::new(ServerState {
             executor,
             is_stopped: AtomicBool::new(false),
-            connections: Mutex::new(SortedMap::new()),
+            connections: Mutex::new(BTreeMap::new()),
         });
         let accepting = {
             let shared = Arc::clone(&shared);

@@ -9,9 +9,9 @@
 use super::options::DataLocation;
 use crate::cluster::store::durable_file;
 use crate::cluster::store::files::{self, DataFile};
-use crate::sorted::SortedSet;
 use etcetera::BaseStrategy;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
@@ -337,7 +337,7 @@ pub fn running_sockets() -> Vec<PathBuf> {
 }
 
 /// The folders that a kafkarium of this user may hold. Where folders are shared (root, `sudo`, `/tmp`), others' are not this user's business.
-fn candidate_folders() -> SortedSet<PathBuf> {
+fn candidate_folders() -> BTreeSet<PathBuf> {
     let default = default_folder().ok();
     let ephemeral = fs::read_dir(runtime_folder()).into_iter().flatten().flatten().map(|entry| entry.path());
     // A killed process may have left a link to a folder that is held again.

@@ -4,8 +4,8 @@
 //! replica in theirs (`engine/api/fetch.rs`).
 
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -21,7 +21,7 @@ impl Racks {
 
     /// The rack for one more broker: the first of those with the fewest.
     pub fn least_used<'a>(taken: impl IntoIterator<Item = Option<&'a String>>) -> Option<String> {
-        let mut counts: SortedMap<&String, usize> = SortedMap::new();
+        let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
         for rack in taken.into_iter().flatten() {
             *counts.entry(rack).or_default() += 1;
         }
@@ -31,7 +31,7 @@ impl Racks {
 
 /// The brokers of each rack, in words and as data; `None` if no broker has one.
 pub fn describe<'a>(brokers: impl Iterator<Item = (BrokerId, Option<&'a str>)>) -> Option<(String, Value)> {
-    let mut racks: SortedMap<&str, Vec<String>> = SortedMap::new();
+    let mut racks: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     let mut data = serde_json::Map::new();
     for (broker, rack) in brokers.filter_map(|(broker, rack)| Some((broker, rack?))) {
         racks.entry(rack).or_default().push(broker.to_string());

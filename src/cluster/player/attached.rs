@@ -18,8 +18,8 @@ use crate::common::picture::cluster_api::ClusterApi;
 use crate::common::picture::lesson_model::{Lesson, LessonLine, LineAction};
 use crate::common::picture::view::{BrokerState, ConsoleBackend, PartitionRow, ViewRequest};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet, Sorting};
 use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::process::{self, Stdio};
 use std::str::FromStr;
@@ -141,9 +141,9 @@ pub struct AttachedLessonHost {
     nodes: Option<NodeCommand>,
     started_at: Instant,
     /// Machines that were taken down, and what brings them back.
-    downed: SortedMap<BrokerId, NodeAction>,
-    topics: SortedSet<String>,
-    groups: SortedSet<String>,
+    downed: BTreeMap<BrokerId, NodeAction>,
+    topics: BTreeSet<String>,
+    groups: BTreeSet<String>,
     /// A load writes or has written: real time decides how much.
     has_load: bool,
 }
@@ -158,7 +158,7 @@ impl AttachedLessonHost {
         nodes: Option<NodeCommand>,
         lesson: &Lesson,
     ) -> Result<AttachedLessonHost, String> {
-        let (mut topics, mut groups) = (SortedSet::new(), SortedSet::new());
+        let (mut topics, mut groups) = (BTreeSet::new(), BTreeSet::new());
         for line in lesson.lines() {
             let LineAction::Command(command) = &line.action else { continue };
             match &**command {
@@ -169,12 +169,12 @@ impl AttachedLessonHost {
             }
         }
         let backend = AttachedBackend::open(&cluster);
-        let there: SortedSet<String> =
+        let there: BTreeSet<String> =
             backend.topics("", usize::MAX).into_iter().map(|topic| topic.name.to_string()).collect();
         if let Some(name) = topics.iter().find(|name| there.contains(*name)) {
             return Err(format!("the cluster has a topic {name} already"));
         }
-        let (downed, started_at) = (SortedMap::new(), Instant::now());
+        let (downed, started_at) = (BTreeMap::new(), Instant::now());
         Ok(AttachedLessonHost { cluster, backend, nodes, started_at, downed, topics, groups, has_load: false })
     }
 
@@ -333,7 +333,7 @@ fn with_sorted_isr(output: &str) -> String {
     let part = |part: &str| {
         let Some(ids) = part.strip_prefix("isr ") else { return part.to_owned() };
         let mut ids: Vec<&str> = ids.split(',').collect();
-        ids.order();
+        ids.sort();
         format!("isr {}", ids.join(","))
     };
     let line = |line: &str| line.split(" · ").map(part).collect::<Vec<_>>().join(" · ");

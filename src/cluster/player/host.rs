@@ -12,7 +12,7 @@ use crate::common::language::predicate::{ClusterQuery, PredicateResult};
 use crate::common::language::{Command, CommandExecutor, Predicate, Reply};
 use crate::common::picture::lesson_model::{Lesson, LessonLine};
 use crate::engine::controller::static_config::set_static;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 /// How long the output of live brokers may take to match the lesson's.
@@ -55,7 +55,7 @@ pub fn initial_run(lesson: &Lesson) -> SimRun {
         }),
     };
     if lesson.is_secure {
-        run.world.expired_certs = Some(SortedSet::new());
+        run.world.expired_certs = Some(BTreeSet::new());
     }
     run
 }

@@ -10,9 +10,9 @@ use super::users::USERS;
 use super::{files, keystore};
 use crate::client::secret::Secret;
 use crate::common::language::ClientKind;
-use crate::sorted::SortedMap;
 use clap::ValueEnum;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
@@ -242,7 +242,7 @@ pub fn write_user_files(
     root: &Path,
     servers: &str,
     authority: &CertAuthority,
-    passwords: &SortedMap<String, Secret>,
+    passwords: &BTreeMap<String, Secret>,
 ) -> io::Result<()> {
     write_authority(root, authority)?;
     let authority_pem = certificate_pem(authority.certificate());

@@ -11,11 +11,11 @@ use crate::common::language::access::AclFilter;
 use crate::engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use crate::engine::access::delegation::TokenSecretKey;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::SortedMap;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::CreateAclsRequest;
 use ring::rand::{SecureRandom, SystemRandom};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::num::NonZeroU32;
@@ -58,10 +58,10 @@ pub fn generate_password() -> Secret {
 ///
 /// # Errors
 /// The error of the disk, or that the file is invalid.
-pub fn load_passwords(path: &Path) -> io::Result<SortedMap<String, Secret>> {
-    let stored: SortedMap<String, String> = match fs::read(path) {
+pub fn load_passwords(path: &Path) -> io::Result<BTreeMap<String, Secret>> {
+    let stored: BTreeMap<String, String> = match fs::read(path) {
         Ok(text) => serde_json::from_slice(&text).map_err(|error| files::error_with_path(path, &error.into()))?,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => SortedMap::new(),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
         Err(error) => return Err(files::error_with_path(path, &error)),
     };
     let mut all = stored.clone();
@@ -113,7 +113,7 @@ pub fn delete_credentials(user: &str, direct: &mut BlockingConnection) -> Result
 ///
 /// # Errors
 /// Why the cluster does not.
-pub fn provision_users(passwords: &SortedMap<String, Secret>, direct: &mut BlockingConnection) -> Result<(), String> {
+pub fn provision_users(passwords: &BTreeMap<String, Secret>, direct: &mut BlockingConnection) -> Result<(), String> {
     let known = scram_users::describe_credentials(direct)?;
     // A locked user cannot log in, and is known by its rights.
     let described = direct.send(&acls::describe_request(&AclFilter::default(), None))?;

@@ -7,9 +7,9 @@
 use super::{QueryError, SessionShared, csv_table, system_tables, system_vtab};
 use crate::common::admin::tcp_transport::TcpTransport;
 use crate::common::admin::topic_copy::{self, OffsetSpec, TopicInfo};
-use crate::sorted::{SortedMap, SortedSet};
 use rusqlite::vtab::escape_double_quote;
 use rusqlite::{Connection, Error};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -24,9 +24,9 @@ pub(super) struct Catalogue {
     remote: TcpTransport,
     shared: Arc<SessionShared>,
     /// Topics of the cluster, once they were requested.
-    topics: Option<SortedMap<String, TopicInfo>>,
+    topics: Option<BTreeMap<String, TopicInfo>>,
     /// Topics that are tables by now.
-    tables: SortedSet<String>,
+    tables: BTreeSet<String>,
     /// A statement has run since their ends were requested.
     is_stale: bool,
 }
@@ -47,14 +47,14 @@ pub(super) fn quote_identifier(name: &str) -> String {
 
 impl Catalogue {
     pub fn new(remote: TcpTransport, shared: Arc<SessionShared>) -> Catalogue {
-        Catalogue { remote, shared, topics: None, tables: SortedSet::new(), is_stale: false }
+        Catalogue { remote, shared, topics: None, tables: BTreeSet::new(), is_stale: false }
     }
 
     /// The topics of the cluster.
     ///
     /// # Errors
     /// If no broker returns them.
-    pub fn topics(&mut self) -> Result<&SortedMap<String, TopicInfo>, QueryError> {
+    pub fn topics(&mut self) -> Result<&BTreeMap<String, TopicInfo>, QueryError> {
         if self.topics.is_none() {
             self.topics = Some(topic_copy::describe_cluster(&mut self.remote).map_err(QueryError::Unreachable)?.topics);
         }
@@ -62,7 +62,7 @@ impl Catalogue {
     }
 
     /// Topics that are tables by now.
-    pub fn tables(&self) -> &SortedSet<String> {
+    pub fn tables(&self) -> &BTreeSet<String> {
         &self.tables
     }
 

@@ -11,8 +11,8 @@ use super::decoding::{self, Cell, RecordPart};
 use super::range::ScanRange;
 use super::{QueryError, SessionShared};
 use crate::protocol::records::Record;
-use crate::sorted::SortedSet;
 use rusqlite::{Connection, params};
+use std::collections::BTreeSet;
 
 /// Columns that a join may compare, beside fields of JSON.
 const PLAIN_COLUMNS: [&str; 3] = ["key", "partition, offset", "timestamp"];
@@ -44,7 +44,7 @@ fn scanned_topic(step: &PlanStep) -> Option<&str> {
 }
 
 /// Topics that a plan goes through more than once.
-fn rescanned_topics(plan: &[PlanStep], topics: &SortedSet<String>) -> SortedSet<String> {
+fn rescanned_topics(plan: &[PlanStep], topics: &BTreeSet<String>) -> BTreeSet<String> {
     let is_loop = |step: &PlanStep| step.detail.starts_with("SCAN ") || step.detail.starts_with("SEARCH ");
     let is_inner = |position: usize| {
         let step = &plan[position];
@@ -185,7 +185,7 @@ impl MaterializedTopics {
     pub fn for_statement(
         db: &Connection,
         shared: &SessionShared,
-        topics: &SortedSet<String>,
+        topics: &BTreeSet<String>,
         sql: &str,
     ) -> Result<MaterializedTopics, QueryError> {
         let mut materialized = MaterializedTopics::default();
@@ -204,7 +204,7 @@ impl MaterializedTopics {
         &mut self,
         db: &Connection,
         shared: &SessionShared,
-        topics: &SortedSet<String>,
+        topics: &BTreeSet<String>,
         sql: &str,
     ) -> Result<(), QueryError> {
         // Not everything has a plan: what an `explain` gives has none.

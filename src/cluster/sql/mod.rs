@@ -35,7 +35,6 @@ use crate::common::admin::net::config::ConnectionConfig;
 use crate::common::admin::tcp_transport::TcpTransport;
 use crate::common::admin::wall_ms;
 use crate::protocol::records::Record;
-use crate::sorted::SortedMap;
 use catalogue::{Catalogue, error_message};
 use decoding::Decoder;
 use joins::MaterializedTopics;
@@ -44,6 +43,7 @@ use rusqlite::fallible_iterator::FallibleIterator;
 use rusqlite::vtab::Module;
 use rusqlite::{Batch, Connection, Statement};
 use spool::Spool;
+use std::collections::BTreeMap;
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
@@ -82,10 +82,10 @@ enum Outbox {
 #[derive(Debug, Default)]
 struct StatementState {
     /// Where the partitions of each topic begin and end for the query.
-    ends: SortedMap<String, OffsetBounds>,
-    spools: SortedMap<String, Arc<Mutex<Spool>>>,
+    ends: BTreeMap<String, OffsetBounds>,
+    spools: BTreeMap<String, Arc<Mutex<Spool>>>,
     /// Topics of which a query sees these records alone.
-    overrides: SortedMap<String, RecordOverride>,
+    overrides: BTreeMap<String, RecordOverride>,
     outbox: Outbox,
     /// Records that were inserted so far.
     inserted: u64,

@@ -5,9 +5,9 @@
 //!
 //! An upper bound of time does not reduce the range: clients set timestamps, so an older record can follow a newer one.
 
-use crate::sorted::SortedSet;
 use rusqlite::types::ValueRef;
 use rusqlite::vtab::IndexConstraintOp;
+use std::collections::BTreeSet;
 
 /// A column that a reader can be limited by, by its place in the table.
 const PARTITION: i32 = 0;
@@ -42,7 +42,7 @@ impl Interval {
 pub struct ScanRange {
     pub partitions: Interval,
     /// Only these of them.
-    pub partition_set: Option<SortedSet<i64>>,
+    pub partition_set: Option<BTreeSet<i64>>,
     pub offsets: Interval,
     /// Records from this time on, in milliseconds since 1970.
     pub since_ms: i64,
@@ -144,7 +144,7 @@ impl ScanRange {
         match column {
             'p' => {
                 self.partitions.intersect(ends);
-                let values: SortedSet<i64> = values.iter().copied().collect();
+                let values: BTreeSet<i64> = values.iter().copied().collect();
                 self.partition_set = Some(match self.partition_set.take() {
                     Some(only) => only.intersection(&values).copied().collect(),
                     None => values,

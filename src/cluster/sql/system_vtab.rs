@@ -7,7 +7,6 @@ use super::lock;
 use super::system_tables::{EventSource, RowSources, SystemTable, TABLES};
 use crate::common::admin::net::config::ConnectionConfig;
 use crate::common::admin::tcp_transport::TcpTransport;
-use crate::sorted::SortedMap;
 use rusqlite::types::{Null, Value as Cell};
 use rusqlite::vtab::{
     Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection, VTabCursor, VTabKind,
@@ -15,6 +14,7 @@ use rusqlite::vtab::{
 use rusqlite::{Connection, Error, Result, ffi};
 use serde_json::Value;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::ffi::{CStr, CString, c_int};
 use std::fmt;
 use std::panic::AssertUnwindSafe;
@@ -33,7 +33,7 @@ pub(super) struct SystemTableCache {
     event_source: Mutex<EventSource>,
     remote: Mutex<Option<TcpTransport>>,
     /// By table and by the one that was wanted.
-    responses: Mutex<SortedMap<(&'static str, Option<String>), JsonRows>>,
+    responses: Mutex<BTreeMap<(&'static str, Option<String>), JsonRows>>,
 }
 
 impl fmt::Debug for SystemTableCache {

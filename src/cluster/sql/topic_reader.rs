@@ -9,7 +9,7 @@ use crate::client::metadata::TopicPartition;
 use crate::common::admin::net::ClientDriver;
 use crate::common::admin::net::config::ConnectionConfig;
 use crate::protocol::records::{self, Record};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
@@ -26,7 +26,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Where partitions begin, and where they end for a query.
-pub type OffsetBounds = SortedMap<TopicPartition, (i64, i64)>;
+pub type OffsetBounds = BTreeMap<TopicPartition, (i64, i64)>;
 
 /// What is read of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub struct TopicReader {
     task: AbortHandle,
     /// Batches that were taken, the last first.
     batches: Vec<ConsumerBatch>,
-    ends: SortedMap<TopicPartition, i64>,
+    ends: BTreeMap<TopicPartition, i64>,
     since_ms: i64,
     monitor: Arc<QueryMonitor>,
 }
@@ -56,7 +56,7 @@ impl Drop for TopicReader {
     }
 }
 
-fn scans(ends: &OffsetBounds, range: &ScanRange) -> SortedMap<TopicPartition, PartitionScan> {
+fn scans(ends: &OffsetBounds, range: &ScanRange) -> BTreeMap<TopicPartition, PartitionScan> {
     let scan = |(partition, (first, end)): (&TopicPartition, &(i64, i64))| {
         let (from, to) = (range.offsets.from.max(*first), range.offsets.to.min(*end));
         let is_timed = range.since_ms > 0 && from == *first;
@@ -126,7 +126,7 @@ impl TopicReader {
 /// Reads every lane to its end, and waits while its records are not taken.
 async fn read(
     access: ConnectionConfig,
-    mut scans: SortedMap<TopicPartition, PartitionScan>,
+    mut scans: BTreeMap<TopicPartition, PartitionScan>,
     sender: mpsc::Sender<Result<Vec<ConsumerBatch>, String>>,
     monitor: Arc<QueryMonitor>,
 ) {

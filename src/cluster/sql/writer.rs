@@ -12,10 +12,10 @@ use crate::common::admin::net::ClientDriver;
 use crate::common::admin::net::config::ConnectionConfig;
 use crate::common::admin::wall_ms;
 use crate::common::files::{OrderedFields, from_hex};
-use crate::sorted::SortedMap;
 use bytes::Bytes;
 use rusqlite::types::ValueRef;
 use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
@@ -115,7 +115,7 @@ pub(super) fn assign_partition(record: &mut ProducerRecord, partitions: i32, seq
 #[derive(Debug, Default)]
 pub(super) struct TransactionBuffer {
     records: Vec<ProducerRecord>,
-    bytes: SortedMap<TopicPartition, usize>,
+    bytes: BTreeMap<TopicPartition, usize>,
 }
 
 impl TransactionBuffer {

@@ -11,9 +11,9 @@
 
 use crate::cluster::store::files::{self, DataFile};
 use crate::cluster::store::lock_unpoisoned;
-use crate::sorted::LargeSet;
 use redb::backends::FileBackend;
 use redb::{BackendError, StorageBackend};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::ops::Bound;
@@ -46,7 +46,7 @@ struct BlockChecksums {
     /// One per block; 0 if it is not known.
     of_blocks: Vec<u32>,
     /// Pages of checksums that their file does not have yet.
-    changed: LargeSet<usize>,
+    changed: BTreeSet<usize>,
     /// They were written and not synced.
     is_unsynced: bool,
     /// The database's first block, and the number of its last copy.

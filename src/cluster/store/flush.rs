@@ -11,8 +11,9 @@ use crate::cluster::store::tail::{LogBounds, OpNumber, Truncation, meta_prefix};
 use crate::engine::io::StorageOp;
 use crate::protocol::batch::Batch;
 use crate::protocol::ids::{LogId, PartitionId};
-use crate::sorted::{Entry, LargeMap};
 use bytes::Bytes;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::Range;
 
 /// Everything a flush changes.
@@ -23,9 +24,9 @@ pub struct FlushChanges {
     /// Named values that are deleted with them, by prefix, before `meta` is applied.
     pub deleted_prefixes: Vec<String>,
     /// Logs that are new or changed.
-    pub logs: LargeMap<LogId, LogChange>,
+    pub logs: BTreeMap<LogId, LogChange>,
     /// Named values that were set, or removed.
-    pub meta: LargeMap<String, Option<Bytes>>,
+    pub meta: BTreeMap<String, Option<Bytes>>,
     /// The number of the last write in here.
     pub last_op: OpNumber,
 }
@@ -60,7 +61,7 @@ pub struct Rewrite {
 
 impl FlushChanges {
     /// Combines writes up to number `last_op` for a database that has `rows`.
-    pub fn from_ops(ops: Vec<StorageOp>, last_op: OpNumber, rows: &LargeMap<LogId, LogRow>) -> FlushChanges {
+    pub fn from_ops(ops: Vec<StorageOp>, last_op: OpNumber, rows: &BTreeMap<LogId, LogRow>) -> FlushChanges {
         let mut changes = FlushChanges { last_op, ..FlushChanges::default() };
         for op in ops {
             changes.add(op, rows);
@@ -68,7 +69,7 @@ impl FlushChanges {
         changes
     }
 
-    fn add(&mut self, op: StorageOp, rows: &LargeMap<LogId, LogRow>) {
+    fn add(&mut self, op: StorageOp, rows: &BTreeMap<LogId, LogRow>) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
                 self.logs.insert(log, LogChange::new(Some((partition, topic)), LogBounds { start: 0, end: 0 }));
@@ -116,7 +117,7 @@ impl FlushChanges {
         }
     }
 
-    fn log_change(&mut self, log: LogId, rows: &LargeMap<LogId, LogRow>) -> Option<&mut LogChange> {
+    fn log_change(&mut self, log: LogId, rows: &BTreeMap<LogId, LogRow>) -> Option<&mut LogChange> {
         match self.logs.entry(log) {
             Entry::Occupied(entry) => Some(entry.into_mut()),
             Entry::Vacant(_) if self.deleted.contains(&log) => None,

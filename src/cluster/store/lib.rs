@@ -4,7 +4,6 @@
 
 pub use kafkarium_engine::engine;
 pub use kafkarium_protocol::protocol;
-pub use kafkarium_sorted::{caught, sorted};
 
 /// The layer that this crate is a part of: its paths are the same here and there.
 #[path = "."]

@@ -7,13 +7,13 @@
 
 use crate::cluster::store::tail::{OpNumber, batch_bytes};
 use crate::protocol::batch::Batch;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The compacted ranges of one log that are not flushed yet, by first offset.
 #[derive(Debug, Clone, Default)]
 pub struct CompactionOverlay {
-    runs: LargeMap<i64, OverlayRun>,
+    runs: BTreeMap<i64, OverlayRun>,
 }
 
 #[derive(Debug, Clone)]

@@ -19,7 +19,7 @@ use crate::cluster::store::tail::OpNumber;
 use crate::cluster::store::{Durability, StoreEvent, StoreListener, StoreOptions};
 use crate::engine::io::StorageOp;
 use crate::protocol::ids::LogId;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
@@ -246,7 +246,7 @@ pub struct FlushThread {
     pub jobs: Sender<JournalJob>,
     pub tables: Arc<LogDatabase>,
     /// What the database holds.
-    pub rows: LargeMap<LogId, LogRow>,
+    pub rows: BTreeMap<LogId, LogRow>,
     pub shared: Arc<StoreShared>,
     /// Receives the store's events.
     pub notify: StoreListener,

@@ -15,9 +15,8 @@ use crate::cluster::store::overlay::CompactionOverlay;
 use crate::engine::io::{LogInfo, StorageOp};
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::{LogId, PartitionId};
-use crate::sorted::{LargeMap, LargeSet};
 use bytes::Bytes;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, ControlFlow, Range};
 use std::sync::Arc;
 
@@ -243,13 +242,13 @@ pub fn batch_bytes(batch: &Batch) -> u64 {
 /// All logs and named values of a broker.
 #[derive(Debug, Clone, Default)]
 pub struct StoreCache {
-    logs: LargeMap<LogId, CachedLog>,
-    meta: LargeMap<String, Bytes>,
+    logs: BTreeMap<LogId, CachedLog>,
+    meta: BTreeMap<String, Bytes>,
     /// Hot batches in the order of their writes, for eviction; entries of batches that were removed otherwise are
     /// skipped. `None`: never evicts.
     order: Option<VecDeque<(OpNumber, LogId)>>,
     /// Logs that have something in their overlay, or in the journal alone.
-    unflushed: LargeSet<LogId>,
+    unflushed: BTreeSet<LogId>,
     /// The last flush that they know of.
     flushed: OpNumber,
     hot_bytes: u64,
@@ -258,7 +257,7 @@ pub struct StoreCache {
 }
 
 impl StoreCache {
-    pub fn with_eviction(logs: LargeMap<LogId, CachedLog>, meta: LargeMap<String, Bytes>) -> StoreCache {
+    pub fn with_eviction(logs: BTreeMap<LogId, CachedLog>, meta: BTreeMap<String, Bytes>) -> StoreCache {
         StoreCache { logs, meta, order: Some(VecDeque::new()), ..StoreCache::default() }
     }
 

@@ -145,12 +145,12 @@ fn topic_of(number: u64) -> &'static str {
 mod tests {
     use super::*;
     use crate::client::metadata::partition_for_key;
-    use crate::sorted::{SortedMap, SortedSet};
+    use std::collections::{BTreeMap, BTreeSet};
 
     #[test]
     fn every_topic_gets_its_share_and_every_partition_some() {
-        let mut partitions_used: SortedMap<String, SortedSet<i32>> = SortedMap::new();
-        let mut counts: SortedMap<String, u64> = SortedMap::new();
+        let mut partitions_used: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
+        let mut counts: BTreeMap<String, u64> = BTreeMap::new();
         for number in 1..=2_000 {
             let record = record(number, 0);
             let partitions = TOPICS.iter().find(|(name, _)| *name == record.topic).expect("a known topic").1;

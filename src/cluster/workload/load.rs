@@ -12,8 +12,8 @@ use crate::client::{Client, Output, RequestResult};
 use crate::cluster::workload::{ClockSpeed, RatePacer, RecordSource, acks_number};
 use crate::common::picture::ledger::{Ledger, LoadId, RecordTag, TAG_HEADER};
 use crate::engine::time::Instant;
-use crate::sorted::{LargeMap, SortedMap};
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::fmt::Arguments;
 use std::time::Duration;
 
@@ -66,9 +66,9 @@ pub struct LoadProducer {
     stopped_at: Option<Instant>,
     number: u64,
     /// The producer's record numbers, each with the load's number and the topic.
-    in_flight: LargeMap<u64, (u64, String)>,
+    in_flight: BTreeMap<u64, (u64, String)>,
     /// Topics that are gone, and when they are tried again.
-    missing_topics: SortedMap<String, Instant>,
+    missing_topics: BTreeMap<String, Instant>,
     /// How it is doing.
     pub status: LoadStatus,
 }
@@ -105,8 +105,8 @@ impl LoadProducer {
             next_send_at: now,
             stopped_at: None,
             number: 0,
-            in_flight: LargeMap::new(),
-            missing_topics: SortedMap::new(),
+            in_flight: BTreeMap::new(),
+            missing_topics: BTreeMap::new(),
             status: LoadStatus { is_running: true, ..LoadStatus::default() },
         }
     }

@@ -42,7 +42,7 @@ use crate::common::language::{Acks, DisplayRecord, ProduceDraft, ProduceOptions}
 use crate::common::picture::ledger::{Ledger, LedgerReport, LoadId};
 use crate::common::picture::view::{ReadRequest, TailBatch, TailId};
 use crate::common::schemas::cache::SchemaCache;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 use tail::TailReader;
@@ -82,7 +82,7 @@ struct WorkloadShared {
     /// The session timeout of members of groups, in milliseconds.
     session_timeout_ms: u32,
     /// Background consumers, by their names: the demo's, and those that commands started.
-    readers: Mutex<SortedMap<String, ConsumerTask>>,
+    readers: Mutex<BTreeMap<String, ConsumerTask>>,
 }
 
 impl WorkloadShared {
@@ -101,8 +101,8 @@ impl WorkloadShared {
 pub struct Workload {
     runtime: Handle,
     shared: Arc<WorkloadShared>,
-    loads: Mutex<SortedMap<String, LoadTask>>,
-    tails: Mutex<SortedMap<TailId, TailReader>>,
+    loads: Mutex<BTreeMap<String, LoadTask>>,
+    tails: Mutex<BTreeMap<TailId, TailReader>>,
     /// Moves of partitions that continue after their command.
     movers: Mutex<Vec<MoverTask>>,
     last_id: Mutex<u64>,
@@ -253,8 +253,8 @@ impl Workload {
     }
 
     /// The newest generations of the groups of background consumers.
-    pub fn generations(&self) -> SortedMap<String, i32> {
-        let mut newest = SortedMap::new();
+    pub fn generations(&self) -> BTreeMap<String, i32> {
+        let mut newest = BTreeMap::new();
         for (group, generation) in lock(&self.shared.readers).values().filter_map(ConsumerTask::generation) {
             let known = newest.entry(group.to_owned()).or_insert(generation);
             *known = generation.max(*known);

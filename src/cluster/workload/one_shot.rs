@@ -19,9 +19,9 @@ use crate::common::language::values::StartPosition as ReadFrom;
 use crate::common::language::{Acks, ConsumeOptions, ProduceDraft, ProduceOptions, Reply};
 use crate::common::schemas::cache::SchemaCache;
 use crate::engine::time::Instant;
-use crate::sorted::SortedMap;
 use bytes::Bytes;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
@@ -221,7 +221,7 @@ impl Client for OneShotProducer {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::cluster) struct ProduceSummary {
     count: u64,
-    partitions: SortedMap<TopicPartition, (u64, i64)>,
+    partitions: BTreeMap<TopicPartition, (u64, i64)>,
 }
 
 impl ProduceSummary {

@@ -8,10 +8,10 @@ use crate::client::producer::{DeliveryError, ProducerRecord};
 use crate::client::transaction::{TransactionOptions, TransactionalProducer};
 use crate::protocol::batch::Batch;
 use crate::protocol::records::BatchBuilder;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// Of each partition: how many records were written, and the last one's offset.
-type PartitionCounts = SortedMap<TopicPartition, (u64, i64)>;
+type PartitionCounts = BTreeMap<TopicPartition, (u64, i64)>;
 
 /// The coordinator aborts the transaction after this time, in milliseconds (`transaction.timeout.ms` of Kafka's producer).
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
@@ -26,7 +26,7 @@ const BATCH_RECORDS_MAX: usize = 500;
 pub(super) struct HangingProducer {
     pub(super) producer: TransactionalProducer,
     /// How many records go to each partition.
-    counts: SortedMap<TopicPartition, u64>,
+    counts: BTreeMap<TopicPartition, u64>,
     deadline_ms: u64,
     is_timed_out: bool,
 }
@@ -41,12 +41,12 @@ impl HangingProducer {
             retry_backoff_ms: RETRY_BACKOFF_MS,
         };
         let producer = TransactionalProducer::new(options);
-        HangingProducer { producer, counts: SortedMap::new(), deadline_ms: u64::MAX, is_timed_out: false }
+        HangingProducer { producer, counts: BTreeMap::new(), deadline_ms: u64::MAX, is_timed_out: false }
     }
 
     /// Begins its transaction. Records without a partition go to partition 0.
     pub(super) fn begin(&mut self, now_ms: u64, records: impl Iterator<Item = ProducerRecord>) {
-        let mut parts: SortedMap<TopicPartition, Vec<ProducerRecord>> = SortedMap::new();
+        let mut parts: BTreeMap<TopicPartition, Vec<ProducerRecord>> = BTreeMap::new();
         for record in records {
             parts.entry(TopicPartition::new(&record.topic, record.partition.unwrap_or(0))).or_default().push(record);
         }

@@ -9,7 +9,6 @@ use crate::client::consumer::ConsumerRecord;
 use crate::client::share::{AckOutcome, AcknowledgeType, AcquiredRange, ShareConsumer, ShareConsumerOptions};
 use crate::client::{Client, Output, RequestResult};
 use crate::common::language::{Acknowledgement, ConsumeOptions};
-use crate::sorted::Sorting;
 
 /// About how many records it gets at once (`max.poll.records`).
 const MAX_RECORDS: i32 = 500;
@@ -62,7 +61,7 @@ impl ShareMember {
     pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
         let mut records = Vec::new();
         let mut held: Vec<AcquiredRange> = self.consumer.unacknowledged().to_vec();
-        held.order_by(|left, right| {
+        held.sort_by(|left, right| {
             (left.requested_ms, &left.partition, left.first).cmp(&(right.requested_ms, &right.partition, right.first))
         });
         for range in held {

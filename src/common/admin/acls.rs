@@ -19,7 +19,6 @@ use crate::engine::access::acl::{
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedSet, Sorting};
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -28,6 +27,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 /// Kafka's message if the cluster has no authorizer.
 const NO_AUTHORIZER: &str = "No Authorizer is configured: every client may do everything";
@@ -92,7 +92,7 @@ impl AclListing {
                 }
             }
         }
-        found.acls.order();
+        found.acls.sort();
         found
     }
 
@@ -251,7 +251,7 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
     let AuthorizerConfig { settings, mut unknown } = AuthorizerConfig::fetch_or_default(transport);
     unknown.extend(found.unknown_acls_note());
     let hosts = found.acls.iter().map(|acl| acl.host.clone()).filter(|named| host.is_none() && named != WILDCARD);
-    let hosts: SortedSet<String> = hosts.collect();
+    let hosts: BTreeSet<String> = hosts.collect();
     let acls: Acls = found.acls.into_iter().collect();
     let decide =
         |host| acls.authorize(&settings, AclSubject { principal, host }, operation, (resource.kind, &resource.name));

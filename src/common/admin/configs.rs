@@ -8,7 +8,6 @@ use super::{AdminError, Transport, check_error, pluralize, send_request, text};
 use crate::client::RequestTarget;
 use crate::common::language::values::Setting;
 use crate::common::language::{ConfigEntity, Reply};
-use crate::sorted::Sorting;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
@@ -65,7 +64,7 @@ pub(super) fn describe(entity: &ConfigEntity, all: bool, transport: &mut dyn Tra
         check_error(&entity.to_string(), result.error_code, result.error_message.as_ref())?;
         let mut configs: Vec<_> =
             result.configs.iter().filter(|config| all || config.config_source != DEFAULT_CONFIG).collect();
-        configs.order_by(|a, b| a.name.cmp(&b.name));
+        configs.sort_by(|a, b| a.name.cmp(&b.name));
         for config in configs {
             // A cluster may report secrets: they stay hidden.
             let value = config.value.as_ref().filter(|_| !config.is_sensitive).map(|value| value.to_string());
@@ -108,7 +107,7 @@ pub(super) fn topic_overrides(topic: &str, transport: &mut dyn Transport) -> Res
             Some(Setting { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
         }));
     }
-    topic_overrides.order_by(|a, b| a.key.cmp(&b.key));
+    topic_overrides.sort_by(|a, b| a.key.cmp(&b.key));
     Ok(topic_overrides)
 }
 

@@ -11,7 +11,6 @@ use crate::common::language::values::join_ids;
 use crate::common::language::{PartitionArg, Reply};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
@@ -20,13 +19,14 @@ use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, DeleteRecordsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
 };
 use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Kafka's `ElectionType`.
 pub(super) const PREFERRED: i8 = 0;
 pub(super) const UNCLEAN: i8 = 1;
 
-fn by_topic(partitions: &[PartitionArg]) -> SortedMap<&str, Vec<i32>> {
-    let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
+fn by_topic(partitions: &[PartitionArg]) -> BTreeMap<&str, Vec<i32>> {
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for partition in partitions {
         topics.entry(&partition.topic).or_default().push(partition.partition);
     }
@@ -42,7 +42,7 @@ fn json_names(partitions: &[PartitionArg]) -> Vec<String> {
 }
 
 /// Partitions that the cluster refuses to move, and why.
-pub(super) type RejectedMoves = SortedMap<PartitionArg, String>;
+pub(super) type RejectedMoves = BTreeMap<PartitionArg, String>;
 
 /// The same in a sentence; `None` without any.
 pub(super) fn rejection_summary(refused: &RejectedMoves) -> Option<String> {
@@ -62,7 +62,7 @@ pub(super) fn alter_reassignments(
     moves: &[(&PartitionArg, Option<&[BrokerId]>)],
     transport: &mut dyn Transport,
 ) -> Result<RejectedMoves, AdminError> {
-    let mut topics: SortedMap<&str, Vec<ReassignablePartition>> = SortedMap::new();
+    let mut topics: BTreeMap<&str, Vec<ReassignablePartition>> = BTreeMap::new();
     for (partition, to) in moves {
         let replicas = to.map(|to| to.iter().copied().map(wire_broker_id).collect());
         let part = ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(replicas);
@@ -120,7 +120,7 @@ pub(super) fn list_reassignments(transport: &mut dyn Transport) -> Result<Vec<On
 }
 
 /// The partitions that move.
-pub(super) fn moving_partitions(transport: &mut dyn Transport) -> Result<SortedSet<PartitionArg>, AdminError> {
+pub(super) fn moving_partitions(transport: &mut dyn Transport) -> Result<BTreeSet<PartitionArg>, AdminError> {
     let topics = list_reassignments(transport)?.into_iter();
     let named = topics.flat_map(|topic| {
         let name = topic.name.0.to_string();

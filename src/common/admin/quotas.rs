@@ -7,7 +7,6 @@ use crate::client::RequestTarget;
 use crate::common::language::access::{QuotaJson, QuotaTarget};
 use crate::common::language::values::Setting;
 use crate::common::language::{QuotaCommand, Reply};
-use crate::sorted::Sorting;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
 use kafka_protocol::protocol::StrBytes;
@@ -48,7 +47,7 @@ fn quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, AdminError> {
         };
         found.extend(entry.values.iter().map(|value| quota(&value.key, value.value)));
     }
-    found.order_by_key(|quota| (target(quota), quota.key.clone()));
+    found.sort_by_key(|quota| (target(quota), quota.key.clone()));
     Ok(found)
 }
 

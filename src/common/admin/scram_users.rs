@@ -15,7 +15,6 @@ use crate::common::language::{CredentialCommand, Reply};
 use crate::common::picture::view::NewPassword;
 use crate::engine::access::scram::{mechanism_code, mechanism_from_code};
 use crate::protocol::error::ErrorCode;
-use crate::sorted::Sorting;
 use bytes::Bytes;
 use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
@@ -66,7 +65,7 @@ pub fn describe_credentials(connection: &mut BlockingConnection) -> Result<Vec<C
             iterations: info.iterations,
         }));
     }
-    found.order_by(|a, b| (&a.user, &a.mechanism).cmp(&(&b.user, &b.mechanism)));
+    found.sort_by(|a, b| (&a.user, &a.mechanism).cmp(&(&b.user, &b.mechanism)));
     Ok(found)
 }
 

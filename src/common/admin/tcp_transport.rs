@@ -15,7 +15,7 @@ use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 use std::io;
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
@@ -51,7 +51,7 @@ struct SingleRequestClient {
     not_before_ms: u64,
     outcome: Option<Result<Response, String>>,
     addresses: Vec<(BrokerId, String, u16)>,
-    known_brokers: SortedSet<BrokerId>,
+    known_brokers: BTreeSet<BrokerId>,
     controller: Option<BrokerId>,
 }
 

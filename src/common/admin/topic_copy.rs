@@ -15,7 +15,6 @@ use crate::common::language::Reply;
 use crate::common::language::values::Setting;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -24,6 +23,7 @@ use kafka_protocol::messages::{
     CreateTopicsRequest, DescribeConfigsRequest, FindCoordinatorRequest, InitProducerIdRequest, ListOffsetsRequest,
     ProducerId, TransactionalId,
 };
+use std::collections::BTreeMap;
 use uuid::Uuid;
 
 /// Kafka's `ConfigResource.Type.TOPIC`.
@@ -53,7 +53,7 @@ pub struct ClusterInfo {
     pub id: Option<String>,
     pub brokers: usize,
     /// Its topics, by name.
-    pub topics: SortedMap<String, TopicInfo>,
+    pub topics: BTreeMap<String, TopicInfo>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,7 +65,7 @@ pub struct TopicInfo {
     /// How many replicas each partition has.
     pub replicas: usize,
     /// Each partition with its leader.
-    pub leaders: SortedMap<i32, Option<i32>>,
+    pub leaders: BTreeMap<i32, Option<i32>>,
 }
 
 /// The settings of a topic.
@@ -131,7 +131,7 @@ pub fn brokers(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, String> {
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn settings(names: &[String], transport: &mut dyn Transport) -> Result<SortedMap<String, TopicSettings>, String> {
+pub fn settings(names: &[String], transport: &mut dyn Transport) -> Result<BTreeMap<String, TopicSettings>, String> {
     fetch_settings(names, false, transport)
 }
 
@@ -142,7 +142,7 @@ pub fn settings(names: &[String], transport: &mut dyn Transport) -> Result<Sorte
 pub fn visible_settings(
     names: &[String],
     transport: &mut dyn Transport,
-) -> Result<SortedMap<String, TopicSettings>, String> {
+) -> Result<BTreeMap<String, TopicSettings>, String> {
     fetch_settings(names, true, transport)
 }
 
@@ -150,8 +150,8 @@ fn fetch_settings(
     names: &[String],
     skips_denied: bool,
     transport: &mut dyn Transport,
-) -> Result<SortedMap<String, TopicSettings>, String> {
-    let mut found = SortedMap::new();
+) -> Result<BTreeMap<String, TopicSettings>, String> {
+    let mut found = BTreeMap::new();
     for names in names.chunks(TOPICS_PER_REQUEST) {
         found.extend(retry_or_message(transport, |transport| fetch_settings_chunk(names, skips_denied, transport))?);
     }
@@ -215,17 +215,14 @@ pub fn list_offsets(
     names: &[String],
     spec: OffsetSpec,
     transport: &mut dyn Transport,
-) -> Result<SortedMap<TopicPartition, i64>, String> {
+) -> Result<BTreeMap<TopicPartition, i64>, String> {
     retry_or_message(transport, |transport| {
         let topics = describe_topics(names, transport)?;
         try_list_offsets(&topics, spec, transport)
     })
 }
 
-fn describe_topics(
-    names: &[String],
-    transport: &mut dyn Transport,
-) -> Result<SortedMap<String, TopicInfo>, AdminError> {
+fn describe_topics(names: &[String], transport: &mut dyn Transport) -> Result<BTreeMap<String, TopicInfo>, AdminError> {
     let mut topics = to_cluster_info(metadata(None, transport)?).topics;
     topics.retain(|name, _| names.contains(name));
     match names.iter().find(|name| !topics.contains_key(*name)) {
@@ -235,17 +232,17 @@ fn describe_topics(
 }
 
 fn try_list_offsets(
-    topics: &SortedMap<String, TopicInfo>,
+    topics: &BTreeMap<String, TopicInfo>,
     spec: OffsetSpec,
     transport: &mut dyn Transport,
-) -> Result<SortedMap<TopicPartition, i64>, AdminError> {
+) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
     let (mark, is_committed) = match spec {
         OffsetSpec::Earliest => (EARLIEST, false),
         OffsetSpec::LastStable => (LATEST, true),
         OffsetSpec::HighWatermark => (LATEST, false),
         OffsetSpec::Timestamp(at_ms) => (at_ms, true),
     };
-    let mut by_leader: SortedMap<i32, SortedMap<&str, Vec<ListOffsetsPartition>>> = SortedMap::new();
+    let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<ListOffsetsPartition>>> = BTreeMap::new();
     for (name, topic) in topics {
         for (part, leader) in &topic.leaders {
             let without = || AdminError::retriable(format!("{name}-{part} has no leader"));
@@ -253,7 +250,7 @@ fn try_list_offsets(
             by_leader.entry(leader.ok_or_else(without)?).or_default().entry(name).or_default().push(wanted);
         }
     }
-    let mut found = SortedMap::new();
+    let mut found = BTreeMap::new();
     for (leader, wanted) in by_leader {
         let topic = |(name, parts)| ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(parts);
         let request = ListOffsetsRequest::default()

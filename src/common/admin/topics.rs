@@ -16,7 +16,6 @@ use crate::common::language::{ConfigEntity, PartitionArg, Reply};
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, Sorting};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
@@ -28,6 +27,7 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, ListOffsetsRequest,
 };
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// The timestamps with which ListOffsets requests the first and the next offset.
 pub(super) const EARLIEST: i64 = -2;
@@ -36,7 +36,7 @@ pub(super) const LATEST: i64 = -1;
 pub(super) fn list(internal: bool, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let mut topics = metadata(None, transport)?.topics;
     topics.retain(|topic| internal || !topic.is_internal);
-    topics.order_by(|a, b| (a.is_internal, &a.name).cmp(&(b.is_internal, &b.name)));
+    topics.sort_by(|a, b| (a.is_internal, &a.name).cmp(&(b.is_internal, &b.name)));
     let rows: Vec<Vec<String>> = topics
         .iter()
         .map(|topic| {
@@ -87,7 +87,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         (Err(error), Err(_)) => return Err(error),
     };
     let name = topic_name_of(&topic);
-    topic.partitions.order_by_key(|partition| partition.partition_index);
+    topic.partitions.sort_by_key(|partition| partition.partition_index);
     if let Some(number) = only {
         topic.partitions.retain(|partition| partition.partition_index == number);
         if topic.partitions.is_empty() {
@@ -152,11 +152,11 @@ fn map_partitions<T>(
     names: &[String],
     transport: &mut dyn Transport,
     extract: impl Fn(&MetadataResponsePartition) -> Option<T>,
-) -> Result<SortedMap<PartitionArg, T>, AdminError> {
+) -> Result<BTreeMap<PartitionArg, T>, AdminError> {
     let request = MetadataCache::request(Some(names), false);
-    let Request::Metadata(request) = request else { return Ok(SortedMap::new()) };
+    let Request::Metadata(request) = request else { return Ok(BTreeMap::new()) };
     let response = send_request!(transport, RequestTarget::Any, Metadata, request)?;
-    let mut found = SortedMap::new();
+    let mut found = BTreeMap::new();
     for topic in &response.topics {
         for part in &topic.partitions {
             let partition = PartitionArg { topic: topic_name_of(topic), partition: part.partition_index };
@@ -170,7 +170,7 @@ fn map_partitions<T>(
 pub(super) fn replicas(
     names: &[String],
     transport: &mut dyn Transport,
-) -> Result<SortedMap<PartitionArg, Vec<BrokerId>>, AdminError> {
+) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
     map_partitions(names, transport, |part| Some(part.replica_nodes.iter().map(|id| BrokerId(id.0)).collect()))
 }
 
@@ -178,7 +178,7 @@ pub(super) fn replicas(
 pub(super) fn leaders(
     names: &[String],
     transport: &mut dyn Transport,
-) -> Result<SortedMap<PartitionArg, BrokerId>, AdminError> {
+) -> Result<BTreeMap<PartitionArg, BrokerId>, AdminError> {
     map_partitions(names, transport, |part| leader(part).first().map(|id| BrokerId(id.0)))
 }
 
@@ -190,7 +190,7 @@ fn leader(partition: &MetadataResponsePartition) -> Vec<WireBrokerId> {
 pub(super) fn offset_ranges(
     topic: &MetadataResponseTopic,
     transport: &mut dyn Transport,
-) -> (SortedMap<i32, i64>, SortedMap<i32, i64>) {
+) -> (BTreeMap<i32, i64>, BTreeMap<i32, i64>) {
     let starts = offsets(topic, EARLIEST, transport);
     // A leader that did not report the first offset is not asked again.
     let mut reachable = topic.clone();
@@ -204,14 +204,14 @@ pub(super) fn offsets(
     topic: &MetadataResponseTopic,
     timestamp: i64,
     transport: &mut dyn Transport,
-) -> SortedMap<i32, i64> {
-    let mut by_leader: SortedMap<i32, Vec<ListOffsetsPartition>> = SortedMap::new();
+) -> BTreeMap<i32, i64> {
+    let mut by_leader: BTreeMap<i32, Vec<ListOffsetsPartition>> = BTreeMap::new();
     for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
         let wanted =
             ListOffsetsPartition::default().with_partition_index(partition.partition_index).with_timestamp(timestamp);
         by_leader.entry(partition.leader_id.0).or_default().push(wanted);
     }
-    let mut found = SortedMap::new();
+    let mut found = BTreeMap::new();
     for (leader, partitions) in by_leader {
         let topic =
             ListOffsetsTopic::default().with_name(topic_name(&topic_name_of(topic))).with_partitions(partitions);

@@ -16,7 +16,6 @@ use crate::common::language::{PartitionArg, Reply, TransactionCommand};
 use crate::engine::time::format_duration;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::Sorting;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
 use kafka_protocol::messages::describe_transactions_response::TransactionState;
@@ -59,7 +58,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
         check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
     }
-    found.order_by(|(a, _), (b, _)| a.transactional_id.cmp(&b.transactional_id));
+    found.sort_by(|(a, _), (b, _)| a.transactional_id.cmp(&b.transactional_id));
     let rows: Vec<Vec<String>> = found
         .iter()
         .map(|(state, coordinator)| {
@@ -118,7 +117,7 @@ fn partitions_of(state: &TransactionState) -> Vec<String> {
         topic.partitions.iter().map(move |number| format!("{name}-{number}")).collect::<Vec<_>>()
     };
     let mut names: Vec<String> = state.topics.iter().flat_map(of).collect();
-    names.order();
+    names.sort();
     names
 }
 

@@ -7,8 +7,6 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 
-use crate::sorted::Sorting;
-
 /// The tables that describe the cluster.
 pub const CLUSTER_TABLES: [&str; 5] =
     ["kafkarium_topics", "kafkarium_partitions", "kafkarium_groups", "kafkarium_settings", "kafkarium_facts"];
@@ -44,7 +42,7 @@ pub fn names() -> Result<Vec<String>, String> {
     let paths = entries.flatten().map(|entry| entry.path());
     let ours = paths.filter(|path| path.extension().is_some_and(|ending| ending == EXTENSION));
     let mut names: Vec<String> = ours.filter_map(|path| Some(path.file_stem()?.to_str()?.to_owned())).collect();
-    names.order();
+    names.sort();
     Ok(names)
 }
 

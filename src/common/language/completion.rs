@@ -10,7 +10,6 @@ use super::help::COMMAND_TREE;
 use super::predicate::{GroupMetric, SUBJECTS};
 use super::values::{Bug, CLIENTS};
 use crate::engine::access::acl::{Operation, ResourceType};
-use crate::sorted::Sorting;
 
 /// What can stand at the end of an unfinished line.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -63,7 +62,7 @@ pub fn complete(line: &str, names: &dyn CompletionSource) -> Completion {
         |value: &CompletionValue| value.text.get(..typed.len()).is_some_and(|start| start.eq_ignore_ascii_case(typed));
     let mut values: Vec<_> = values.into_iter().filter(starts).collect();
     // Nobody who looks for a topic means one of the cluster's own first.
-    values.order_by_key(|value| value.text.starts_with("__"));
+    values.sort_by_key(|value| value.text.starts_with("__"));
     // Whoever reads as a member of a group that nobody knows creates it.
     let allows_other = argument == "--group";
     Completion { from, argument, values, allows_other }

@@ -8,7 +8,6 @@
 use super::manual::conditions_help;
 use super::{Command, access};
 use crate::common::language::{ArgumentDoc, CommandDoc, split_words};
-use crate::sorted::Sorting;
 use clap::{FromArgMatches, Subcommand};
 use std::sync::LazyLock;
 
@@ -688,7 +687,7 @@ fn build_command_docs() -> Vec<CommandDoc> {
         let command = grammar.try_get_matches_from_mut(words).and_then(|matches| Command::from_arg_matches(&matches));
         doc.is_read_only = command.is_ok_and(|command| command.is_read_only());
     }
-    docs.order_by_key(|doc| help_entries().position(|text| text.name == doc.name));
+    docs.sort_by_key(|doc| help_entries().position(|text| text.name == doc.name));
     docs
 }
 

@@ -7,7 +7,6 @@
 
 use super::values::{PartitionArg, join_ids, parse_broker_id, parse_broker_ids};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::Sorting;
 use std::fmt;
 use std::str::FromStr;
 
@@ -476,7 +475,7 @@ fn on_text(on: Option<BrokerId>) -> String {
 
 fn sorted(ids: &[BrokerId]) -> Vec<BrokerId> {
     let mut ids = ids.to_vec();
-    ids.order();
+    ids.sort();
     ids
 }
 
@@ -498,7 +497,7 @@ fn names(text: &str) -> Result<Vec<String>, String> {
     if names.iter().any(String::is_empty) {
         return Err(format!("`{text}` lacks a name: reads orders = billing,audit"));
     }
-    names.order();
+    names.sort();
     names.dedup();
     Ok(if names == ["none"] { Vec::new() } else { names })
 }

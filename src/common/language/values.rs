@@ -144,7 +144,7 @@ pub struct LinkSpec {
 impl LinkSpec {
     /// Every directed link meant: sender and receiver, each pair once, never a broker with itself.
     pub fn directed(&self) -> Vec<(BrokerId, BrokerId)> {
-        let mut links = crate::sorted::SortedSet::new();
+        let mut links = std::collections::BTreeSet::new();
         for &from in &self.from {
             for &to in self.to.iter().filter(|to| **to != from) {
                 links.insert((from, to));

@@ -88,16 +88,16 @@ pub fn next_lesson(name: &str) -> Option<&'static Lesson> {
 mod tests {
     use super::*;
     use crate::common::picture::lesson_model::ScenePart;
-    use crate::sorted::SortedSet;
+    use std::collections::BTreeSet;
 
     #[test]
     fn every_file_of_the_folder_ships_and_is_without_mistakes() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../demos");
         let files = std::fs::read_dir(folder).expect("the folder of demos");
         let files = files.map(|file| file.expect("a file").file_name().to_string_lossy().into_owned());
-        let files: SortedSet<String> = files.filter_map(|name| Some(name.strip_suffix(".md")?.to_owned())).collect();
+        let files: BTreeSet<String> = files.filter_map(|name| Some(name.strip_suffix(".md")?.to_owned())).collect();
         let known = BUILTIN_LESSONS.iter().map(|(name, _)| name).chain(OLD_NAMES.iter().map(|(old, _)| old));
-        let known: SortedSet<String> = known.map(|name| (*name).to_owned()).collect();
+        let known: BTreeSet<String> = known.map(|name| (*name).to_owned()).collect();
         assert_eq!(files, known);
         for (name, _) in BUILTIN_LESSONS {
             let parsed = parse_builtin(name).expect("it ships");

@@ -14,7 +14,7 @@ use crate::common::language::{
 };
 use crate::common::picture::command_history::{CommandHistory, HistoryEntry};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedSet, Sorting};
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::time::Duration;
 
@@ -127,7 +127,7 @@ fn create_external_topics(entries: &[&HistoryEntry], existing: &[TopicCommand]) 
         TopicCommand::Create { name, .. } => Some(name.clone()),
         _ => None,
     };
-    let (mut known, mut needed) = (SortedSet::new(), Vec::new());
+    let (mut known, mut needed) = (BTreeSet::new(), Vec::new());
     for command in entries.iter().map(|entry| &entry.command) {
         match command {
             Command::Topic(create @ TopicCommand::Create { .. }) => known.extend(name_of(create)),
@@ -170,7 +170,7 @@ fn brokers_down(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
             _ => continue,
         };
         let BrokerSelector::Ids(ids) = selector else { continue };
-        let ids: SortedSet<BrokerId> = ids.iter().copied().collect();
+        let ids: BTreeSet<BrokerId> = ids.iter().copied().collect();
         down.retain(|(id, _)| !ids.contains(id));
         if goes {
             down.extend(ids.into_iter().map(|id| (id, entry.clone())));
@@ -232,7 +232,7 @@ impl CommandHistory {
         let mut set_up: Vec<HistoryEntry> =
             before.iter().filter(|entry| role_of(&entry.command) == CommandRole::SetUp).cloned().collect();
         set_up.extend(brokers_down(before));
-        set_up.order_by_key(|entry| entry.started_at);
+        set_up.sort_by_key(|entry| entry.started_at);
         set_up.extend(since[..first].iter().filter(|entry| role_of(&entry.command) == CommandRole::SetUp).cloned());
         let done: Vec<&HistoryEntry> =
             since[first..].iter().filter(|entry| role_of(&entry.command) != CommandRole::Ignored).collect();

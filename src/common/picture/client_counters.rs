@@ -17,10 +17,9 @@ use crate::protocol::error::ErrorCode;
 use crate::protocol::fetch::{FetchReply, FetchReplyTopic};
 use crate::protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use crate::protocol::telemetry::ClientMetrics;
-use crate::sorted::{LargeMap, SortedMap, SortedSet};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, ShareFetchResponse};
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -92,7 +91,7 @@ pub struct ConnectionReport {
     /// The client at its other end.
     pub identity: Arc<ClientIdentity>,
     /// The records that passed since the last report, by topic.
-    pub flows: SortedMap<(TopicId, TrafficDirection), TransferCounts>,
+    pub flows: BTreeMap<(TopicId, TrafficDirection), TransferCounts>,
     /// The longest time between a response with records and the next fetch, in milliseconds.
     pub pause_ms: u64,
     /// The longest throttle time because the client has used up a quota, in milliseconds.
@@ -118,16 +117,16 @@ struct ConnectionCounters {
     identity: Arc<ClientIdentity>,
     /// In the order of their requests, and within a request in the order of its partitions.
     pending: VecDeque<PendingBatch>,
-    flows: SortedMap<(TopicId, TrafficDirection), TransferCounts>,
+    flows: BTreeMap<(TopicId, TrafficDirection), TransferCounts>,
     /// The topics that it fetches.
-    reads: SortedSet<TopicId>,
+    reads: BTreeSet<TopicId>,
     /// When it received records, until its next fetch.
     fetched_at: Option<Instant>,
     pause_ms: u64,
     throttle_ms: u64,
     measured: Option<ClientMetrics>,
     /// The partitions that it reads from followers.
-    followers: SortedMap<PartitionId, BrokerId>,
+    followers: BTreeMap<PartitionId, BrokerId>,
     /// Changes of these that were not reported yet.
     read_replicas: Vec<ReadReplica>,
     reported_at: Instant,
@@ -137,7 +136,7 @@ struct ConnectionCounters {
 /// Counts the records that each connection of a broker writes and reads.
 #[derive(Debug, Clone, Default)]
 pub struct ClientCounters {
-    connections: LargeMap<ConnectionId, ConnectionCounters>,
+    connections: BTreeMap<ConnectionId, ConnectionCounters>,
     /// The connections with something to report.
     changed: Vec<ConnectionId>,
     closed: VecDeque<ConnectionReport>,
@@ -424,7 +423,7 @@ mod tests {
     fn image() -> MetadataImage {
         let mut image = MetadataImage::default();
         image.topic_ids.insert("orders".to_owned(), ORDERS);
-        let topic = TopicImage { name: "orders".to_owned(), id: ORDERS, partitions: SortedMap::new() };
+        let topic = TopicImage { name: "orders".to_owned(), id: ORDERS, partitions: BTreeMap::new() };
         image.topics.insert(ORDERS, Arc::new(topic));
         image
     }

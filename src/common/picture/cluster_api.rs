@@ -11,9 +11,9 @@ use crate::common::language::CommandExecutor;
 use crate::common::picture::view::{
     GroupState, LedgerView, PartitionName, PartitionRow, PartitionSeverity, TimelineEvent,
 };
-use crate::sorted::LargeMap;
 use serde::Serialize;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -153,9 +153,9 @@ pub struct BrokerCounters {
     /// Bytes of records to consumers.
     pub bytes_out: u64,
     /// Requests received, by the name of their API.
-    pub requests: LargeMap<&'static str, u64>,
+    pub requests: BTreeMap<&'static str, u64>,
     /// The latency of their responses, by the name of their API.
-    pub took: LargeMap<&'static str, Latency>,
+    pub took: BTreeMap<&'static str, Latency>,
 }
 
 /// The latency of responses since the arrival of the request. For a Fetch it includes the wait for records.
@@ -164,7 +164,7 @@ pub struct Latency {
     /// Responses since the broker's start.
     pub count: u64,
     /// Quantiles of the latency over the last five to ten minutes, in milliseconds, by name: `0.50`, `0.99` and so on.
-    pub quantiles: LargeMap<&'static str, f64>,
+    pub quantiles: BTreeMap<&'static str, f64>,
 }
 
 /// A topic, with sums over its partitions.

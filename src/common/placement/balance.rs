@@ -5,11 +5,11 @@
 
 use super::{ClusterLayout, PartitionPlacement};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{Entry, SortedMap, SortedSet, Sorting};
-use std::collections::VecDeque;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The number of replicas, or leaders, on each broker.
-pub(super) type BrokerCounts = SortedMap<BrokerId, usize>;
+pub(super) type BrokerCounts = BTreeMap<BrokerId, usize>;
 
 fn load_of(load: &BrokerCounts, broker: BrokerId) -> usize {
     load.get(&broker).copied().unwrap_or(0)
@@ -51,7 +51,7 @@ impl LoadCounts {
 pub(super) struct Balancer<'a> {
     placement: &'a ClusterLayout,
     /// The brokers that may get replicas.
-    pub(super) allowed: SortedSet<BrokerId>,
+    pub(super) allowed: BTreeSet<BrokerId>,
     /// The replicas of each partition.
     pub(super) assignments: Vec<Vec<BrokerId>>,
     /// Their wanted number.
@@ -68,7 +68,7 @@ impl<'a> Balancer<'a> {
     pub(super) fn new(
         placement: &'a ClusterLayout,
         held: &[&PartitionPlacement],
-        allowed: SortedSet<BrokerId>,
+        allowed: BTreeSet<BrokerId>,
     ) -> Balancer<'a> {
         let (mut topic_of, mut members) = (Vec::new(), Vec::<Vec<usize>>::new());
         for (index, placed) in held.iter().enumerate() {
@@ -259,7 +259,7 @@ impl<'a> Balancer<'a> {
         };
         let mut pairs: Vec<_> =
             loads.iter().flat_map(|more| loads.iter().filter_map(|less| pair(more, less))).collect();
-        pairs.order();
+        pairs.sort();
         pairs.into_iter().map(|(_, from, to)| (from, to)).collect()
     }
 
@@ -326,7 +326,7 @@ impl<'a> Balancer<'a> {
 impl Balancer<'_> {
     /// The shortest chain of new leaders by which `from` leads one partition less and `to` one more, and all others as many as before.
     fn leader_chain(&self, topic: usize, from: BrokerId, to: BrokerId) -> Option<Vec<(usize, BrokerId)>> {
-        let mut came_by: SortedMap<BrokerId, (BrokerId, usize)> = SortedMap::new();
+        let mut came_by: BTreeMap<BrokerId, (BrokerId, usize)> = BTreeMap::new();
         let mut queue = VecDeque::from([from]);
         while let Some(leader) = queue.pop_front().filter(|_| !came_by.contains_key(&to)) {
             let led = self.members[topic].iter().filter(|index| self.assignments[**index].first() == Some(&leader));

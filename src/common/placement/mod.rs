@@ -16,8 +16,8 @@ pub use plan::{PartitionMove, ReassignmentPlan, reassign_options};
 use super::language::values::pluralize;
 use super::language::{BrokerSelector, Command, PartitionArg, ReassignCommand, ReassignOptions, TopicCommand};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet, Sorting};
 use balance::Balancer;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The present state of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub struct PartitionPlacement {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClusterLayout {
     /// The running brokers, and their racks.
-    pub brokers: SortedMap<BrokerId, Option<String>>,
+    pub brokers: BTreeMap<BrokerId, Option<String>>,
     /// Every partition, ordered by name.
     pub partitions: Vec<PartitionPlacement>,
 }
@@ -132,9 +132,9 @@ impl ClusterLayout {
         if topics.is_empty() {
             current.extend(&self.partitions);
         }
-        current.order_by(|a, b| a.partition.cmp(&b.partition));
+        current.sort_by(|a, b| a.partition.cmp(&b.partition));
         current.dedup_by(|a, b| a.partition == b.partition);
-        let allowed: SortedSet<BrokerId> = match over {
+        let allowed: BTreeSet<BrokerId> = match over {
             Some(over) => over.iter().copied().collect(),
             None => self.brokers.keys().copied().collect(),
         };
@@ -167,14 +167,14 @@ impl ClusterLayout {
         if let Some(unknown) = brokers.iter().find(|id| !self.brokers.contains_key(id) && !holds(id)) {
             return Err(format!("there is no broker {unknown}"));
         }
-        let others: SortedSet<BrokerId> = self.brokers.keys().copied().filter(|id| !brokers.contains(id)).collect();
+        let others: BTreeSet<BrokerId> = self.brokers.keys().copied().filter(|id| !brokers.contains(id)).collect();
         if others.is_empty() {
             return Err("no other broker runs that could take over".to_owned());
         }
         let all: Vec<&PartitionPlacement> = self.partitions.iter().collect();
         let mut table = Balancer::new(self, &all, others);
         let is_touched = |placed: &PartitionPlacement| placed.replicas.iter().any(|replica| brokers.contains(replica));
-        let mut leads = SortedMap::new();
+        let mut leads = BTreeMap::new();
         for leader in all.iter().filter(|placed| !is_touched(placed)).filter_map(|placed| placed.leader) {
             *leads.entry(leader).or_default() += 1;
         }

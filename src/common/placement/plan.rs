@@ -8,8 +8,8 @@ use crate::common::language::values::{join_ids, pluralize};
 use crate::common::language::{PartitionArg, ReassignOptions};
 use crate::engine::time::format_duration;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// The rate of an estimate without a throttle, in bytes per second: half the rate of a hard disk, or of a network with one gigabit per second.
 const DEFAULT_RATE: u64 = 50_000_000;
@@ -72,7 +72,7 @@ impl ReassignmentPlan {
 
     /// The same plan with its obstacles: new replicas on brokers that are down, and partitions without a leader.
     pub fn with_obstacles(self, layout: &ClusterLayout) -> ReassignmentPlan {
-        let mut absent = SortedMap::<BrokerId, usize>::new();
+        let mut absent = BTreeMap::<BrokerId, usize>::new();
         for broker in self
             .moves
             .iter()
@@ -113,7 +113,7 @@ impl ReassignmentPlan {
         self.copied_bytes()?;
         let batch = self.batch.clamp(1, self.moves.len().max(1));
         let busiest = |moves: &[PartitionMove]| {
-            let (mut sent, mut taken) = (SortedMap::<BrokerId, u64>::new(), SortedMap::<BrokerId, u64>::new());
+            let (mut sent, mut taken) = (BTreeMap::<BrokerId, u64>::new(), BTreeMap::<BrokerId, u64>::new());
             for planned in moves {
                 let size = planned.current.size_bytes.unwrap_or(0);
                 for broker in planned.added_replicas() {

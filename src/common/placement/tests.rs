@@ -3,7 +3,7 @@
 use super::*;
 use crate::common::language::parse_line;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 
 fn ids(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().map(|id| BrokerId(*id)).collect()
@@ -78,7 +78,7 @@ fn a_new_broker_gets_its_share_and_no_more_is_copied_than_that_takes() {
         assert_eq!(plan(&apply_moves(&before, &moves), line), Ok(Vec::new()), "{line}: it is so already");
     }
     let away = plan(&layout("      ", before.partitions.clone()), "reassign topic orders --to 4,5,6").expect("a plan");
-    assert!(away.iter().all(|planned| planned.to.iter().collect::<SortedSet<_>>().len() == 3));
+    assert!(away.iter().all(|planned| planned.to.iter().collect::<BTreeSet<_>>().len() == 3));
     assert!(away.iter().all(|planned| planned.to.iter().all(|id| id.0 > 3)));
     let error = plan(&before, "reassign topic orders --to 1,2").expect_err("too few");
     assert_eq!(error, "orders has 3 replicas of each partition: 2 brokers cannot hold them");
@@ -117,7 +117,7 @@ fn a_partly_executed_plan_is_continued_not_restarted() {
 fn replicas_are_in_racks_of_their_own_while_there_are_enough() {
     let rack = |layout: &ClusterLayout, broker: &BrokerId| layout.brokers[broker].clone();
     let racks = |layout: &ClusterLayout, placed: &PartitionPlacement| {
-        placed.replicas.iter().map(|broker| rack(layout, broker)).collect::<SortedSet<_>>().len()
+        placed.replicas.iter().map(|broker| rack(layout, broker)).collect::<BTreeSet<_>>().len()
     };
     // 1, 2, 3 are in one rack, 4 and 5 in two others.
     let all: Vec<PartitionPlacement> = (0..9).map(|number| placed("orders", number, &[1, 2, 3], &[1, 2, 3])).collect();

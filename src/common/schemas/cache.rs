@@ -10,8 +10,8 @@ use super::{Json, Schema, SchemaReference, SchemaSource, wire};
 use crate::client::consumer::ConsumerRecord;
 use crate::common::admin::net::config::{ConnectionConfig, RegistryConfig};
 use crate::common::admin::net::http;
-use crate::sorted::SortedMap;
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -28,7 +28,7 @@ type CacheEntry = Result<Arc<Schema>, (String, Instant)>;
 pub struct SchemaCache {
     access: Arc<RegistryConfig>,
     agent: ureq::Agent,
-    entries: Mutex<SortedMap<i32, CacheEntry>>,
+    entries: Mutex<BTreeMap<i32, CacheEntry>>,
 }
 
 impl SchemaCache {
@@ -50,7 +50,7 @@ impl SchemaCache {
         Ok(Arc::new(SchemaCache { access, agent, entries: Mutex::default() }))
     }
 
-    fn lock(&self) -> MutexGuard<'_, SortedMap<i32, CacheEntry>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, CacheEntry>> {
         // Consistent after every operation, even after a panic.
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -3,7 +3,6 @@
 //! The values of `serde_json` store numbers with a point or more than 64 bits as floats.
 
 use crate::common::language::decimal::Decimal;
-use crate::sorted::Sorting;
 use std::collections::HashSet;
 use std::fmt;
 
@@ -111,7 +110,7 @@ impl Json {
             Json::List(items) => Json::List(items.iter().map(Json::sorted).collect()),
             Json::Object(fields) => {
                 let mut fields: Vec<_> = fields.iter().map(|(name, value)| (name.clone(), value.sorted())).collect();
-                fields.order_by(|(one, _), (other, _)| one.cmp(other));
+                fields.sort_by(|(one, _), (other, _)| one.cmp(other));
                 Json::Object(fields)
             }
             other => other.clone(),

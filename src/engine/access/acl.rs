@@ -7,9 +7,9 @@
 //!
 //! Not here: the rights that a request needs, and the storage of ACLs.
 
-use crate::sorted::{LargeMap, SortedMap, SortedSet};
 use core::net::IpAddr;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Bound;
 use std::str::FromStr;
@@ -210,7 +210,7 @@ pub struct AclSubject<'a> {
 #[serde(default)]
 pub struct AccessConfig {
     /// `super.users`: principals with all rights.
-    pub super_users: SortedSet<String>,
+    pub super_users: BTreeSet<String>,
     /// `allow.everyone.if.no.acl.found`: whether all clients may access a resource without ACLs.
     pub allow_everyone_if_no_acl_found: bool,
     /// `connections.max.reauth.ms`; 0: a login is valid for as long as its connection.
@@ -222,7 +222,7 @@ impl AccessConfig {
     ///
     /// # Errors
     /// If one of them is not `TYPE:NAME`.
-    pub fn parse_super_users(text: &str) -> Result<SortedSet<String>, String> {
+    pub fn parse_super_users(text: &str) -> Result<BTreeSet<String>, String> {
         let users = text.split(';').map(str::trim).filter(|user| !user.is_empty());
         let checked = users.map(|user| match user.split_once(':') {
             Some(_) => Ok(user.to_owned()),
@@ -264,7 +264,7 @@ impl AccessDecision<'_> {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<Acl>", into = "Vec<Acl>")]
 pub struct Acls {
-    by_name: SortedMap<ResourceType, LargeMap<String, SortedSet<Acl>>>,
+    by_name: BTreeMap<ResourceType, BTreeMap<String, BTreeSet<Acl>>>,
 }
 
 impl FromIterator<Acl> for Acls {
@@ -311,7 +311,7 @@ impl Acls {
 
     /// All ACLs, by resource type and name.
     pub fn iter(&self) -> impl Iterator<Item = &Acl> {
-        self.by_name.values().flat_map(LargeMap::values).flat_map(SortedSet::iter)
+        self.by_name.values().flat_map(BTreeMap::values).flat_map(BTreeSet::iter)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -405,7 +405,7 @@ impl Acls {
             }
         });
         let any = of_kind.and_then(|acls| acls.get(WILDCARD)).filter(|_| !name.starts_with(WILDCARD));
-        prefixes.chain(any).flat_map(SortedSet::iter).filter(move |acl| acl.matches_resource(name))
+        prefixes.chain(any).flat_map(BTreeSet::iter).filter(move |acl| acl.matches_resource(name))
     }
 }
 

@@ -8,10 +8,10 @@
 
 use crate::engine::access::scram::{ScramCredential, constant_time_eq};
 use crate::protocol::sasl::{ITERATIONS_MIN, ScramHash};
-use crate::sorted::SortedMap;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ pub fn split_principal(principal: &str) -> (&str, &str) {
 }
 
 /// All tokens, by id.
-pub type DelegationTokens = SortedMap<String, DelegationToken>;
+pub type DelegationTokens = BTreeMap<String, DelegationToken>;
 
 /// `delegation.token.*`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,7 +5,7 @@ use crate::engine::access::acl::{Operation, ResourceType};
 use crate::engine::access::login::ClientIdentity;
 use crate::engine::observe::EventKind;
 use crate::engine::time::Instant;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 /// The minimum time between two reports of the same refusal, in milliseconds.
 const REPORT_INTERVAL_MS: u64 = 60_000;
@@ -25,7 +25,7 @@ pub(in crate::engine) struct AccessDenial {
 /// Limits the events about denied operations: it remembers those that were reported recently.
 #[derive(Debug, Clone, Default)]
 pub(super) struct DenialReporter {
-    reported: LargeMap<(String, AccessDenial), Instant>,
+    reported: BTreeMap<(String, AccessDenial), Instant>,
 }
 
 impl DenialReporter {

@@ -9,10 +9,10 @@
 
 use crate::engine::access::failure::{LoginError, LoginFailure};
 use crate::engine::access::oauthbearer::{Jwt, TokenIdentity, base64url};
-use crate::sorted::LargeSet;
 use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde::Deserialize;
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// The byte before the coordinates of a point on a curve.
 const UNCOMPRESSED: u8 = 4;
@@ -211,7 +211,7 @@ impl JwtValidator {
             return Err(LoginError::WrongAudience);
         }
         // Kafka refuses a scope that is blank or repeated (`ClaimValidationUtils.validateScopes`).
-        let mut scopes = LargeSet::new();
+        let mut scopes = BTreeSet::new();
         if !strings(&claims["scope"]).map(trimmed).all(|scope| !scope.is_empty() && scopes.insert(scope)) {
             return Err(LoginError::InvalidClaim("scope"));
         }

@@ -47,9 +47,9 @@ use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::ConnectionId;
 pub use crate::protocol::sasl::SaslMechanism;
-use crate::sorted::LargeMap;
 use core::net::IpAddr;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The listener, address and certificate of a new connection.
@@ -82,9 +82,9 @@ pub enum ListenerAuth {
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct AccessControl {
     /// Connections to secured listeners.
-    sessions: LargeMap<ConnectionId, AuthSession>,
+    sessions: BTreeMap<ConnectionId, AuthSession>,
     /// Admitted requests whose responses are checked before they are sent.
-    pending: LargeMap<RequestToken, PendingResponse>,
+    pending: BTreeMap<RequestToken, PendingResponse>,
     denials: DenialReporter,
 }
 

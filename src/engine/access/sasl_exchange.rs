@@ -258,7 +258,7 @@ impl ScramChallenge {
 pub(super) mod tests {
     use super::*;
     use crate::engine::access::delegation::DelegationToken;
-    use crate::sorted::SortedMap;
+    use std::collections::BTreeMap;
     use std::num::NonZeroU32;
 
     /// `user` with the password `pencil`, salted as in RFC 7677, section 3.
@@ -270,7 +270,7 @@ pub(super) mod tests {
             (mechanism, ScramCredential::from_salted_password(hash, &salted, &salt, 4_096))
         };
         let credentials = [credential(SaslMechanism::ScramSha256), credential(SaslMechanism::ScramSha512)];
-        SortedMap::from([("user".to_owned(), SortedMap::from(credentials))])
+        BTreeMap::from([("user".to_owned(), BTreeMap::from(credentials))])
     }
 
     /// The answer to a challenge from a client that knows the password.
@@ -395,7 +395,7 @@ pub(super) mod tests {
             expires_ms: 1_000,
             max_ms: 2_000,
         };
-        let (users, tokens) = (users(), SortedMap::from([(token.id.clone(), token)]));
+        let (users, tokens) = (users(), BTreeMap::from([(token.id.clone(), token)]));
         let store = CredentialStore { users: &users, tokens: Some((&tokens, &key)), jwt_validator: None };
         let first = |name, now_ms| {
             let message = format!("n,,n={name},r=abc,tokenauth=true");

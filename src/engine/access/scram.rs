@@ -4,11 +4,11 @@
 //! mechanism.
 
 use crate::protocol::sasl::{ITERATIONS_MIN, SaslMechanism, ScramHash};
-use crate::sorted::SortedMap;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use ring::hmac;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::num::NonZeroU32;
 
@@ -29,7 +29,7 @@ pub fn mechanism_code(mechanism: SaslMechanism) -> Option<i8> {
 }
 
 /// Users that can log in, each with its credentials.
-pub type ScramUsers = SortedMap<String, SortedMap<SaslMechanism, ScramCredential>>;
+pub type ScramUsers = BTreeMap<String, BTreeMap<SaslMechanism, ScramCredential>>;
 
 /// One credential (`UserScramCredentialRecord`).
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

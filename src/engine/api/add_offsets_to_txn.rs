@@ -11,8 +11,8 @@ use crate::engine::io::Ctx;
 use crate::engine::txn::AfterCommit;
 use crate::engine::txn::responses::add_offsets_response;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::SortedSet;
 use kafka_protocol::messages::AddOffsetsToTxnRequest;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Adds a group's partition.
@@ -28,7 +28,7 @@ impl BrokerApi for AddOffsetsToTxnRequest {
                 group::partition_for(&request.group_id, partitions)
             }
         };
-        let partitions = SortedSet::from([(Arc::from(OFFSETS_TOPIC), partition)]);
+        let partitions = BTreeSet::from([(Arc::from(OFFSETS_TOPIC), partition)]);
         let producer = (request.producer_id.0, request.producer_epoch);
         let outcome = broker.with_txns(cx, |txns, cx, context| {
             if request.transactional_id.is_empty() {

@@ -16,7 +16,6 @@ use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
 use crate::protocol::peer::AddPartitionsToTxnRequest as Wanted;
-use crate::sorted::{SortedMap, SortedSet};
 use indexmap::IndexMap;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{
@@ -24,6 +23,7 @@ use kafka_protocol::messages::{
     add_partitions_to_txn_response as wire,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The first version that only brokers send.
@@ -141,7 +141,7 @@ fn verify_partitions(
         shard.state_for_verification(&requested.transactional_id)?.verify(producer, partition)
     };
     let checked = |partition| (partition, check(txns, partition).err().unwrap_or(ErrorCode::None));
-    let results: SortedMap<&TopicPartition, ErrorCode> = requested.partitions.iter().map(checked).collect();
+    let results: BTreeMap<&TopicPartition, ErrorCode> = requested.partitions.iter().map(checked).collect();
     txns.shared.set_add_results(request, index, |partition| results[partition]);
 }
 
@@ -157,7 +157,7 @@ fn add_to_transaction(
         return Err(ErrorCode::InvalidRequest);
     }
     let producer = (requested.producer_id, requested.producer_epoch);
-    let partitions: SortedSet<TopicPartition> = requested.partitions.iter().cloned().collect();
+    let partitions: BTreeSet<TopicPartition> = requested.partitions.iter().cloned().collect();
     let is_added = txns.with_shard(cx, context, &requested.transactional_id, |shard, cx, context, id| {
         let state = shard.existing_state(id)?;
         let is_trusted = cx.has_mutant(Mutant::FencedEpochAccepted) && producer.0 == state.producer_id;

@@ -14,10 +14,10 @@ use crate::engine::txn::TRANSACTIONS_TOPIC;
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{AdminRequest, RequestHeader};
 use crate::protocol::peer::{ForwardRequest, PeerRequest};
-use crate::sorted::SortedSet;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeSet;
 
 /// How long to wait before a topic's creation is requested again, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
@@ -37,7 +37,7 @@ impl Broker {
         if !allowed || !self.config.cluster.auto_create_topics_enable {
             return;
         }
-        let missing: SortedSet<String> = request
+        let missing: BTreeSet<String> = request
             .topics
             .iter()
             .flatten()

@@ -12,10 +12,10 @@ use crate::engine::group::responses::text;
 use crate::engine::io::Ctx;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::LargeSet;
 use kafka_protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The first version with a member's protocol.
@@ -30,7 +30,7 @@ impl GroupApi for ConsumerGroupDescribeRequest {
         request: &Self,
     ) {
         // Returns each group once, because a response may be thousands of times as large as the request.
-        let mut unique = LargeSet::new();
+        let mut unique = BTreeSet::new();
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
             let mut described = match groups.shard_for_read(context, id) {
                 _ if id.is_empty() => error_group(ErrorCode::InvalidGroupId, None),

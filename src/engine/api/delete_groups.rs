@@ -6,9 +6,9 @@ use crate::engine::coordinator::CoordinatorContext;
 use crate::engine::group::GroupCoordinators;
 use crate::engine::io::Ctx;
 use crate::protocol::codec::Response;
-use crate::sorted::SortedSet;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
+use std::collections::BTreeSet;
 
 impl GroupApi for DeleteGroupsRequest {
     fn handle(
@@ -19,7 +19,7 @@ impl GroupApi for DeleteGroupsRequest {
         request: &Self,
     ) {
         // A group that is named twice gets one result.
-        let mut unique = SortedSet::new();
+        let mut unique = BTreeSet::new();
         let names: Vec<&GroupId> = request.groups_names.iter().filter(|id| unique.insert(*id)).collect();
         let results = names.iter().map(|id| DeletableGroupResult::default().with_group_id((*id).clone()));
         let response = DeleteGroupsResponse::default().with_results(results.collect());

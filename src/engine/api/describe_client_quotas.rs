@@ -4,11 +4,11 @@ use crate::engine::api::{ImageApi, MetadataView};
 use crate::engine::quota::image::{QuotaEntity, QuotaKey, QuotaLimit};
 use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
 use kafka_protocol::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
 use kafka_protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 
 /// How a part of the filter matches: a name, every other one, or any of a kind.
 const EXACT: i8 = 0;
@@ -33,14 +33,14 @@ impl ImageApi for DescribeClientQuotasRequest {
 
 /// Types and names that an entity needs; `None`: any name.
 struct QuotaFilter<'a> {
-    parts: SortedMap<&'a str, Option<&'a str>>,
+    parts: BTreeMap<&'a str, Option<&'a str>>,
     is_strict: bool,
 }
 
 impl<'a> QuotaFilter<'a> {
     fn new(components: &'a [ComponentData], is_strict: bool) -> Result<QuotaFilter<'a>, (ErrorCode, String)> {
         let invalid = |message: String| Err((ErrorCode::InvalidRequest, message));
-        let mut parts = SortedMap::new();
+        let mut parts = BTreeMap::new();
         for component in components {
             let (kind, name) = (component.entity_type.as_str(), component._match.as_deref());
             if kind.is_empty() {
@@ -76,7 +76,7 @@ impl<'a> QuotaFilter<'a> {
     }
 }
 
-fn quota_entry(entity: &QuotaEntity, quotas: &SortedMap<QuotaKey, QuotaLimit>) -> EntryData {
+fn quota_entry(entity: &QuotaEntity, quotas: &BTreeMap<QuotaKey, QuotaLimit>) -> EntryData {
     let part = |(kind, name): (&'static str, &str)| {
         let name = (!name.is_empty()).then(|| StrBytes::from_string(name.to_owned()));
         EntityData::default().with_entity_type(StrBytes::from_static_str(kind)).with_entity_name(name)

@@ -13,13 +13,13 @@ use crate::engine::controller::topics;
 use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::LargeSet;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeSet;
 
 /// The loggers of a broker (`ConfigResource.Type.BROKER_LOGGER`).
 const BROKER_LOGGER: i8 = 8;
@@ -32,7 +32,7 @@ impl ImageApi for DescribeConfigsRequest {
     ) -> Response {
         let with_docs = header.version >= 3 && request.include_documentation;
         // Each resource once: a response may be thousands of times as large as the request.
-        let mut unique = LargeSet::new();
+        let mut unique = BTreeSet::new();
         let new = request
             .resources
             .iter()

@@ -9,10 +9,10 @@ use crate::engine::group::{GroupCoordinators, responses};
 use crate::engine::io::Ctx;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::LargeSet;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeSet;
 
 /// The state of a group that does not exist.
 const DEAD: &str = "Dead";
@@ -28,7 +28,7 @@ impl GroupApi for DescribeGroupsRequest {
         request: &Self,
     ) {
         // Each group once: a response may be thousands of times as large as the request.
-        let mut unique = LargeSet::new();
+        let mut unique = BTreeSet::new();
         let described = request.groups.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
             let mut described = match groups.shard(context, id) {
                 Err(error) => error_group(error),

@@ -8,13 +8,13 @@ use crate::engine::replica::partition::Replica;
 use crate::engine::replica::{ReplicaEnv, ReplicaManager};
 use crate::protocol::codec::Response;
 use crate::protocol::ids::{BrokerId, LogDir, PartitionId};
-use crate::sorted::{LargeMap, LargeSet};
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An unknown size.
 const UNKNOWN_SIZE: i64 = -1;
@@ -33,7 +33,7 @@ pub(in crate::engine) fn find_log_dir(env: &ReplicaEnv, path: &str) -> Option<Lo
 }
 
 /// The logs of a directory, by topic.
-type LogsByTopic = LargeMap<String, Vec<DescribeLogDirsPartition>>;
+type LogsByTopic = BTreeMap<String, Vec<DescribeLogDirsPartition>>;
 
 fn partitions_of(topic: &DescribableLogDirTopic) -> impl Iterator<Item = (&str, i32)> {
     topic.partitions.iter().map(|number| (topic.topic.as_str(), *number))
@@ -69,12 +69,12 @@ impl ReplicaApi for DescribeLogDirsRequest {
         &RequestContext { token, .. }: &RequestContext,
         request: &Self,
     ) {
-        let requested: Option<LargeSet<(&str, i32)>> =
+        let requested: Option<BTreeSet<(&str, i32)>> =
             request.topics.as_ref().map(|topics| topics.iter().flat_map(partitions_of).collect());
         let is_requested = |topic: &str, id: PartitionId| {
             requested.as_ref().is_none_or(|requested| requested.contains(&(topic, id.partition)))
         };
-        let mut dirs: LargeMap<LogDir, LogsByTopic> =
+        let mut dirs: BTreeMap<LogDir, LogsByTopic> =
             LogDir::all(env.config.log_dirs).map(|dir| (dir, LogsByTopic::new())).collect();
         for (id, replica) in replicas.iter().filter(|(id, replica)| is_requested(&replica.topic, *id)) {
             for (dir, log) in describe_logs(replicas, id, replica) {

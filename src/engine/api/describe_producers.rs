@@ -10,10 +10,10 @@ use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
-use crate::sorted::LargeSet;
 use kafka_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, ProducerId};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeSet;
 
 /// Responds with the producers in this broker's replicas.
 impl ReplicaApi for DescribeProducersRequest {
@@ -26,7 +26,7 @@ impl ReplicaApi for DescribeProducersRequest {
     ) {
         let mut results = Vec::with_capacity(request.topics.len());
         // Each partition once: a response may be thousands of times as large as the request.
-        let mut unique = LargeSet::new();
+        let mut unique = BTreeSet::new();
         for topic in &request.topics {
             let found = if topics::is_valid_name(&topic.name) {
                 resolve_topic(env.image, &topic.name, uuid::Uuid::nil())

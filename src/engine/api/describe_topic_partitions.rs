@@ -9,7 +9,6 @@ use crate::engine::controller::record::PartitionState;
 use crate::engine::controller::{configs, topics};
 use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
-use crate::sorted::SortedSet;
 use kafka_protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
@@ -17,6 +16,7 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeSet;
 
 impl ImageApi for DescribeTopicPartitionsRequest {
     fn handle(
@@ -27,7 +27,7 @@ impl ImageApi for DescribeTopicPartitionsRequest {
         let limit = configs::broker_value(image, config, broker, "max.request.partition.size.limit");
         let limit = limit.and_then(|limit| limit.parse::<i32>().ok()).unwrap_or(2_000);
         let limit = usize::try_from(request.response_partition_limit.min(limit)).unwrap_or(0).max(1);
-        let requested: SortedSet<&str> = if request.topics.is_empty() {
+        let requested: BTreeSet<&str> = if request.topics.is_empty() {
             image.topic_ids.keys().map(String::as_str).collect()
         } else {
             request.topics.iter().map(|topic| topic.name.0.as_str()).collect()
@@ -59,7 +59,7 @@ impl ImageApi for DescribeTopicPartitionsRequest {
 }
 
 /// No partition has a negative number.
-fn invalid_cursor_response(requested: &SortedSet<&str>) -> Response {
+fn invalid_cursor_response(requested: &BTreeSet<&str>) -> Response {
     let topic = |name: &&str| {
         DescribeTopicPartitionsResponseTopic::default()
             .with_name(Some(TopicName(StrBytes::from_string((*name).to_owned()))))

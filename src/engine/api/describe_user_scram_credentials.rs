@@ -6,12 +6,12 @@ use crate::engine::api::{ImageApi, MetadataView};
 use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::sasl::SaslMechanism;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
 };
 use kafka_protocol::messages::{DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 
 const DUPLICATE_USER_MESSAGE: &str = "Cannot describe SCRAM credentials for the same user twice in a single request";
 const UNKNOWN_USER_MESSAGE: &str = "Attempt to describe a user credential that does not exist";
@@ -25,7 +25,7 @@ impl ImageApi for DescribeUserScramCredentialsRequest {
         let results: Vec<DescribeUserScramCredentialsResult> = match requested {
             None => users.iter().map(|(name, credentials)| describe_user(name, credentials)).collect(),
             Some(requested) => {
-                let mut times: SortedMap<&str, usize> = SortedMap::new();
+                let mut times: BTreeMap<&str, usize> = BTreeMap::new();
                 requested.iter().for_each(|user| *times.entry(user.name.as_str()).or_default() += 1);
                 let result = |(name, times): (&&str, &usize)| match (users.get(*name), times) {
                     (_, 2..) => error_result(name, ErrorCode::DuplicateResource, DUPLICATE_USER_MESSAGE),
@@ -41,7 +41,7 @@ impl ImageApi for DescribeUserScramCredentialsRequest {
 
 fn describe_user(
     user: &str,
-    credentials: &SortedMap<SaslMechanism, ScramCredential>,
+    credentials: &BTreeMap<SaslMechanism, ScramCredential>,
 ) -> DescribeUserScramCredentialsResult {
     let info = |(mechanism, credential): (&SaslMechanism, &ScramCredential)| {
         let iterations = i32::try_from(credential.iterations).unwrap_or(i32::MAX);

@@ -20,8 +20,8 @@ use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::fetch::{AbortedTransaction, FetchReply, FetchReplyPartition, FetchReplyTopic, NodeEndpoint};
 use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
-use crate::sorted::LargeMap;
 use kafka_protocol::messages::FetchRequest;
+use std::collections::BTreeMap;
 
 /// The first version with topic ids.
 const IDS_FROM: i16 = 13;
@@ -360,7 +360,7 @@ fn build_response(
     is_full: bool,
 ) -> (FetchReply, usize) {
     let mut reply = FetchReply { session_id, ..FetchReply::from_error(ErrorCode::None) };
-    let mut topic_indexes: LargeMap<(String, TopicId), usize> = LargeMap::new();
+    let mut topic_indexes: BTreeMap<(String, TopicId), usize> = BTreeMap::new();
     set.next_slot = draft.next_start;
     for PartitionRead { slot: index, result, is_held_back } in draft.reads {
         let slot = set.slot_mut(index).expect("a slot that was read");

@@ -13,7 +13,7 @@ use crate::protocol::api::for_each_admin_api;
 use crate::protocol::codec::{AdminRequest, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
-use crate::sorted::{LargeMap, LargeSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long an admin request may wait for a controller, in milliseconds (`request.timeout.ms` of Kafka's brokers).
 const FORWARD_TIMEOUT_MS: u64 = 30_000;
@@ -32,11 +32,11 @@ struct PendingForward {
 /// The requests in progress, including those that wait for a controller.
 #[derive(Debug, Clone, Default)]
 pub struct ForwardQueue {
-    pending: LargeMap<RequestToken, PendingForward>,
-    unsent: LargeSet<RequestToken>,
+    pending: BTreeMap<RequestToken, PendingForward>,
+    unsent: BTreeSet<RequestToken>,
     /// Requests that wait before a retry, by the time of the retry.
-    backing_off: LargeSet<(Instant, RequestToken)>,
-    deadlines: LargeSet<(Instant, RequestToken)>,
+    backing_off: BTreeSet<(Instant, RequestToken)>,
+    deadlines: BTreeSet<(Instant, RequestToken)>,
 }
 
 impl ForwardQueue {

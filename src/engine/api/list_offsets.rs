@@ -11,10 +11,10 @@ use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
-use crate::sorted::LargeSet;
 use kafka_protocol::messages::ListOffsetsResponse;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use std::collections::BTreeSet;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -42,8 +42,8 @@ impl ReplicaApi for ListOffsetsRequest {
         &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let mut unique = LargeSet::new();
-        let mut duplicates = LargeSet::new();
+        let mut unique = BTreeSet::new();
+        let mut duplicates = BTreeSet::new();
         for topic in &request.topics {
             for partition in &topic.partitions {
                 if !unique.insert((&topic.name, partition.partition_index)) {

@@ -18,13 +18,13 @@ use crate::engine::io::Ctx;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
-use crate::sorted::LargeSet;
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
     OffsetFetchResponseTopics,
 };
 use kafka_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeSet;
 
 const BATCHED_GROUPS_FROM: i16 = 8;
 /// The first version with an error for the group. Before, only partitions had errors.
@@ -45,7 +45,7 @@ impl GroupApi for OffsetFetchRequest {
     ) {
         let response = if header.version >= BATCHED_GROUPS_FROM {
             // Returns each group once, because a response may be thousands of times as large as the request.
-            let mut unique = LargeSet::new();
+            let mut unique = BTreeSet::new();
             let results = request.groups.iter().filter(|group| unique.insert(group.group_id.as_str())).map(|group| {
                 let topics = group.topics.as_ref();
                 let mut requested: RequestedTopics = topics
@@ -76,7 +76,7 @@ impl GroupApi for OffsetFetchRequest {
 
 /// The topics with their partitions, without repeated ones.
 fn dedup_partitions<'a>(topics: impl Iterator<Item = (&'a TopicName, &'a Vec<i32>)>) -> Vec<(TopicName, Vec<i32>)> {
-    let mut unique = LargeSet::new();
+    let mut unique = BTreeSet::new();
     let mut new = |name: &'a TopicName, number: &i32| unique.insert((name.as_str(), *number));
     topics
         .map(|(name, numbers)| (name.clone(), numbers.iter().copied().filter(|number| new(name, number)).collect()))

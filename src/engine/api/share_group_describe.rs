@@ -11,10 +11,10 @@ use crate::engine::group::share::image::ShareGroupImage;
 use crate::engine::group::share::record::ShareMember;
 use crate::engine::io::Ctx;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::LargeSet;
 use kafka_protocol::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl GroupApi for ShareGroupDescribeRequest {
@@ -26,7 +26,7 @@ impl GroupApi for ShareGroupDescribeRequest {
         request: &Self,
     ) {
         // Each group once: a response may be thousands of times as large as the request.
-        let mut unique = LargeSet::new();
+        let mut unique = BTreeSet::new();
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
             let mut described = match groups.shard_for_read(context, id) {
                 _ if id.is_empty() => error_group(ErrorCode::InvalidGroupId, None),

@@ -16,12 +16,12 @@ use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{PartitionId, TopicId};
 use crate::protocol::newer_versions::LAG;
 use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
-use crate::sorted::{LargeSet, SortedMap};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_share_group_offsets_response as altered;
 use kafka_protocol::messages::delete_share_group_offsets_response as deleted;
 use kafka_protocol::messages::describe_share_group_offsets_response as described;
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The first version with the lag.
@@ -115,7 +115,7 @@ pub(in crate::engine) fn describe_response(
     results: &[RequestAndResponse],
 ) -> m::DescribeShareGroupOffsetsResponse {
     let states = results.iter().map(|(requested, state)| ((Arc::clone(&requested.group), requested.partition), state));
-    let states: SortedMap<(Arc<str>, PartitionId), &ShareStateResponse> = states.collect();
+    let states: BTreeMap<(Arc<str>, PartitionId), &ShareStateResponse> = states.collect();
     let group = |group: &GroupToDescribe| {
         let id: Arc<str> = Arc::from(group.id.as_str());
         let mut topics: Vec<described::DescribeShareGroupOffsetsResponseTopic> = Vec::new();
@@ -222,7 +222,7 @@ pub(in crate::engine) fn alter_response(
 impl BrokerApi for m::DeleteShareGroupOffsetsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let mut response = m::DeleteShareGroupOffsetsResponse::default();
-        let mut topic_ids = LargeSet::new();
+        let mut topic_ids = BTreeSet::new();
         for requested in &request.topics {
             let found = broker.image.topic_by_name(&requested.topic_name).map(|found| found.id);
             topic_ids.extend(found);

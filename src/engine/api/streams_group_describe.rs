@@ -15,7 +15,7 @@ use crate::protocol::messages::streams::{
     Assignment, DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology, Endpoint, KeyValue, TopicInfo,
 };
 use crate::protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
-use crate::sorted::LargeSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl GroupApi for StreamsGroupDescribeRequest {
@@ -27,7 +27,7 @@ impl GroupApi for StreamsGroupDescribeRequest {
         request: &Self,
     ) {
         // Each group once: a response may be thousands of times as large as the request.
-        let mut unique = LargeSet::new();
+        let mut unique = BTreeSet::new();
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
             let described = match groups.shard_for_read(context, id) {
                 _ if id.is_empty() => error_group(ErrorCode::InvalidGroupId, None),

@@ -16,7 +16,6 @@ use crate::protocol::codec::RequestHeader;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::streams::{TaskIds, Topology};
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, WireField};
-use crate::sorted::Sorting;
 use bytes::BytesMut;
 use kafka_protocol::protocol::StrBytes;
 use std::sync::Arc;
@@ -158,7 +157,7 @@ fn parse_heartbeat(header: &RequestHeader, request: &StreamsGroupHeartbeatReques
 /// A copy of a topology with sorted subtopologies, which does not keep the request's bytes in memory.
 fn normalized_topology(topology: &Topology) -> Topology {
     let mut topology = topology.clone();
-    topology.subtopologies.order_by(|a, b| a.subtopology_id.cmp(&b.subtopology_id));
+    topology.subtopologies.sort_by(|a, b| a.subtopology_id.cmp(&b.subtopology_id));
     let mut bytes = BytesMut::new();
     topology.write_to(&mut bytes);
     Topology::read_from(&mut bytes.freeze()).expect("it was just written")

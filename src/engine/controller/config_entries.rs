@@ -16,7 +16,7 @@ use crate::engine::controller::record::ConfigResource;
 use crate::engine::controller::secrets;
 use crate::engine::telemetry::subscriptions;
 use crate::protocol::ids::{BrokerId, LogDir};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// One configuration in a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,7 +77,7 @@ pub fn topic_entries(
     image: &MetadataImage,
     cluster: &ClusterConfig,
     broker: Option<BrokerId>,
-    own: &SortedMap<String, String>,
+    own: &BTreeMap<String, String>,
 ) -> Vec<ConfigEntry> {
     let entry = |def: &'static ConfigDef| {
         let own = own.get(def.name).map(String::as_str);
@@ -142,9 +142,9 @@ pub fn cluster_entries(image: &MetadataImage) -> Vec<ConfigEntry> {
     .collect()
 }
 
-fn assigned_values(image: &MetadataImage, config: &ClusterConfig, broker: BrokerId) -> SortedMap<&'static str, String> {
+fn assigned_values(image: &MetadataImage, config: &ClusterConfig, broker: BrokerId) -> BTreeMap<&'static str, String> {
     let log_dirs = LogDir::all(config.log_dirs).map(|dir| log_dir_path(broker, dir));
-    let mut assigned = SortedMap::from([("broker.id", broker.to_string()), ("node.id", broker.to_string())]);
+    let mut assigned = BTreeMap::from([("broker.id", broker.to_string()), ("node.id", broker.to_string())]);
     if let Some(registration) = image.brokers.get(&broker) {
         // As Kafka writes it: an IPv6 address in brackets.
         let is_ipv6 = registration.host.contains(':');

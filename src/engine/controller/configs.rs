@@ -12,10 +12,10 @@ use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::ConfigResource;
 use crate::engine::controller::static_config;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// The dynamic configurations: [`MetadataImage::configs`], or its next state.
-pub(super) type DynamicConfigs = SortedMap<ConfigResource, SortedMap<String, String>>;
+pub(super) type DynamicConfigs = BTreeMap<ConfigResource, BTreeMap<String, String>>;
 
 const GROUP_HEARTBEAT: &str = "consumer.heartbeat.interval.ms";
 const GROUP_SESSION: &str = "consumer.session.timeout.ms";
@@ -120,7 +120,7 @@ fn topic_layers(
     dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
     broker: Option<BrokerId>,
-    own: Option<&SortedMap<String, String>>,
+    own: Option<&BTreeMap<String, String>>,
     name: &str,
 ) -> Vec<ConfigValue> {
     let def = config_table::find(ConfigScope::Topic, name).expect("the configurations asked for are in the table");
@@ -131,7 +131,7 @@ fn topic_value(
     dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
     broker: Option<BrokerId>,
-    own: Option<&SortedMap<String, String>>,
+    own: Option<&BTreeMap<String, String>>,
     name: &str,
 ) -> String {
     let found = topic_layers(dynamic, cluster, broker, own, name);
@@ -146,7 +146,7 @@ fn topic_value(
 pub(super) fn validate_compaction_lags(
     dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
-    own: &SortedMap<String, String>,
+    own: &BTreeMap<String, String>,
 ) -> Result<(), String> {
     let value = |name: &str| topic_value(dynamic, cluster, None, Some(own), name);
     let [least, most] = ["min.compaction.lag.ms", "max.compaction.lag.ms"].map(|name| (name, value(name)));
@@ -234,10 +234,7 @@ pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, gr
 ///
 /// # Errors
 /// Kafka's message.
-pub(super) fn validate_group_configs(
-    cluster: &ClusterConfig,
-    values: &SortedMap<String, String>,
-) -> Result<(), String> {
+pub(super) fn validate_group_configs(cluster: &ClusterConfig, values: &BTreeMap<String, String>) -> Result<(), String> {
     for (name, value) in values {
         let Some(def) = config_table::find(ConfigScope::Group, name) else {
             return Err(format!("Unknown group config name: {name}"));
@@ -274,7 +271,7 @@ fn consumer_timeout_defaults(cluster: &ClusterConfig) -> (u64, u64, GroupTimeout
 fn validate_timeouts(
     kind: &str,
     (heartbeat_ms, session_ms, bounds): (u64, u64, GroupTimeoutBounds),
-    values: &SortedMap<String, String>,
+    values: &BTreeMap<String, String>,
 ) -> Result<(), String> {
     let own = |what: &str| values.get(&format!("{kind}.{what}")).and_then(|value| value.trim().parse::<u64>().ok());
     let (heartbeat, session) = ("heartbeat.interval.ms", "session.timeout.ms");
@@ -485,7 +482,7 @@ mod tests {
         assert!(error_message(&[(STREAMS_STANDBYS, "3")]).ends_with("group.streams.max.standby.replicas"));
         let mut odd = cluster.clone();
         odd.group_consumer_min_session_timeout_ms = 1;
-        let values = SortedMap::from([(GROUP_SESSION.to_owned(), "5000".to_owned())]);
+        let values = BTreeMap::from([(GROUP_SESSION.to_owned(), "5000".to_owned())]);
         let message = validate_group_configs(&odd, &values).expect_err("as long as a heartbeat's interval");
         assert_eq!(message, "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms");
     }

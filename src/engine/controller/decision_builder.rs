@@ -13,8 +13,7 @@ use crate::engine::controller::record::{MetadataRecord, PartitionState};
 use crate::engine::controller::{ControllerDecision, ControllerReply, features};
 use crate::engine::observe::{ElectionReason, EventKind};
 use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
-use crate::sorted::{LargeMap, SortedMap};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// Collects the records and events of one decision of the controller, and tracks the resulting partitions and active
 /// brokers.
@@ -24,8 +23,8 @@ pub(super) struct DecisionBuilder<'a> {
     /// The static configuration.
     pub config: &'a ClusterConfig,
     next_offset: i64,
-    partitions: LargeMap<PartitionId, PartitionState>,
-    active: SortedMap<BrokerId, bool>,
+    partitions: BTreeMap<PartitionId, PartitionState>,
+    active: BTreeMap<BrokerId, bool>,
     /// The sweeps that earlier decisions have left.
     pending: &'a VecDeque<PartitionSweep>,
     records: Vec<MetadataRecord>,
@@ -45,7 +44,7 @@ impl<'a> DecisionBuilder<'a> {
             image,
             config,
             next_offset,
-            partitions: LargeMap::new(),
+            partitions: BTreeMap::new(),
             active: pending.iter().flat_map(PartitionSweep::leaving_brokers).map(|broker| (*broker, false)).collect(),
             pending,
             records: Vec::new(),

@@ -14,10 +14,10 @@ use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use crate::protocol::peer::*;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 use uuid::Uuid;
 
 /// A registration in the image.
@@ -218,11 +218,11 @@ impl ControllerHarness {
         want_fence: bool,
         want_shut_down: bool,
     ) -> BrokerHeartbeatResponse {
-        self.heartbeat_with(id, applied, (want_fence, want_shut_down), SortedMap::new())
+        self.heartbeat_with(id, applied, (want_fence, want_shut_down), BTreeMap::new())
     }
 
     /// A healthy broker reports damaged replicas.
-    pub fn report_damage(&mut self, id: i32, damaged: SortedMap<PartitionId, i64>) {
+    pub fn report_damage(&mut self, id: i32, damaged: BTreeMap<PartitionId, i64>) {
         let applied = self.end_offset() - 1;
         self.heartbeat_with(id, applied, (false, false), damaged);
     }
@@ -232,7 +232,7 @@ impl ControllerHarness {
         id: i32,
         applied: i64,
         (want_fence, want_shut_down): (bool, bool),
-        damaged: SortedMap<PartitionId, i64>,
+        damaged: BTreeMap<PartitionId, i64>,
     ) -> BrokerHeartbeatResponse {
         let request = BrokerHeartbeatRequest {
             broker: BrokerId(id),

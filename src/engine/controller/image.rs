@@ -12,9 +12,9 @@ use crate::engine::access::image::AccessImage;
 use crate::engine::controller::record::{ConfigResource, MetadataRecord, PartitionState};
 use crate::engine::quota::image::QuotaImage;
 use crate::protocol::ids::{BrokerId, DirectoryId, PartitionId, TopicId};
-use crate::sorted::{LargeMap, LargeSet, SortedMap, SortedSet};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use uuid::Uuid;
 
@@ -26,17 +26,17 @@ pub struct MetadataImage {
     /// The epoch of the last record applied.
     pub epoch: i32,
     /// Registered brokers.
-    pub brokers: SortedMap<BrokerId, BrokerImage>,
-    pub topics: LargeMap<TopicId, Arc<TopicImage>>,
+    pub brokers: BTreeMap<BrokerId, BrokerImage>,
+    pub topics: BTreeMap<TopicId, Arc<TopicImage>>,
     /// Topic ids by name.
-    pub topic_ids: LargeMap<String, TopicId>,
+    pub topic_ids: BTreeMap<String, TopicId>,
     /// Configurations that were set.
     #[serde(with = "crate::engine::controller::image::pairs")]
-    pub configs: SortedMap<ConfigResource, SortedMap<String, String>>,
+    pub configs: BTreeMap<ConfigResource, BTreeMap<String, String>>,
     /// Feature levels.
-    pub features: SortedMap<String, i16>,
+    pub features: BTreeMap<String, i16>,
     /// The voters of the quorum (KIP-853).
-    pub voters: SortedMap<BrokerId, DirectoryId>,
+    pub voters: BTreeMap<BrokerId, DirectoryId>,
     /// The next free producer id.
     pub next_producer_id: i64,
     /// ACLs, passwords and delegation tokens.
@@ -73,7 +73,7 @@ pub struct BrokerImage {
 pub struct TopicImage {
     pub name: String,
     pub id: TopicId,
-    pub partitions: SortedMap<i32, PartitionState>,
+    pub partitions: BTreeMap<i32, PartitionState>,
 }
 
 impl MetadataImage {
@@ -217,7 +217,7 @@ impl MetadataImage {
     }
 
     fn add_topic(&mut self, name: &str, id: TopicId) {
-        let topic = TopicImage { name: name.to_owned(), id, partitions: SortedMap::new() };
+        let topic = TopicImage { name: name.to_owned(), id, partitions: BTreeMap::new() };
         assert!(self.topics.insert(id, Arc::new(topic)).is_none(), "a topic id is used once");
         assert!(self.topic_ids.insert(name.to_owned(), id).is_none(), "one topic has a name at a time");
     }
@@ -305,7 +305,7 @@ impl MetadataImage {
 pub struct ImageError(#[from] serde_json::Error);
 
 /// The keys whose values are not the same in both maps.
-fn differing_keys<K: Ord + Clone, V: PartialEq>(a: &SortedMap<K, V>, b: &SortedMap<K, V>) -> SortedSet<K> {
+fn differing_keys<K: Ord + Clone, V: PartialEq>(a: &BTreeMap<K, V>, b: &BTreeMap<K, V>) -> BTreeSet<K> {
     let removed = a.keys().filter(|key| !b.contains_key(*key));
     let new = b.iter().filter(|(key, value)| a.get(*key) != Some(*value)).map(|(key, _)| key);
     removed.chain(new).cloned().collect()
@@ -315,13 +315,13 @@ fn differing_keys<K: Ord + Clone, V: PartialEq>(a: &SortedMap<K, V>, b: &SortedM
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MetadataDelta {
     /// Partitions that are new or changed.
-    pub partitions: LargeSet<PartitionId>,
+    pub partitions: BTreeSet<PartitionId>,
     /// Topics that were deleted, with the partitions they had.
-    pub removed_topics: LargeMap<TopicId, Arc<TopicImage>>,
+    pub removed_topics: BTreeMap<TopicId, Arc<TopicImage>>,
     /// Brokers that registered, were fenced, unfenced, began to stop or left.
-    pub brokers: SortedSet<BrokerId>,
+    pub brokers: BTreeSet<BrokerId>,
     /// Resources whose configuration changed.
-    pub configs: SortedSet<ConfigResource>,
+    pub configs: BTreeSet<ConfigResource>,
     /// The voters of the quorum changed.
     pub has_new_voters: bool,
     /// The level of a feature changed.
@@ -332,19 +332,19 @@ pub struct MetadataDelta {
 
 /// A map whose keys are not strings, as a list of pairs, because of JSON.
 pub mod pairs {
-    use crate::sorted::SortedMap;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use std::collections::BTreeMap;
 
     /// Writes the pairs.
     pub fn serialize<K: Serialize, V: Serialize, S: Serializer>(
-        map: &SortedMap<K, V>,
+        map: &BTreeMap<K, V>,
         serializer: S,
     ) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(map)
     }
 
     /// Reads the pairs.
-    pub fn deserialize<'de, K, V, D>(deserializer: D) -> Result<SortedMap<K, V>, D::Error>
+    pub fn deserialize<'de, K, V, D>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
     where
         K: Deserialize<'de> + Ord,
         V: Deserialize<'de>,
@@ -368,7 +368,7 @@ mod tests {
         let shrunk = PartitionState { isr: vec![broker(1)], partition_epoch: 1, ..state.clone() };
         let records = vec![
             MetadataRecord::LeaderChange { leader: broker(1), epoch: 1 },
-            MetadataRecord::Voters { voters: SortedMap::from([(broker(1), DirectoryId(Uuid::from_u128(11)))]) },
+            MetadataRecord::Voters { voters: BTreeMap::from([(broker(1), DirectoryId(Uuid::from_u128(11)))]) },
             MetadataRecord::Feature { name: "metadata.version".to_owned(), level: 27 },
             MetadataRecord::RegisterBroker {
                 broker: broker(1),
@@ -440,7 +440,7 @@ mod tests {
     fn a_topic_that_comes_and_goes_within_one_delta_leaves_no_partition_in_it() {
         let (image, _) = sample();
         let id = image.topic_ids["orders"];
-        let mut delta = MetadataDelta { partitions: LargeSet::from([PartitionId::new(id, 0)]), ..Default::default() };
+        let mut delta = MetadataDelta { partitions: BTreeSet::from([PartitionId::new(id, 0)]), ..Default::default() };
         image.clone().apply(10, 1, &MetadataRecord::RemoveTopic { id }, &mut delta);
         assert!(delta.partitions.is_empty());
     }
@@ -453,7 +453,7 @@ mod tests {
         assert!(delta.is_snapshot && delta.partitions.len() == 1 && delta.configs.len() == 1);
         let removed = MetadataImage::diff(&image, &MetadataImage::default());
         assert_eq!(removed.removed_topics.len(), 1);
-        assert_eq!(removed.brokers, SortedSet::from([broker(1)]));
+        assert_eq!(removed.brokers, BTreeSet::from([broker(1)]));
     }
 
     #[test]

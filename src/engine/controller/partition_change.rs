@@ -13,7 +13,6 @@ use crate::engine::controller::record::{DamagedReplica, PartitionState};
 use crate::engine::mutant::Mutant;
 use crate::engine::observe::ElectionReason;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::Sorting;
 
 /// How a leader may be chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -218,7 +217,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         let (isr, unclean, replicas) = (&self.isr, &self.unclean, &self.replicas);
         self.elr.retain(|replica| !isr.contains(replica) && !unclean.contains(replica) && replicas.contains(replica));
-        self.elr.order();
+        self.elr.sort();
     }
 
     fn is_valid_leader(&self, replica: BrokerId) -> bool {

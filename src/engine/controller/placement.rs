@@ -10,7 +10,7 @@
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::prng::Prng;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// The brokers of a rack.
 #[derive(Debug, Clone, Default)]
@@ -46,7 +46,7 @@ pub struct ReplicaPlacer<'r> {
 impl<'r> ReplicaPlacer<'r> {
     /// For the brokers of an image.
     pub fn new(image: &MetadataImage, rng: &'r mut Prng) -> ReplicaPlacer<'r> {
-        let mut racks: SortedMap<Option<&str>, Rack> = SortedMap::new();
+        let mut racks: BTreeMap<Option<&str>, Rack> = BTreeMap::new();
         for (id, broker) in image.brokers.iter().filter(|(_, broker)| !broker.in_controlled_shutdown) {
             let rack = racks.entry(broker.rack.as_deref()).or_default();
             if broker.fenced { rack.fenced.push(*id) } else { rack.unfenced.push(*id) }
@@ -129,7 +129,7 @@ impl<'r> ReplicaPlacer<'r> {
 mod tests {
     use super::*;
     use crate::engine::controller::harness::broker_image;
-    use crate::sorted::LargeSet;
+    use std::collections::BTreeSet;
 
     fn image(brokers: &[(i32, Option<&str>, bool)]) -> MetadataImage {
         let mut image = MetadataImage::default();
@@ -153,10 +153,10 @@ mod tests {
         let image = image(&[(1, None, false), (2, None, false), (3, None, false), (4, None, false)]);
         for seed in 0..20 {
             let placed = place(&image, seed, 40, 3);
-            let mut leads = SortedMap::new();
-            let mut holds = SortedMap::new();
+            let mut leads = BTreeMap::new();
+            let mut holds = BTreeMap::new();
             for replicas in &placed {
-                assert_eq!(replicas.iter().collect::<LargeSet<_>>().len(), 3);
+                assert_eq!(replicas.iter().collect::<BTreeSet<_>>().len(), 3);
                 *leads.entry(replicas[0]).or_insert(0) += 1;
                 for replica in replicas {
                     *holds.entry(*replica).or_insert(0) += 1;
@@ -178,7 +178,7 @@ mod tests {
         ]);
         for seed in 0..20 {
             for replicas in place(&image, seed, 20, 3) {
-                let racks: LargeSet<_> = replicas.iter().map(|broker| image.brokers[broker].rack.clone()).collect();
+                let racks: BTreeSet<_> = replicas.iter().map(|broker| image.brokers[broker].rack.clone()).collect();
                 assert_eq!(racks.len(), 3, "{replicas:?}");
             }
         }

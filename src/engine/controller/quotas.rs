@@ -11,12 +11,12 @@ use crate::engine::controller::record::MetadataRecord;
 use crate::engine::quota::image::{QuotaEntity, QuotaImage, QuotaKey, QuotaLimit};
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::{SortedMap, SortedSet};
 use core::net::IpAddr;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData as AskedPart, EntryData as Asked, OpData};
 use kafka_protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
 use kafka_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl AdminApi for AlterClientQuotasRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
@@ -26,7 +26,7 @@ impl AdminApi for AlterClientQuotasRequest {
 
 impl ControllerApi for AlterClientQuotasRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         let mut records = Vec::new();
         let response = build_response(self.entries.iter().map(|entry| {
             let changed = parse_entity(entry).and_then(|entity| {
@@ -102,7 +102,7 @@ fn parse_entity(entry: &Asked) -> Result<QuotaEntity, ApiError> {
 
 /// The records that set an entity's quotas as requested.
 fn quota_records(quotas: &QuotaImage, entity: &QuotaEntity, ops: &[OpData]) -> Result<Vec<MetadataRecord>, ApiError> {
-    let mut requested: SortedMap<QuotaKey, Option<QuotaLimit>> = SortedMap::new();
+    let mut requested: BTreeMap<QuotaKey, Option<QuotaLimit>> = BTreeMap::new();
     for op in ops {
         let key = QuotaKey::by_name(&op.key).filter(|key| key.is_ip_quota() == entity.ip.is_some());
         let Some(key) = key else { return invalid_request(format!("Invalid configuration key {}", op.key)) };

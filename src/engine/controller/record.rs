@@ -8,9 +8,9 @@ use crate::engine::access::scram::ScramCredential;
 use crate::engine::quota::image::{QuotaEntity, QuotaKey, QuotaLimit};
 use crate::protocol::ids::{BrokerId, DirectoryId, TopicId};
 use crate::protocol::sasl::SaslMechanism;
-use crate::sorted::SortedMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use uuid::Uuid;
 
 /// One change.
@@ -24,7 +24,7 @@ pub enum MetadataRecord {
     Voters {
         // An internally tagged enum cannot read numbers that JSON made strings of, as the keys of a map.
         #[serde(with = "crate::engine::controller::image::pairs")]
-        voters: SortedMap<BrokerId, DirectoryId>,
+        voters: BTreeMap<BrokerId, DirectoryId>,
     },
     /// The level of a feature (`metadata.version`, …).
     Feature { name: String, level: i16 },
@@ -276,7 +276,7 @@ mod tests {
         let directory = DirectoryId(Uuid::from_u128(8));
         let records = [
             MetadataRecord::LeaderChange { leader: BrokerId(1), epoch: 4 },
-            MetadataRecord::Voters { voters: SortedMap::from([(BrokerId(1), directory), (BrokerId(2), directory)]) },
+            MetadataRecord::Voters { voters: BTreeMap::from([(BrokerId(1), directory), (BrokerId(2), directory)]) },
             MetadataRecord::Feature { name: "metadata.version".to_owned(), level: 27 },
             MetadataRecord::RegisterBroker {
                 broker: BrokerId(1),

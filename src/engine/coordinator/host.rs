@@ -7,20 +7,20 @@ use crate::engine::coordinator::{
 use crate::engine::io::{Ctx, Wake};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{LargeSet, SortedMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A broker's coordinators of one kind: one for each partition of their internal topic that the broker leads.
 #[derive(Debug, Clone)]
 pub struct Coordinators<C: Coordinator> {
-    shards: SortedMap<i32, C>,
+    shards: BTreeMap<i32, C>,
     timers: TimerQueue<i32>,
     pub(in crate::engine) shared: C::Shared,
 }
 
 impl<C: Coordinator> Default for Coordinators<C> {
     fn default() -> Coordinators<C> {
-        Coordinators { shards: SortedMap::new(), timers: TimerQueue::default(), shared: C::Shared::default() }
+        Coordinators { shards: BTreeMap::new(), timers: TimerQueue::default(), shared: C::Shared::default() }
     }
 }
 
@@ -114,7 +114,7 @@ impl<C: Coordinator> Coordinators<C> {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        changed: &LargeSet<PartitionId>,
+        changed: &BTreeSet<PartitionId>,
     ) {
         for &id in changed {
             let is_ours = context.env.image.topics.get(&id.topic).is_some_and(|topic| topic.name == C::TOPIC);

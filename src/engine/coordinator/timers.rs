@@ -1,18 +1,18 @@
 //! A set of timers with fast access to the next one.
 
 use crate::engine::time::Instant;
-use crate::sorted::{LargeMap, LargeSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// At most one timer for each key, ordered by deadline.
 #[derive(Debug, Clone)]
 pub struct TimerQueue<K> {
-    order: LargeSet<(Instant, K)>,
-    set: LargeMap<K, Instant>,
+    order: BTreeSet<(Instant, K)>,
+    set: BTreeMap<K, Instant>,
 }
 
 impl<K> Default for TimerQueue<K> {
     fn default() -> TimerQueue<K> {
-        TimerQueue { order: LargeSet::new(), set: LargeMap::new() }
+        TimerQueue { order: BTreeSet::new(), set: BTreeMap::new() }
     }
 }
 

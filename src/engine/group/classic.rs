@@ -15,11 +15,10 @@ use crate::engine::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
 use crate::engine::group::responses::text;
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::{LargeSet, SortedMap, SortedSet};
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// The protocol type of consumers, whose subscriptions the coordinator can read.
@@ -86,21 +85,21 @@ pub struct ClassicGroup {
     pub(super) protocol_type: Option<Arc<str>>,
     pub(super) protocol: Option<Arc<str>>,
     pub(super) leader: Option<Arc<str>>,
-    pub(super) members: SortedMap<Arc<str>, ClassicGroupMember>,
-    pub(super) static_members: SortedMap<Arc<str>, Arc<str>>,
+    pub(super) members: BTreeMap<Arc<str>, ClassicGroupMember>,
+    pub(super) static_members: BTreeMap<Arc<str>, Arc<str>>,
     /// Member ids that were assigned but have not joined yet, with their expiry.
-    pub(super) pending: SortedMap<Arc<str>, Instant>,
+    pub(super) pending: BTreeMap<Arc<str>, Instant>,
     /// Members of this generation that have not sent SyncGroup yet.
-    pub(super) pending_sync: SortedSet<Arc<str>>,
+    pub(super) pending_sync: BTreeSet<Arc<str>>,
     /// A member joined during the initial delay of a new group.
     pub(super) has_new_member: bool,
     /// How much longer the initial delay may last, in milliseconds.
     pub(super) initial_delay_left_ms: u64,
     /// Topics of consumers; `None` if the subscriptions cannot be read.
-    pub(super) subscribed: Option<SortedSet<String>>,
+    pub(super) subscribed: Option<BTreeSet<String>>,
     pub(super) join_due: Option<(Instant, GroupTimer)>,
     pub(super) sync_due: Option<Instant>,
-    pub(super) due: LargeSet<(Instant, GroupTimer)>,
+    pub(super) due: BTreeSet<(Instant, GroupTimer)>,
     pub(super) rebalances: VecDeque<Rebalance>,
 }
 
@@ -116,16 +115,16 @@ impl ClassicGroup {
             protocol_type: None,
             protocol: None,
             leader: None,
-            members: SortedMap::new(),
-            static_members: SortedMap::new(),
-            pending: SortedMap::new(),
-            pending_sync: SortedSet::new(),
+            members: BTreeMap::new(),
+            static_members: BTreeMap::new(),
+            pending: BTreeMap::new(),
+            pending_sync: BTreeSet::new(),
             has_new_member: false,
             initial_delay_left_ms: 0,
             subscribed: None,
             join_due: None,
             sync_due: None,
-            due: LargeSet::new(),
+            due: BTreeSet::new(),
             rebalances: VecDeque::new(),
         }
     }
@@ -224,12 +223,12 @@ impl ClassicGroup {
     }
 
     /// The topics that its consumers read, if that is known.
-    pub fn subscribed(&self) -> Option<&SortedSet<String>> {
+    pub fn subscribed(&self) -> Option<&BTreeSet<String>> {
         self.subscribed.as_ref()
     }
 
     /// The group's current state with an assignment, as a record.
-    pub fn to_record(&self, assignment: &SortedMap<Arc<str>, Bytes>) -> GroupRecord {
+    pub fn to_record(&self, assignment: &BTreeMap<Arc<str>, Bytes>) -> GroupRecord {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let clamp = |milliseconds: u64| i32::try_from(milliseconds).unwrap_or(i32::MAX);
         let member = |member: &ClassicGroupMember| MemberMetadata {
@@ -254,7 +253,7 @@ impl ClassicGroup {
     }
 
     /// The assignment of each member.
-    pub(super) fn assignment(&self) -> SortedMap<Arc<str>, Bytes> {
+    pub(super) fn assignment(&self) -> BTreeMap<Arc<str>, Bytes> {
         self.members.iter().map(|(id, member)| (Arc::clone(id), member.assignment.clone())).collect()
     }
 
@@ -293,7 +292,7 @@ impl ClassicGroup {
     }
 
     /// The protocols among these that every member supports.
-    fn common_protocols<'a>(&'a self, mut names: SortedSet<&'a str>) -> SortedSet<&'a str> {
+    fn common_protocols<'a>(&'a self, mut names: BTreeSet<&'a str>) -> BTreeSet<&'a str> {
         for member in self.members.values() {
             names = member.protocols.iter().map(|(name, _)| &**name).filter(|name| names.contains(name)).collect();
         }
@@ -304,7 +303,7 @@ impl ClassicGroup {
     pub(super) fn choose_protocol(&self) -> Option<Arc<str>> {
         let first = self.members.values().next()?;
         let common = self.common_protocols(first.protocols.iter().map(|(name, _)| &**name).collect());
-        let mut votes: SortedMap<&Arc<str>, usize> = SortedMap::new();
+        let mut votes: BTreeMap<&Arc<str>, usize> = BTreeMap::new();
         for member in self.members.values() {
             if let Some((name, _)) = member.protocols.iter().find(|(name, _)| common.contains(&**name)) {
                 *votes.entry(name).or_default() += 1;
@@ -461,12 +460,12 @@ impl ClassicGroup {
     }
 
     /// The topics of all members, if they are consumers and their subscriptions can be read.
-    pub(super) fn read_subscriptions(&self) -> Option<SortedSet<String>> {
+    pub(super) fn read_subscriptions(&self) -> Option<BTreeSet<String>> {
         if self.protocol_type.as_deref() != Some(CONSUMER_PROTOCOL_TYPE) {
             return None;
         }
         let protocol = self.protocol.as_deref()?;
-        let mut topics = SortedSet::new();
+        let mut topics = BTreeSet::new();
         for member in self.members.values() {
             topics.extend(read_topics(&member.subscription(protocol))?);
         }

@@ -8,14 +8,14 @@ use crate::engine::group::record::{CommittedOffset, GroupMetadata, GroupRecord};
 use crate::engine::group::share::image::ShareGroupImage;
 use crate::engine::group::streams::image::StreamsGroupImage;
 use crate::engine::prng::fnv_1a;
-use crate::sorted::{LargeMap, SortedMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Offsets by topic and partition.
-pub type Offsets = SortedMap<Arc<str>, SortedMap<i32, CommittedOffset>>;
+pub type Offsets = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
 
 /// Applies what a record contains for a member; `None` is a tombstone.
-pub(super) fn apply_entry<V: Clone>(to: &mut SortedMap<Arc<str>, Arc<V>>, key: &Arc<str>, value: Option<&V>) {
+pub(super) fn apply_entry<V: Clone>(to: &mut BTreeMap<Arc<str>, Arc<V>>, key: &Arc<str>, value: Option<&V>) {
     match value {
         Some(value) => to.insert(Arc::clone(key), Arc::new(value.clone())),
         None => to.remove(key),
@@ -92,9 +92,9 @@ pub enum ImageChange {
 /// The durable state of one partition of `__consumer_offsets`: its groups, and the offsets in open transactions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupShardImage {
-    groups: LargeMap<Arc<str>, GroupImage>,
+    groups: BTreeMap<Arc<str>, GroupImage>,
     /// By producer.
-    pending: LargeMap<i64, LargeMap<OffsetKey, PendingOffset>>,
+    pending: BTreeMap<i64, BTreeMap<OffsetKey, PendingOffset>>,
 }
 
 impl GroupShardImage {

@@ -38,9 +38,9 @@ use crate::engine::txn::markers::MarkerId;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::protocol::peer::TxnMarker;
-use crate::sorted::SortedSet;
 pub(in crate::engine) use outcome::{GroupFollowUp, GroupOutcome};
 use shard::GroupShard;
+use std::collections::BTreeSet;
 
 /// The topic with the state of groups.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -102,7 +102,7 @@ impl GroupCoordinators {
 impl Broker {
     /// Committed metadata removed topics: removes the offsets that groups had committed for them.
     pub(in crate::engine) fn on_topics_deleted(&mut self, cx: &mut Ctx, delta: &MetadataDelta) {
-        let deleted: SortedSet<String> = delta
+        let deleted: BTreeSet<String> = delta
             .removed_topics
             .values()
             .map(|topic| topic.name.clone())

@@ -10,8 +10,8 @@ use crate::engine::share::state_operations::ShareOperation;
 use crate::engine::time::Instant;
 use crate::engine::txn::markers::MarkerId;
 use crate::protocol::codec::Response;
-use crate::sorted::SortedMap;
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The time and configuration that a decision uses.
@@ -39,7 +39,7 @@ pub enum GroupFollowUp {
         group: Arc<str>,
         generation: i32,
         /// The assignment of each member.
-        assignment: SortedMap<Arc<str>, Bytes>,
+        assignment: BTreeMap<Arc<str>, Bytes>,
     },
     /// A static member has rejoined under another id without a rebalance.
     StaticMemberReplaced {

@@ -12,9 +12,9 @@ use crate::engine::group::responses::{self, JoinResult, join_error_response};
 use crate::engine::io::RequestToken;
 use crate::engine::observe::GroupEvent;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::SortedMap;
 use bytes::Bytes;
 use kafka_protocol::messages::JoinGroupResponse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A new member sends no heartbeats before its first generation: its JoinGroup may wait this long, in milliseconds
@@ -305,7 +305,7 @@ impl ClassicGroup {
             self.protocol = None;
             self.subscribed = None;
             self.transition_to(env, GroupState::Empty);
-            out.records.push(self.to_record(&SortedMap::new()));
+            out.records.push(self.to_record(&BTreeMap::new()));
             out.events.push(GroupEvent::Empty { group: self.id.to_string(), generation: self.generation });
             return;
         }

@@ -10,9 +10,9 @@ use crate::engine::group::responses::{self, join_error_response};
 use crate::engine::observe::GroupEvent;
 use crate::engine::time::format_duration;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::SortedMap;
 use bytes::Bytes;
 use kafka_protocol::messages::SyncGroupResponse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A SyncGroup request.
@@ -29,7 +29,7 @@ pub struct SyncParams {
     /// Its protocol, from version 5 on.
     pub protocol: Option<Arc<str>>,
     /// From the leader: the assignment of each member.
-    pub assignment: SortedMap<Arc<str>, Bytes>,
+    pub assignment: BTreeMap<Arc<str>, Bytes>,
 }
 
 impl ClassicGroup {
@@ -92,8 +92,8 @@ impl ClassicGroup {
     }
 
     /// Writes the leader's assignment. Members that it omits get an empty one.
-    fn store_assignment(&mut self, requested: SortedMap<Arc<str>, Bytes>, out: &mut GroupOutcome) {
-        let assignment: SortedMap<Arc<str>, Bytes> =
+    fn store_assignment(&mut self, requested: BTreeMap<Arc<str>, Bytes>, out: &mut GroupOutcome) {
+        let assignment: BTreeMap<Arc<str>, Bytes> =
             self.members.keys().map(|id| (Arc::clone(id), requested.get(id).cloned().unwrap_or_default())).collect();
         out.records.push(self.to_record(&assignment));
         let (group, generation) = (Arc::clone(&self.id), self.generation);
@@ -105,7 +105,7 @@ impl ClassicGroup {
         &mut self,
         env: &ClassicGroupEnv,
         generation: i32,
-        outcome: Result<SortedMap<Arc<str>, Bytes>, ErrorCode>,
+        outcome: Result<BTreeMap<Arc<str>, Bytes>, ErrorCode>,
         out: &mut GroupOutcome,
     ) {
         // Another rebalance may have started meanwhile: the assignment is obsolete.

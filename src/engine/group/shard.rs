@@ -39,8 +39,7 @@ use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
 use crate::protocol::peer::TxnMarker;
 use crate::protocol::records::{self, BatchBuilder};
-use crate::sorted::{LargeMap, SortedMap, SortedSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// The group coordinator of one partition of `__consumer_offsets` (Kafka's `GroupCoordinatorShard`).
@@ -53,13 +52,13 @@ pub struct GroupShard {
     committed: GroupShardImage,
     /// Changes that are in `appended` but not in `committed` yet, with the high watermark that commits them.
     uncommitted: VecDeque<(i64, ImageChange)>,
-    pub(super) groups: LargeMap<Arc<str>, ClassicGroup>,
+    pub(super) groups: BTreeMap<Arc<str>, ClassicGroup>,
     /// Consumer groups; their names do not occur in `groups`.
-    pub(super) consumers: LargeMap<Arc<str>, GroupTimers>,
+    pub(super) consumers: BTreeMap<Arc<str>, GroupTimers>,
     /// Share groups; their names do not occur in the other maps.
-    pub(super) shares: LargeMap<Arc<str>, ShareGroup>,
+    pub(super) shares: BTreeMap<Arc<str>, ShareGroup>,
     /// Streams groups; their names do not occur in the other maps.
-    pub(super) streams: LargeMap<Arc<str>, StreamsGroup>,
+    pub(super) streams: BTreeMap<Arc<str>, StreamsGroup>,
     due: TimerQueue<Arc<str>>,
     retention_at: Instant,
     /// Groups of DeleteGroups requests that are done: request, index in it, error.
@@ -374,7 +373,7 @@ impl GroupShard {
                 let group = ClassicGroup::new(Arc::clone(id));
                 let mut records = self.consumer_group_tombstones(id);
                 records.extend(self.streams_group_tombstones(id));
-                records.push(group.to_record(&SortedMap::new()));
+                records.push(group.to_record(&BTreeMap::new()));
                 self.append(cx, context, records, None)
                     .map(|_| self.groups.insert(Arc::clone(id), group))
                     .map_err(map_write_error)
@@ -441,7 +440,7 @@ impl GroupShard {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        removed: &SortedSet<String>,
+        removed: &BTreeSet<String>,
     ) {
         let image = context.env.image;
         let is_deleted = |topic: &Arc<str>, offset: &CommittedOffset| {
@@ -497,10 +496,10 @@ impl Coordinator for GroupShard {
             appended: GroupShardImage::default(),
             committed: GroupShardImage::default(),
             uncommitted: VecDeque::new(),
-            groups: LargeMap::new(),
-            consumers: LargeMap::new(),
-            shares: LargeMap::new(),
-            streams: LargeMap::new(),
+            groups: BTreeMap::new(),
+            consumers: BTreeMap::new(),
+            shares: BTreeMap::new(),
+            streams: BTreeMap::new(),
             due: TimerQueue::default(),
             retention_at: cx.now.plus_millis(context.env.config.offsets_retention_check_interval_ms),
             deletion_results: Vec::new(),
@@ -577,7 +576,7 @@ impl Coordinator for GroupShard {
         let groups = all.len();
         cx.emit(EventKind::Group(GroupEvent::CoordinatorLoaded { partition: self.id(), groups }));
         // Topics may have been deleted while no coordinator was active.
-        self.remove_deleted_topics(cx, context, &SortedSet::new());
+        self.remove_deleted_topics(cx, context, &BTreeSet::new());
     }
 
     /// Applies the changes up to the high watermark to the committed state.

@@ -7,8 +7,8 @@ use crate::engine::share::state_operations::ShareOperation;
 use crate::engine::time::Instant;
 use crate::engine::txn::markers::MarkerId;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::LargeMap;
 use kafka_protocol::messages::DeleteGroupsResponse;
+use std::collections::BTreeMap;
 
 /// How long a broker waits for missed metadata after it was paused, in milliseconds.
 const STALE_AFTER_PAUSE_MS: u64 = 100;
@@ -25,7 +25,7 @@ struct PendingDeletion {
 /// and whether the broker was paused.
 #[derive(Debug, Clone, Default)]
 pub struct SharedGroupState {
-    deletions: LargeMap<u64, PendingDeletion>,
+    deletions: BTreeMap<u64, PendingDeletion>,
     last_deletion: u64,
     /// The results of transaction markers.
     pub(in crate::engine) marker_results: Vec<(MarkerId, ErrorCode)>,

@@ -23,8 +23,8 @@ use crate::engine::group::streams::record::{StreamsMember, TaskSet};
 use crate::engine::share::settings::share_group_config;
 use crate::engine::time::Instant;
 use crate::protocol::consumer_protocol::{decode_assignment, decode_subscription};
-use crate::sorted::{SortedSet, Sorting};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The group type of share groups.
@@ -279,7 +279,7 @@ fn streams_snapshot(
     let count = |topic: &str| i32::try_from(metadata.topic_by_name(topic)?.partitions.len()).ok();
     let read = |tasks: &TaskSet| {
         let partitions = task_partitions(group, count, [&tasks.active]);
-        let of = |(topic, numbers): (Arc<str>, SortedSet<i32>)| {
+        let of = |(topic, numbers): (Arc<str>, BTreeSet<i32>)| {
             numbers.into_iter().map(|number| (topic.to_string(), number)).collect::<Vec<_>>()
         };
         partitions.into_iter().flat_map(of).collect::<Vec<_>>()
@@ -347,7 +347,7 @@ fn subscribed_topics(member: &ClassicGroupMember) -> Vec<Arc<str>> {
     let subscription = member.protocols.first().and_then(|(_, subscription)| decode_subscription(subscription.clone()));
     let mut topics: Vec<Arc<str>> =
         subscription.into_iter().flat_map(|subscription| subscription.topics).map(Arc::from).collect();
-    topics.order();
+    topics.sort();
     topics
 }
 

@@ -5,8 +5,8 @@ use crate::engine::log::testing::{TestLog, idempotent_batch, marker, plain_batch
 use crate::engine::testing::proptest_cases;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::EpochEnd;
-use crate::sorted::LargeMap;
 use proptest::prelude::*;
+use std::collections::BTreeMap;
 
 #[derive(Debug, Clone)]
 enum Step {
@@ -132,7 +132,7 @@ impl Model {
     }
 
     fn last_stable_offset(&self, high_watermark: i64) -> i64 {
-        let mut open: LargeMap<i64, i64> = LargeMap::new();
+        let mut open: BTreeMap<i64, i64> = BTreeMap::new();
         for (header, _) in self.batches.iter().filter(|(header, _)| header.is_transactional()) {
             match header.is_control() {
                 true if header.base_offset < high_watermark => _ = open.remove(&header.producer_id),
@@ -145,7 +145,7 @@ impl Model {
 
     /// Producer, first offset and marker of each aborted transaction.
     fn aborted(&self) -> Vec<(i64, i64, i64)> {
-        let mut open: LargeMap<i64, i64> = LargeMap::new();
+        let mut open: BTreeMap<i64, i64> = BTreeMap::new();
         let mut aborted = Vec::new();
         for (header, aborts) in self.batches.iter().filter(|(header, _)| header.is_transactional()) {
             if !header.is_control() {
@@ -301,7 +301,7 @@ impl ModelRun {
             .map(|a| (a.producer_id, a.first_offset, a.last_offset))
             .collect();
         assert_eq!(aborted, model.aborted());
-        let known: LargeMap<i64, _> = log.producers().map(|p| (p.producer_id, p)).collect();
+        let known: BTreeMap<i64, _> = log.producers().map(|p| (p.producer_id, p)).collect();
         for id in 1..4 {
             let expected = model.producer(id);
             let last = known.get(&id).map_or(-1, |producer| producer.last_sequence);

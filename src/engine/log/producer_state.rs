@@ -12,9 +12,9 @@ use crate::engine::observe::ProducerDetail;
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::records;
-use crate::sorted::LargeMap;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The number of remembered batches per producer (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`), which is the maximum in
 /// flight.
@@ -160,7 +160,7 @@ pub(super) struct UnresolvedMarker {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct ProducerState {
     // Boxed, because a map's node allocates eleven entries at once, and most logs have one or two producers.
-    producers: LargeMap<i64, Box<ProducerEntry>>,
+    producers: BTreeMap<i64, Box<ProducerEntry>>,
     pub(super) transactions: TransactionIndex,
 }
 
@@ -357,7 +357,7 @@ impl ProducerState {
     }
 
     pub(super) fn decode(from: &mut Bytes) -> Option<ProducerState> {
-        let mut producers = LargeMap::new();
+        let mut producers = BTreeMap::new();
         let mut open = Vec::new();
         for _ in 0..read_count(from, ENTRY_SIZE)? {
             if from.len() < ENTRY_SIZE {

@@ -7,8 +7,8 @@
 use crate::engine::config::TopicConfig;
 use crate::engine::log::transactions::{put_count, read_count};
 use crate::protocol::batch::BatchHeader;
-use crate::sorted::LargeMap;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use std::collections::BTreeMap;
 
 const SEGMENT_SIZE: usize = 40;
 
@@ -89,7 +89,7 @@ impl Segments {
 
     /// Updates the segments after compaction up to an offset, with the remaining bytes of each. Merges small ones, up
     /// to `segment.bytes` (`Cleaner.groupSegmentsBySize`).
-    pub(super) fn apply_compaction(&mut self, left: &LargeMap<i64, u64>, end: i64) {
+    pub(super) fn apply_compaction(&mut self, left: &BTreeMap<i64, u64>, end: i64) {
         let active = self.list.last().expect("a log has a segment").base_offset;
         let mut list: Vec<Segment> = Vec::with_capacity(self.list.len());
         let ends: Vec<i64> = self.list.iter().map(|segment| self.end_offset_of(segment)).collect();

@@ -7,9 +7,8 @@
 //!
 //! Not here: which transactions may start or end (the coordinators, `txn/`).
 
-use crate::sorted::LargeSet;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 /// An aborted transaction: consumers with read_committed skip this producer's records from `first_offset` to
 /// `last_offset`.
@@ -35,7 +34,7 @@ struct UnreplicatedTxn {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct TransactionIndex {
     /// First offset and producer of each open transaction.
-    open: LargeSet<(i64, i64)>,
+    open: BTreeSet<(i64, i64)>,
     ended: VecDeque<UnreplicatedTxn>,
     aborted: Vec<AbortedTransaction>,
 }
@@ -87,7 +86,7 @@ impl TransactionIndex {
     }
 
     /// Compaction has removed these markers and all records of their transactions: consumers have nothing to skip.
-    pub(super) fn remove_aborted(&mut self, marker_offsets: &LargeSet<i64>) {
+    pub(super) fn remove_aborted(&mut self, marker_offsets: &BTreeSet<i64>) {
         self.aborted.retain(|aborted| !marker_offsets.contains(&aborted.last_offset));
     }
 
@@ -136,7 +135,7 @@ impl TransactionIndex {
                 last_stable_offset: from.get_i64(),
             });
         }
-        Some(TransactionIndex { open: LargeSet::new(), ended, aborted })
+        Some(TransactionIndex { open: BTreeSet::new(), ended, aborted })
     }
 }
 

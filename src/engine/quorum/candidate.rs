@@ -18,13 +18,13 @@ use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::{PeerRequest, PeerResponse, VoteRequest, VoteResponse};
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 
 /// The state of a prospective voter or a candidate.
 #[derive(Debug, Clone)]
 pub(super) struct CandidateState {
-    pub(super) granted: SortedSet<BrokerId>,
-    pub(super) rejected: SortedSet<BrokerId>,
+    pub(super) granted: BTreeSet<BrokerId>,
+    pub(super) rejected: BTreeSet<BrokerId>,
     /// When this attempt ends; after a lost election: when the next one begins.
     pub(super) deadline: Instant,
     /// When voters that have not granted are asked again: a request may have been lost, and a refused pre-vote may be
@@ -38,8 +38,8 @@ pub(super) struct CandidateState {
 impl CandidateState {
     fn new(now: Instant, deadline: Instant) -> CandidateState {
         CandidateState {
-            granted: SortedSet::new(),
-            rejected: SortedSet::new(),
+            granted: BTreeSet::new(),
+            rejected: BTreeSet::new(),
             deadline,
             resend_at: now.plus_millis(RETRY_BACKOFF_MS),
             resend_after_ms: RETRY_BACKOFF_MS,

@@ -22,10 +22,9 @@ use crate::protocol::ids::{BrokerId, DirectoryId, LogId};
 use crate::protocol::peer::{
     BeginQuorumEpochRequest, PeerRequest, PeerResponse, QuorumFetchRequest, QuorumFetchResponse, SnapshotId,
 };
-use crate::sorted::SortedMap;
 use bytes::Bytes;
 use std::cmp::Reverse;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 /// The most of the log in one response, in bytes (`KafkaRaftClient.MAX_FETCH_SIZE_BYTES`).
@@ -93,11 +92,11 @@ pub(super) struct LeaderState {
     /// The offset of the LeaderChange record.
     pub(super) epoch_start: i64,
     since: Instant,
-    progress: SortedMap<BrokerId, ReplicaProgress>,
+    progress: BTreeMap<BrokerId, ReplicaProgress>,
     /// One Fetch per replica: a new request replaces the last one.
-    parked: SortedMap<BrokerId, ParkedFetch>,
+    parked: BTreeMap<BrokerId, ParkedFetch>,
     /// When the epoch was announced to each voter.
-    announced_at: SortedMap<BrokerId, Instant>,
+    announced_at: BTreeMap<BrokerId, Instant>,
     /// The snapshot that replicas fetch in parts.
     pub(super) served_snapshot: Option<(SnapshotId, Bytes)>,
     /// Appended records that are not applied yet, by first offset, so that they are not read again.
@@ -109,9 +108,9 @@ impl LeaderState {
         LeaderState {
             epoch_start,
             since,
-            progress: SortedMap::new(),
-            parked: SortedMap::new(),
-            announced_at: SortedMap::new(),
+            progress: BTreeMap::new(),
+            parked: BTreeMap::new(),
+            announced_at: BTreeMap::new(),
             served_snapshot: None,
             unapplied: VecDeque::new(),
         }

@@ -57,10 +57,9 @@ use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, DirectoryId};
 use crate::protocol::peer::{PeerRequest, PeerResponse, SnapshotId};
-use crate::sorted::LargeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// The name of the election's state in the store (Kafka's file `quorum-state`).
 const STATE_KEY: &str = "quorum/state";
@@ -139,7 +138,7 @@ pub struct Quorum {
     applied: i64,
     /// A snapshot that has to be returned.
     pending_snapshot: Option<MetadataImage>,
-    sent: LargeMap<u64, (BrokerId, SentRequest)>,
+    sent: BTreeMap<u64, (BrokerId, SentRequest)>,
     deferred: VecDeque<DeferredResponse>,
     /// Lost elections in a row.
     failed_elections: u32,
@@ -204,7 +203,7 @@ impl Quorum {
             high_watermark: committed,
             applied: committed,
             pending_snapshot,
-            sent: LargeMap::new(),
+            sent: BTreeMap::new(),
             deferred: VecDeque::new(),
             failed_elections: 0,
             vote_decisions: VoteDecisions::default(),

@@ -27,7 +27,7 @@ use crate::engine::quorum::request::EpochAndPosition;
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, LogId, PartitionId};
 use crate::protocol::peer::VoteRequest;
-use crate::sorted::{LargeMap, SortedMap};
+use std::collections::BTreeMap;
 
 /// After this many election timeouts without a leader it votes again.
 const VOTE_AFTER_TIMEOUTS: u64 = 20;
@@ -44,7 +44,7 @@ pub(super) struct RecoveringVoter {
     /// It votes and can be a candidate although it may lack records: no other voter has more.
     votes_despite_loss: bool,
     /// What the other voters have reported since the start: the epoch of the first report, the position of the last.
-    reported: SortedMap<BrokerId, EpochAndPosition>,
+    reported: BTreeMap<BrokerId, EpochAndPosition>,
     leaderless_since: Instant,
     /// The leader's epoch, and the end of its log at the first fetch.
     first_fetch: Option<(i32, i64)>,
@@ -68,7 +68,7 @@ impl RecoveringVoter {
             unrecorded,
             loss,
             votes_despite_loss: false,
-            reported: SortedMap::new(),
+            reported: BTreeMap::new(),
             leaderless_since: now,
             first_fetch: None,
             removal_seq: None,
@@ -87,7 +87,7 @@ impl Quorum {
         }
         let reason = error.reason.clone();
         let loss = LogLoss { from: end, until: Some(range.end), is_certain: true, reason };
-        let partitions = LargeMap::from([(PartitionId::METADATA, loss)]);
+        let partitions = BTreeMap::from([(PartitionId::METADATA, loss)]);
         let losses = StoreLosses { partitions, ..StoreLosses::default() };
         losses.to_ops().into_iter().for_each(|op| cx.write_synced(op));
         self.recovering = RecoveringVoter::from_losses(&losses, None, cx.now);

@@ -12,9 +12,8 @@ use crate::engine::quorum::follower::FetchState;
 use crate::engine::quorum::{Quorum, Role, SentRequest};
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::LargeMap;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 /// How many requested votes are kept.
@@ -97,7 +96,7 @@ pub struct RecentRecord {
 
 /// The newest records: a leader's when it writes them, all others' when they are committed.
 #[derive(Debug, Clone, Default)]
-pub(super) struct RecentRecords(LargeMap<i64, (i32, Arc<MetadataRecord>)>);
+pub(super) struct RecentRecords(BTreeMap<i64, (i32, Arc<MetadataRecord>)>);
 
 impl RecentRecords {
     /// Adds consecutive records from an offset on.

@@ -10,7 +10,7 @@ use crate::engine::rpc::Rpc;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::{EndQuorumEpochRequest, PeerRequest};
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 
 /// The state of a leader that has resigned.
 #[derive(Debug, Clone)]
@@ -18,7 +18,7 @@ pub(super) struct ResignedState {
     /// Its preferred successors, best first.
     preferred: Vec<BrokerId>,
     /// Those that have not acknowledged.
-    unacknowledged: SortedSet<BrokerId>,
+    unacknowledged: BTreeSet<BrokerId>,
     /// When they are notified (again), until the deadline.
     notify_at: Instant,
     /// When it starts an election.

@@ -12,10 +12,10 @@
 
 use crate::engine::quorum::log::VoterChange;
 use crate::protocol::ids::{BrokerId, DirectoryId};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// The voters and their log directories.
-pub type VoterSet = SortedMap<BrokerId, DirectoryId>;
+pub type VoterSet = BTreeMap<BrokerId, DirectoryId>;
 
 /// A voter or an observer: an id and a directory (Kafka's `ReplicaKey`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

@@ -6,8 +6,8 @@
 use crate::engine::quota::image::{QuotaImage, QuotaLimit};
 use crate::engine::quota::rate::{QuotaWindows, Rate};
 use crate::engine::time::Instant;
-use crate::sorted::LargeMap;
 use core::net::IpAddr;
+use std::collections::BTreeMap;
 
 /// Above this number of addresses, those without recent connections are removed.
 const ADDRESSES_MAX: usize = 1_024;
@@ -15,7 +15,7 @@ const ADDRESSES_MAX: usize = 1_024;
 /// The rates of new connections to a broker.
 #[derive(Debug, Clone, Default)]
 pub struct ConnectionQuotas {
-    rates: LargeMap<IpAddr, Rate>,
+    rates: BTreeMap<IpAddr, Rate>,
 }
 
 impl ConnectionQuotas {

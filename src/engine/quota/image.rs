@@ -5,11 +5,11 @@
 
 use crate::engine::controller::image::pairs;
 use crate::engine::controller::record::MetadataRecord;
-use crate::sorted::SortedMap;
 use core::fmt;
 use core::net::IpAddr;
 use core::str::FromStr;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The type of a quota, with Kafka's name (`QuotaConfig`).
@@ -193,7 +193,7 @@ pub struct QuotaGroup {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuotaImage {
     #[serde(with = "pairs")]
-    entities: SortedMap<QuotaEntity, SortedMap<QuotaKey, QuotaLimit>>,
+    entities: BTreeMap<QuotaEntity, BTreeMap<QuotaKey, QuotaLimit>>,
 }
 
 impl QuotaImage {
@@ -206,7 +206,7 @@ impl QuotaImage {
         self.entities.is_empty()
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&QuotaEntity, &SortedMap<QuotaKey, QuotaLimit>)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&QuotaEntity, &BTreeMap<QuotaKey, QuotaLimit>)> {
         self.entities.iter()
     }
 

@@ -27,9 +27,9 @@ use crate::engine::observe::EventKind;
 use crate::engine::time::Instant;
 use crate::protocol::codec::{Request, RequestHeader, Response};
 use crate::protocol::ids::ConnectionId;
-use crate::sorted::LargeMap;
 use image::{ONE, QuotaGroup, QuotaImage, QuotaKey, QuotaLimit};
 use rate::{QuotaWindows, Rate};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The thread time of a request to a simulated broker, in nanoseconds.
@@ -76,9 +76,9 @@ struct QuotaUsage {
 pub(in crate::engine) struct QuotaManager {
     image: Arc<QuotaImage>,
     windows: QuotaWindows,
-    clients: LargeMap<ConnectionId, Arc<ClientQuotas>>,
-    in_flight: LargeMap<RequestToken, InFlightRequest>,
-    meters: LargeMap<(QuotaKey, Arc<QuotaGroup>), QuotaUsage>,
+    clients: BTreeMap<ConnectionId, Arc<ClientQuotas>>,
+    in_flight: BTreeMap<RequestToken, InFlightRequest>,
+    meters: BTreeMap<(QuotaKey, Arc<QuotaGroup>), QuotaUsage>,
     has_request_quota: bool,
     next_sweep: Instant,
 }
@@ -102,9 +102,9 @@ impl QuotaManager {
         QuotaManager {
             image: Arc::default(),
             windows,
-            clients: LargeMap::new(),
-            in_flight: LargeMap::new(),
-            meters: LargeMap::new(),
+            clients: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
+            meters: BTreeMap::new(),
             has_request_quota: false,
             next_sweep: Instant::ZERO,
         }

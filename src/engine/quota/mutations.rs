@@ -7,7 +7,7 @@ use crate::engine::quota::image::{QuotaGroup, QuotaImage, QuotaKey, QuotaLimit};
 use crate::engine::quota::rate::{QuotaWindows, TokenBucket};
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 /// Above this number of buckets, those without a negative balance are removed.
 const BUCKETS_MAX: usize = 1_024;
@@ -15,7 +15,7 @@ const BUCKETS_MAX: usize = 1_024;
 /// The token buckets of clients that create and delete partitions. They are lost with the controller, as in Kafka.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct MutationQuotas {
-    buckets: LargeMap<QuotaGroup, TokenBucket>,
+    buckets: BTreeMap<QuotaGroup, TokenBucket>,
 }
 
 impl MutationQuotas {

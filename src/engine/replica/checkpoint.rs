@@ -10,8 +10,8 @@ use super::timers::{ReplicaTimer, ReplicaTimers};
 use crate::engine::io::{Ctx, DIR_META_PREFIX, LogRead, StorageOp, dir_meta_key};
 use crate::engine::time::Instant;
 use crate::protocol::ids::{LogId, PartitionId};
-use crate::sorted::{LargeMap, LargeSet};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The prefix of the values in the store; the number of the group follows.
 const PREFIX: &str = "replica/high-watermarks/";
@@ -28,11 +28,11 @@ pub(in crate::engine) struct HighWatermarkCheckpoint {
     due: Option<Instant>,
     is_urgent: bool,
     /// The high watermarks as written, or as the next write has them.
-    written: LargeMap<LogId, i64>,
+    written: BTreeMap<LogId, i64>,
     /// Partitions whose high watermark has changed.
-    mark_changed: LargeSet<PartitionId>,
+    mark_changed: BTreeSet<PartitionId>,
     /// Groups with other changes.
-    groups: LargeSet<u64>,
+    groups: BTreeSet<u64>,
 }
 
 impl HighWatermarkCheckpoint {

@@ -10,7 +10,7 @@ use super::{ReplicaEnv, ReplicaManager};
 use crate::engine::io::Ctx;
 use crate::engine::log::{CleaningPass, CleaningProgress};
 use crate::protocol::ids::PartitionId;
-use crate::sorted::LargeSet;
+use std::collections::BTreeSet;
 
 /// The pause after each slice, in milliseconds, so that cleaning takes a small part of a broker's time.
 const PAUSE_MS: u64 = 3;
@@ -22,7 +22,7 @@ const STORE_FULL_PAUSE_MS: u64 = 100;
 pub(super) struct Cleaner {
     in_progress: Option<(PartitionId, CleaningPass)>,
     /// Logs that could not be read.
-    unreadable: LargeSet<PartitionId>,
+    unreadable: BTreeSet<PartitionId>,
 }
 
 impl ReplicaManager {

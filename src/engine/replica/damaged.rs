@@ -21,7 +21,7 @@ use crate::engine::mutant::Mutant;
 use crate::engine::observe::{EventKind, TruncationReason};
 use crate::protocol::ids::PartitionId;
 use crate::protocol::peer::DamagedReplicas;
-use crate::sorted::{LargeMap, SortedMap};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// How many damaged parts are removed from a log before it counts as unreadable.
@@ -48,7 +48,7 @@ impl DamagedReplica {
 /// The losses of the replicas on this broker.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct DamageTracker {
-    replicas: LargeMap<PartitionId, DamagedReplica>,
+    replicas: BTreeMap<PartitionId, DamagedReplica>,
     /// Why nothing in the store could be read.
     everything: Option<String>,
     has_new_damage: bool,
@@ -100,7 +100,7 @@ impl DamageTracker {
         damaged.loss.from = damaged.loss.from.min(loss.from);
         damaged.loss.until = damaged.loss.until.zip(loss.until).map(|(known, found)| known.max(found));
         damaged.loss.is_certain = true;
-        let losses = StoreLosses { partitions: LargeMap::from([(id, damaged.loss.clone())]), ..StoreLosses::default() };
+        let losses = StoreLosses { partitions: BTreeMap::from([(id, damaged.loss.clone())]), ..StoreLosses::default() };
         losses.to_ops().into_iter().for_each(|op| cx.write(op));
     }
 
@@ -111,7 +111,7 @@ impl DamageTracker {
     }
 
     /// The losses that the metadata does not have, for a heartbeat.
-    pub fn unreported(&self) -> SortedMap<PartitionId, i64> {
+    pub fn unreported(&self) -> BTreeMap<PartitionId, i64> {
         let unreported = self.replicas.iter().filter(|(_, damaged)| !damaged.is_in_metadata);
         unreported.map(|(id, damaged)| (*id, damaged.loss.from)).collect()
     }

@@ -29,8 +29,7 @@ use crate::protocol::ids::{BrokerId, EpochEnd, PartitionId};
 use crate::protocol::peer::{
     PeerRequest, PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse, ReplicaFetchResult,
 };
-use crate::sorted::{LargeMap, LargeSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A position as the leader's session has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,19 +49,19 @@ pub(in crate::engine) struct ReplicaFetcher {
     in_flight: VecDeque<(u64, i32)>,
     not_before: Option<Instant>,
     /// Partitions that are fetched from this leader.
-    partitions: LargeSet<PartitionId>,
+    partitions: BTreeSet<PartitionId>,
     /// Those whose position has to be sent.
-    to_send: LargeSet<PartitionId>,
+    to_send: BTreeSet<PartitionId>,
     /// The partitions that are active in the leader's session, with the position that was sent.
-    sent: LargeMap<PartitionId, SentPosition>,
+    sent: BTreeMap<PartitionId, SentPosition>,
     /// Those that are no longer fetched, and that the leader's session may still have.
-    to_forget: LargeSet<PartitionId>,
+    to_forget: BTreeSet<PartitionId>,
     /// Those whose records are not persisted yet.
-    unpersisted: LargeSet<PartitionId>,
+    unpersisted: BTreeSet<PartitionId>,
     /// Those that wait after an error.
-    paused: LargeSet<PartitionId>,
+    paused: BTreeSet<PartitionId>,
     /// Consecutive errors of a partition.
-    errors: LargeMap<PartitionId, u32>,
+    errors: BTreeMap<PartitionId, u32>,
 }
 
 impl ReplicaFetcher {

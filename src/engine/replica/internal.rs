@@ -6,7 +6,7 @@ use crate::engine::io::Ctx;
 use crate::engine::replica::session::PartitionWatcher;
 use crate::engine::rpc::Rpc;
 use crate::protocol::ids::PartitionId;
-use crate::sorted::LargeSet;
+use std::collections::BTreeSet;
 
 impl ReplicaManager {
     /// Coordinators have run: sends what they wrote to waiting followers.
@@ -22,7 +22,7 @@ impl ReplicaManager {
     }
 
     /// The partitions whose leadership or high watermark has changed since the last call.
-    pub(in crate::engine) fn take_coordinator_changes(&mut self) -> LargeSet<PartitionId> {
+    pub(in crate::engine) fn take_coordinator_changes(&mut self) -> BTreeSet<PartitionId> {
         std::mem::take(&mut self.coordinator_changes)
     }
 
@@ -37,7 +37,7 @@ impl ReplicaManager {
     }
 
     /// The partitions that share groups read and that have changed since the last call.
-    pub(in crate::engine) fn take_share_changes(&mut self) -> LargeSet<PartitionId> {
+    pub(in crate::engine) fn take_share_changes(&mut self) -> BTreeSet<PartitionId> {
         std::mem::take(&mut self.share_changes)
     }
 

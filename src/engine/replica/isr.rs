@@ -16,16 +16,16 @@ use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::protocol::peer::{
     AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlterPartitionResult, PeerRequest, PeerResponse,
 };
-use crate::sorted::{LargeMap, LargeSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The ISR changes that wait to be sent to the controller, or for its response.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct AlterPartitionManager {
     /// Partitions with a proposal that has to be sent (again).
-    queue: LargeSet<PartitionId>,
+    queue: BTreeSet<PartitionId>,
     /// Partitions in the pending request, with the partition epoch that was sent: a response applies only to that
     /// state.
-    sent: LargeMap<PartitionId, i32>,
+    sent: BTreeMap<PartitionId, i32>,
     in_flight: InFlightRequest,
     is_backing_off: bool,
 }

@@ -9,7 +9,7 @@ use crate::engine::controller::image::MetadataImage;
 use crate::engine::mutant::Mutant;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{LargeSet, SortedMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A follower's progress, from its fetches in this leader epoch.
 #[derive(Debug, Clone, Default)]
@@ -106,7 +106,7 @@ pub(in crate::engine) struct LeaderState {
     /// What the controller was asked for.
     pub pending: Option<PendingIsr>,
     /// All other replicas.
-    pub followers: SortedMap<BrokerId, FollowerProgress>,
+    pub followers: BTreeMap<BrokerId, FollowerProgress>,
     /// Since when the high watermark has not risen although there are records beyond it.
     pub stalled_since: Option<Instant>,
     /// When the followers' lag is checked next.
@@ -114,11 +114,11 @@ pub(in crate::engine) struct LeaderState {
     /// It was reported that too few replicas are in sync for writes.
     pub reported_under_min_isr: bool,
     /// Produce requests that wait for the high watermark to reach an offset.
-    pub waits_replicated: LargeSet<OffsetWait>,
+    pub waits_replicated: BTreeSet<OffsetWait>,
     /// Produce requests that wait for the log to be persisted up to an offset.
-    pub waits_persisted: LargeSet<OffsetWait>,
+    pub waits_persisted: BTreeSet<OffsetWait>,
     /// DeleteRecords requests that wait for every in-sync log to start at an offset.
-    pub waits_deleted: LargeSet<OffsetWait>,
+    pub waits_deleted: BTreeSet<OffsetWait>,
 }
 
 impl LeaderState {
@@ -129,13 +129,13 @@ impl LeaderState {
             epoch_start,
             isr: isr.to_vec(),
             pending: None,
-            followers: SortedMap::new(),
+            followers: BTreeMap::new(),
             stalled_since: None,
             lag_check_at: None,
             reported_under_min_isr: false,
-            waits_replicated: LargeSet::new(),
-            waits_persisted: LargeSet::new(),
-            waits_deleted: LargeSet::new(),
+            waits_replicated: BTreeSet::new(),
+            waits_persisted: BTreeSet::new(),
+            waits_deleted: BTreeSet::new(),
         };
         leader.set_replicas(me, replicas, now);
         leader

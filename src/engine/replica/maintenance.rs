@@ -10,7 +10,7 @@ use crate::engine::io::Ctx;
 use crate::engine::log::LogToClean;
 use crate::engine::time::{Instant, WallTime};
 use crate::protocol::ids::PartitionId;
-use crate::sorted::LargeSet;
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 /// How often changed logs write their checkpoints, in milliseconds: recovery after a crash reads what was written since.
@@ -35,19 +35,19 @@ pub(super) struct LogMaintenance {
     /// Logs that were touched since the last check, each once.
     touched: Vec<PartitionId>,
     /// By the time at which old records expire: of topics with a retention of their own, and of the others.
-    own_retention: LargeSet<(i64, PartitionId)>,
-    retention: LargeSet<(i64, PartitionId)>,
+    own_retention: BTreeSet<(i64, PartitionId)>,
+    retention: BTreeSet<(i64, PartitionId)>,
     /// Logs that are worth cleaning, the one that needs it most last.
-    cleaning: LargeSet<(LogToClean, PartitionId)>,
-    cleaning_checks: LargeSet<(i64, PartitionId)>,
+    cleaning: BTreeSet<(LogToClean, PartitionId)>,
+    cleaning_checks: BTreeSet<(i64, PartitionId)>,
     /// Logs with producers.
-    with_producers: LargeSet<PartitionId>,
+    with_producers: BTreeSet<PartitionId>,
     /// Logs of which the store does not have everything that recovery needs.
-    needs_checkpoint: LargeSet<PartitionId>,
+    needs_checkpoint: BTreeSet<PartitionId>,
 }
 
 impl LogMaintenance {
-    fn retention_of(&mut self, is_own: bool) -> &mut LargeSet<(i64, PartitionId)> {
+    fn retention_of(&mut self, is_own: bool) -> &mut BTreeSet<(i64, PartitionId)> {
         if is_own { &mut self.own_retention } else { &mut self.retention }
     }
 
@@ -86,7 +86,7 @@ impl LogMaintenance {
     }
 }
 
-fn set_membership(members: &mut LargeSet<PartitionId>, id: PartitionId, is_member: bool) {
+fn set_membership(members: &mut BTreeSet<PartitionId>, id: PartitionId, is_member: bool) {
     if is_member {
         members.insert(id);
     } else {

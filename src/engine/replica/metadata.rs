@@ -19,23 +19,23 @@ use crate::engine::mutant::Mutant;
 use crate::engine::observe::EventKind;
 use crate::engine::rpc::Rpc;
 use crate::protocol::ids::{PartitionId, TopicId};
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// How much more work it is to create a log or to change a role than to handle a position or a decision.
 const ROLE_WEIGHT: usize = 4;
 
 /// The configurations of topics, resolved once per portion.
-type TopicConfigCache = LargeMap<TopicId, (Arc<str>, Arc<TopicConfig>)>;
+type TopicConfigCache = BTreeMap<TopicId, (Arc<str>, Arc<TopicConfig>)>;
 
 /// Partitions whose replicas have not applied all metadata. Usually the step that receives it applies it all. After a start, or the loss of another broker,
 /// there are thousands, and other work must not wait.
 #[derive(Debug, Clone, Default)]
 pub(super) struct MetadataBacklog {
     /// The next ones, and whether to check the settings of their topic too.
-    queue: LargeMap<PartitionId, bool>,
+    queue: BTreeMap<PartitionId, bool>,
     /// Those that came after them.
-    later: LargeMap<PartitionId, bool>,
+    later: BTreeMap<PartitionId, bool>,
     /// The ends of the metadata that are reached with `queue` and with `later`.
     queue_end: i64,
     later_end: i64,

@@ -49,11 +49,10 @@ use crate::engine::time::Instant;
 use crate::engine::txn::markers::MarkerId;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, ConnectionId, LeaderHint, LogId, PartitionId, TopicId};
-use crate::sorted::{LargeSet, SortedMap, SortedSet};
 use kafka_protocol::messages::TopicName;
 use leader::IsrContext;
 use partition::Replica;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use timers::{ReplicaTimer, ReplicaTimers};
 
@@ -94,10 +93,10 @@ pub struct ReplicaManager {
     timers: ReplicaTimers,
     upkeep: maintenance::LogMaintenance,
     cleaner: cleaner::Cleaner,
-    fetchers: SortedMap<BrokerId, follower::ReplicaFetcher>,
-    touched_fetchers: SortedSet<BrokerId>,
-    peers: SortedMap<BrokerId, peer_fetch::FollowerSession>,
-    touched_peers: SortedSet<BrokerId>,
+    fetchers: BTreeMap<BrokerId, follower::ReplicaFetcher>,
+    touched_fetchers: BTreeSet<BrokerId>,
+    peers: BTreeMap<BrokerId, peer_fetch::FollowerSession>,
+    touched_peers: BTreeSet<BrokerId>,
     throttle: throttle::ReplicationThrottle,
     clients: session::FetchManager,
     purgatory: purgatory::Purgatory,
@@ -107,9 +106,9 @@ pub struct ReplicaManager {
     isr_changes: isr::AlterPartitionManager,
     checkpoint: checkpoint::HighWatermarkCheckpoint,
     /// Partitions of internal topics with changes that their coordinator does not know yet.
-    coordinator_changes: LargeSet<PartitionId>,
+    coordinator_changes: BTreeSet<PartitionId>,
     /// Partitions that share groups read and that have changed.
-    share_changes: LargeSet<PartitionId>,
+    share_changes: BTreeSet<PartitionId>,
     /// The results of transaction markers.
     marker_results: Vec<(MarkerId, ErrorCode)>,
     bytes_in: u64,

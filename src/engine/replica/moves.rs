@@ -22,9 +22,8 @@ use crate::engine::observe::EventKind;
 use crate::engine::time::Instant;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::{LogDir, LogId, PartitionId};
-use crate::sorted::{LargeMap, LargeSet};
 use bytes::Bytes;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, ControlFlow};
 
 /// The name of a future log's mark in its directory; the log's id follows.
@@ -141,13 +140,13 @@ enum CopyProgress {
 /// The moves of a broker's replicas.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct LogDirMoves {
-    futures: LargeMap<PartitionId, FutureLog>,
+    futures: BTreeMap<PartitionId, FutureLog>,
     /// The partition that was copied last: each gets its turn.
     last: Option<PartitionId>,
     /// Logs to delete when a step is persisted.
     replaced: VecDeque<(u64, PartitionId, LogId)>,
     /// The directories of replicas that this broker does not have yet (`LogManager.preferredLogDirs`).
-    preferred: LargeMap<PartitionId, LogDir>,
+    preferred: BTreeMap<PartitionId, LogDir>,
     is_armed: bool,
     /// When the last step copied something, and how many bytes.
     copied: (Instant, u64),
@@ -171,14 +170,14 @@ pub fn parse_future_marker(key: &str) -> Option<LogId> {
 }
 
 /// The future logs of a store, with those that were never created.
-fn future_logs(read: &dyn LogRead) -> LargeSet<LogId> {
+fn future_logs(read: &dyn LogRead) -> BTreeSet<LogId> {
     read.meta_keys(DIR_META_PREFIX).iter().filter_map(|key| parse_future_marker(key)).collect()
 }
 
 /// The current logs of a store, without future and replaced ones.
 pub fn current_logs(read: &dyn LogRead) -> Vec<LogInfo> {
     let (logs, future_ids) = (read.logs(), future_logs(read));
-    let mut latest: LargeMap<PartitionId, LogId> = LargeMap::new();
+    let mut latest: BTreeMap<PartitionId, LogId> = BTreeMap::new();
     for info in logs.iter().filter(|info| !future_ids.contains(&info.log)) {
         let log = latest.entry(info.partition).or_insert(info.log);
         *log = if info.log.number() > log.number() { info.log } else { *log };
@@ -194,8 +193,8 @@ impl ReplicaManager {
         if future_ids.is_empty() && logs.len() == current.len() {
             return;
         }
-        let current: LargeMap<PartitionId, LogId> = current.iter().map(|info| (info.partition, info.log)).collect();
-        let existing: LargeSet<LogId> = logs.iter().map(|info| info.log).collect();
+        let current: BTreeMap<PartitionId, LogId> = current.iter().map(|info| (info.partition, info.log)).collect();
+        let existing: BTreeSet<LogId> = logs.iter().map(|info| info.log).collect();
         for log in future_ids {
             self.dirs.reserve_id(log);
             if !existing.contains(&log) {

@@ -13,7 +13,7 @@ use crate::engine::controller::topics::is_internal;
 use crate::engine::log::PartitionLog;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::LargeSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The role of a replica.
@@ -46,7 +46,7 @@ pub(in crate::engine) struct Replica {
     /// Records below are on every in-sync replica.
     pub high_watermark: i64,
     /// Consumers' fetches that are notified of changes here.
-    pub readers: LargeSet<PartitionWatcher>,
+    pub readers: BTreeSet<PartitionWatcher>,
     /// Transactions that are about to begin here.
     pub guards: VerificationGuards,
     /// When its log is checked again.
@@ -69,7 +69,7 @@ impl Replica {
             leader_epoch: -1,
             partition_epoch: -1,
             high_watermark,
-            readers: LargeSet::new(),
+            readers: BTreeSet::new(),
             guards: VerificationGuards::default(),
             deadlines: LogDeadlines::default(),
             last_write_seq: 0,

@@ -17,7 +17,7 @@ use crate::protocol::ids::{BrokerId, EpochEnd, PartitionId};
 use crate::protocol::peer::{
     PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse, ReplicaFetchResult,
 };
-use crate::sorted::{LargeMap, LargeSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A consumer asks the leader again after `metadata.max.age.ms`, five minutes, whether another replica is nearer; twice that is enough.
 const READERS_TIMEOUT_MS: u64 = 600_000;
@@ -45,15 +45,15 @@ pub(in crate::engine) struct FollowerSession {
     id: i32,
     next_epoch: i32,
     broker_epoch: i64,
-    active: LargeMap<PartitionId, SessionPartition>,
+    active: BTreeMap<PartitionId, SessionPartition>,
     /// Partitions with records beyond the follower's position.
-    ready: LargeSet<PartitionId>,
+    ready: BTreeSet<PartitionId>,
     /// Those that the throttle holds back.
-    throttled: LargeSet<PartitionId>,
+    throttled: BTreeSet<PartitionId>,
     /// Partitions whose high watermark or log start may have changed.
-    changed: LargeSet<PartitionId>,
+    changed: BTreeSet<PartitionId>,
     /// Positions in a leader epoch that this broker does not know yet: used when it does.
-    early_positions: LargeMap<PartitionId, ReplicaFetchPartition>,
+    early_positions: BTreeMap<PartitionId, ReplicaFetchPartition>,
     /// Answers that are ready to be sent.
     responses: Vec<ReplicaFetchResult>,
     /// A response must not wait for records: it has the session's id, a new log start, or a high watermark for consumers.
@@ -71,11 +71,11 @@ impl FollowerSession {
             id,
             next_epoch: 0,
             broker_epoch,
-            active: LargeMap::new(),
-            ready: LargeSet::new(),
-            throttled: LargeSet::new(),
-            changed: LargeSet::new(),
-            early_positions: LargeMap::new(),
+            active: BTreeMap::new(),
+            ready: BTreeSet::new(),
+            throttled: BTreeSet::new(),
+            changed: BTreeSet::new(),
+            early_positions: BTreeMap::new(),
             responses: Vec::new(),
             // The first response of a session is sent at once: the follower needs the session's id.
             is_urgent: true,
@@ -552,7 +552,7 @@ impl ReplicaManager {
 }
 
 /// A set's members, starting with the next one in turn.
-fn round_robin(set: &LargeSet<PartitionId>, next: Option<PartitionId>) -> Vec<PartitionId> {
+fn round_robin(set: &BTreeSet<PartitionId>, next: Option<PartitionId>) -> Vec<PartitionId> {
     match next {
         None => set.iter().copied().collect(),
         Some(next) => set.range(next..).chain(set.range(..next)).copied().collect(),

@@ -15,10 +15,10 @@ use crate::engine::txn::markers::MarkerId;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{ConnectionId, LeaderHint, PartitionId};
-use crate::sorted::{LargeMap, LargeSet};
 use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint};
 use kafka_protocol::messages::{BrokerId as WireBroker, DeleteRecordsResponse, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The response to a parked request, filled in as its partitions are done.
 #[derive(Debug, Clone, PartialEq)]
@@ -69,8 +69,8 @@ pub(in crate::engine) struct ParkedRequest {
 /// All requests that wait.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct Purgatory {
-    parked: LargeMap<u64, ParkedRequest>,
-    by_connection: LargeSet<(ConnectionId, u64)>,
+    parked: BTreeMap<u64, ParkedRequest>,
+    by_connection: BTreeSet<(ConnectionId, u64)>,
     last: u64,
 }
 
@@ -104,7 +104,7 @@ impl Purgatory {
 }
 
 impl LeaderState {
-    fn waits(&mut self, wait_for: WaitFor) -> &mut LargeSet<OffsetWait> {
+    fn waits(&mut self, wait_for: WaitFor) -> &mut BTreeSet<OffsetWait> {
         match wait_for {
             WaitFor::Replicated => &mut self.waits_replicated,
             WaitFor::Persisted => &mut self.waits_persisted,

@@ -14,7 +14,7 @@ use crate::engine::time::Instant;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::PartitionId;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 /// How long a refused batch is remembered, in milliseconds: longer than a producer's requests in flight are apart, shorter than a client waits after it has
 /// given up a batch.
@@ -33,7 +33,7 @@ struct RejectedBatch {
 /// The batches that a leader has recently rejected with a retriable error, by partition and producer id.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct RejectedBatches {
-    batches: LargeMap<(PartitionId, i64), RejectedBatch>,
+    batches: BTreeMap<(PartitionId, i64), RejectedBatch>,
 }
 
 /// Whether a sequence number comes after another; they wrap around at 2^31.

@@ -2,12 +2,12 @@
 
 use super::partition::Replica;
 use crate::protocol::ids::PartitionId;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 /// The replicas of a broker by partition. In tests it counts the accesses.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct ReplicaMap {
-    replicas: LargeMap<PartitionId, Replica>,
+    replicas: BTreeMap<PartitionId, Replica>,
     #[cfg(test)]
     accesses: std::cell::Cell<usize>,
 }

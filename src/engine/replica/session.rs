@@ -15,9 +15,9 @@ use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{ConnectionId, PartitionId};
-use crate::sorted::{LargeMap, LargeSet};
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchRequest};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use uuid::Uuid;
 
@@ -88,7 +88,7 @@ pub(in crate::engine) struct FetchSet {
     slots: Vec<Option<FetchSlot>>,
     free: Vec<u32>,
     /// The slots whose partition may have changed.
-    pub dirty: LargeSet<u32>,
+    pub dirty: BTreeSet<u32>,
     /// The first slot of the next response: partitions take turns.
     pub next_slot: u32,
 }
@@ -141,7 +141,7 @@ impl FetchSet {
     fn from_request(request: &FetchRequest) -> FetchSet {
         let mut set = FetchSet::default();
         // Each once, as in a session; its last entry applies.
-        let mut indexes = LargeMap::new();
+        let mut indexes = BTreeMap::new();
         for topic in &request.topics {
             for requested in &topic.partitions {
                 let key = (topic.topic.as_str(), topic.topic_id, requested.partition);
@@ -167,7 +167,7 @@ pub(in crate::engine) struct FetchSession {
     next_epoch: i32,
     uses_ids: bool,
     last_used: Instant,
-    by_key: LargeMap<SlotKey, u32>,
+    by_key: BTreeMap<SlotKey, u32>,
     parked: Option<u64>,
     /// The partitions.
     pub set: FetchSet,
@@ -259,11 +259,11 @@ pub(in crate::engine) struct ParkedFetch {
 /// All sessions, and all fetches that wait.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct FetchManager {
-    sessions: LargeMap<i32, FetchSession>,
-    by_last_use: LargeSet<(Instant, i32)>,
-    parked: LargeMap<u64, ParkedFetch>,
-    by_connection: LargeSet<(ConnectionId, u64)>,
-    touched: LargeSet<u64>,
+    sessions: BTreeMap<i32, FetchSession>,
+    by_last_use: BTreeSet<(Instant, i32)>,
+    parked: BTreeMap<u64, ParkedFetch>,
+    by_connection: BTreeSet<(ConnectionId, u64)>,
+    touched: BTreeSet<u64>,
     last_parked: u64,
 }
 
@@ -360,7 +360,7 @@ impl ReplicaManager {
             next_epoch: 1,
             uses_ids: version >= 13,
             last_used: cx.now,
-            by_key: LargeMap::new(),
+            by_key: BTreeMap::new(),
             parked: None,
             set: FetchSet::default(),
         };

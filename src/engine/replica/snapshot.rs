@@ -7,7 +7,6 @@ use crate::engine::observe::{
     BatchSummary, LeaderLog, LogDetail, LogRange, ProducerDetail, ReplicaRole, ReplicaSnapshot, SnapshotScope,
 };
 use crate::protocol::ids::PartitionId;
-use crate::sorted::Sorting;
 use std::cmp::Reverse;
 use std::ops::ControlFlow;
 
@@ -52,7 +51,7 @@ impl ReplicaManager {
         let epochs: Vec<(i32, i64)> = log.epochs().collect();
         let mut producers: Vec<ProducerDetail> = log.producer_details().collect();
         let producer_count = producers.len();
-        producers.order_by_key(|producer| {
+        producers.sort_by_key(|producer| {
             (producer.summary.open_transaction_offset().is_none(), Reverse(producer.last_offset))
         });
         producers.truncate(DETAIL_PRODUCERS_MAX);

@@ -4,7 +4,7 @@
 use crate::engine::io::Wake;
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::LargeSet;
+use std::collections::BTreeSet;
 
 /// A timer of the replica manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,7 +70,7 @@ impl ReplicaTimer {
 /// All timers that are set.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct ReplicaTimers {
-    set: LargeSet<(Instant, ReplicaTimer)>,
+    set: BTreeSet<(Instant, ReplicaTimer)>,
 }
 
 impl ReplicaTimers {

@@ -13,8 +13,8 @@ use crate::engine::txn::verification::VerificationRequest;
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{PartitionId, TopicId};
-use crate::sorted::LargeMap;
 use kafka_protocol::messages::ProduceRequest;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const ENABLE_CONFIG: &str = "transaction.partition.verification.enable";
@@ -32,12 +32,12 @@ pub(in crate::engine) struct VerificationGuard {
 }
 
 /// The coordinators' results for partitions, with the guards from before the requests.
-pub(in crate::engine) type VerificationResults = LargeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
+pub(in crate::engine) type VerificationResults = BTreeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
 
 /// The guards of a replica, by producer.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct VerificationGuards {
-    open: LargeMap<i64, VerificationState>,
+    open: BTreeMap<i64, VerificationState>,
     last: u64,
     /// Rises each time that old guards are removed.
     round: u64,

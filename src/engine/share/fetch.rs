@@ -21,12 +21,12 @@ use crate::protocol::batch::Batch;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
 use crate::protocol::newer_versions::LOCK_TIMEOUT;
-use crate::sorted::SortedMap;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::share_acknowledge_response as acknowledged;
 use kafka_protocol::messages::share_fetch_response as fetched;
 use kafka_protocol::messages::{BrokerId as WireBroker, ShareAcknowledgeResponse, ShareFetchResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The records that a member gets from a partition.
@@ -209,7 +209,7 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
 }
 
 /// The leaders of partitions, with their epochs.
-type Leaders = SortedMap<PartitionId, (BrokerId, i32)>;
+type Leaders = BTreeMap<PartitionId, (BrokerId, i32)>;
 
 /// The leaders of the partitions whose requests failed because they have moved.
 fn current_leaders(context: &CoordinatorContext, errors: impl Iterator<Item = (PartitionId, ErrorCode)>) -> Leaders {
@@ -223,7 +223,7 @@ fn current_leaders(context: &CoordinatorContext, errors: impl Iterator<Item = (P
 }
 
 /// The addresses of leaders.
-fn leader_endpoints<'a>(context: &CoordinatorContext<'a>, moved: &Leaders) -> SortedMap<BrokerId, &'a BrokerImage> {
+fn leader_endpoints<'a>(context: &CoordinatorContext<'a>, moved: &Leaders) -> BTreeMap<BrokerId, &'a BrokerImage> {
     moved.values().filter_map(|(broker, _)| Some((*broker, context.env.image.brokers.get(broker)?))).collect()
 }
 
@@ -257,7 +257,7 @@ fn ack_results(request: &ShareRequest) -> impl Iterator<Item = (PartitionId, Err
 
 fn acknowledge_response(context: &CoordinatorContext, request: &ShareRequest) -> ShareAcknowledgeResponse {
     let moved = current_leaders(context, ack_results(request));
-    let mut topics: SortedMap<TopicId, Vec<acknowledged::PartitionData>> = SortedMap::new();
+    let mut topics: BTreeMap<TopicId, Vec<acknowledged::PartitionData>> = BTreeMap::new();
     for (id, error) in ack_results(request) {
         let mut partition = acknowledged::PartitionData::default()
             .with_partition_index(id.partition)
@@ -290,7 +290,7 @@ fn fetch_response(
     found: Vec<ShareFetchResult>,
 ) -> ShareFetchResponse {
     let moved = current_leaders(context, ack_results(request).chain(found.iter().map(|found| (found.id, found.error))));
-    let mut partitions: SortedMap<PartitionId, fetched::PartitionData> = SortedMap::new();
+    let mut partitions: BTreeMap<PartitionId, fetched::PartitionData> = BTreeMap::new();
     let blank = |id: PartitionId| {
         fetched::PartitionData::default().with_partition_index(id.partition).with_records(Some(Bytes::new()))
     };
@@ -312,7 +312,7 @@ fn fetch_response(
         });
         partition.acquired_records = acquired.collect();
     }
-    let mut topics: SortedMap<TopicId, Vec<fetched::PartitionData>> = SortedMap::new();
+    let mut topics: BTreeMap<TopicId, Vec<fetched::PartitionData>> = BTreeMap::new();
     for (id, mut partition) in partitions {
         if let Some((leader, epoch)) = moved.get(&id) {
             partition.current_leader.leader_id = leader.0;

@@ -9,7 +9,7 @@
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::share_state::{DeliveryState, StateBatch};
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// An acquisition lock: the member that has acquired a record, and the expiry.
@@ -150,14 +150,14 @@ impl FinishedCounts {
 pub struct InFlightRecords {
     start: i64,
     end: i64,
-    ranges: LargeMap<i64, OffsetRange>,
+    ranges: BTreeMap<i64, OffsetRange>,
     finished: FinishedCounts,
 }
 
 impl InFlightRecords {
     /// The states for a start offset, without any records after it.
     pub fn new(start: i64) -> InFlightRecords {
-        InFlightRecords { start, end: start, ranges: LargeMap::new(), finished: FinishedCounts::default() }
+        InFlightRecords { start, end: start, ranges: BTreeMap::new(), finished: FinishedCounts::default() }
     }
 
     /// Loads the stored state. Drops what is above the log end offset, because other records will be written there.
@@ -529,7 +529,7 @@ fn parse_ack_types(
 mod tests {
     use super::*;
     use crate::engine::prng::Prng;
-    use crate::sorted::LargeSet;
+    use std::collections::BTreeSet;
 
     const PARAMS: AcknowledgeParams = AcknowledgeParams { delivery_limit: 3, renewed_until: None };
 
@@ -644,7 +644,7 @@ mod tests {
             let mut rng = Prng::new(seed);
             let mut records = InFlightRecords::new(0);
             let log: Vec<BatchRange> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
-            let mut accepted = LargeSet::new();
+            let mut accepted = BTreeSet::new();
             let (mut now, mut write) = (0, 0);
             while records.start() < 50 {
                 now += 10;

@@ -21,7 +21,7 @@ use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{ConnectionId, PartitionId};
 use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
-use crate::sorted::{LargeMap, LargeSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// What a member requests.
@@ -82,12 +82,12 @@ enum ShareTimer {
 /// The share partitions that a broker leads, with the sessions and waiting requests of their members.
 #[derive(Debug, Clone, Default)]
 pub struct SharePartitionManager {
-    pub(super) partitions: LargeMap<SharePartitionKey, SharePartition>,
-    pub(super) sessions: LargeMap<(Arc<str>, Arc<str>), ShareSession>,
-    pub(super) requests: LargeMap<u64, ShareRequest>,
+    pub(super) partitions: BTreeMap<SharePartitionKey, SharePartition>,
+    pub(super) sessions: BTreeMap<(Arc<str>, Arc<str>), ShareSession>,
+    pub(super) requests: BTreeMap<u64, ShareRequest>,
     last_request: u64,
     timers: TimerQueue<ShareTimer>,
-    touched: LargeSet<u64>,
+    touched: BTreeSet<u64>,
     state_requests: Vec<ShareStateRequest>,
 }
 
@@ -337,7 +337,7 @@ impl SharePartitionManager {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        changed: &LargeSet<PartitionId>,
+        changed: &BTreeSet<PartitionId>,
     ) {
         for id in changed {
             let leader_epoch = context.replicas.leader_replica(*id).map(|replica| replica.leader_epoch);

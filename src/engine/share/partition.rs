@@ -8,7 +8,7 @@
 use crate::engine::share::in_flight::InFlightRecords;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateResponse};
-use crate::sorted::LargeSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The origin of an acknowledgement: a request, and an index in it.
@@ -53,9 +53,9 @@ pub struct SharePartition {
     /// Acknowledgements, each with the write that stores it.
     pub acks: Vec<(u64, AckOrigin)>,
     /// Fetches that wait for records.
-    pub waiting: LargeSet<u64>,
+    pub waiting: BTreeSet<u64>,
     /// The members that read it.
-    pub members: LargeSet<Arc<str>>,
+    pub members: BTreeSet<Arc<str>>,
 }
 
 impl SharePartition {
@@ -71,8 +71,8 @@ impl SharePartition {
             writing: None,
             is_dirty: false,
             acks: Vec::new(),
-            waiting: LargeSet::new(),
-            members: LargeSet::new(),
+            waiting: BTreeSet::new(),
+            members: BTreeSet::new(),
         }
     }
 

@@ -3,7 +3,7 @@
 
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{ConnectionId, PartitionId};
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 
 /// The epoch that starts a session.
 pub const INITIAL_EPOCH: i32 = 0;
@@ -16,7 +16,7 @@ pub struct ShareSession {
     /// The connection that it began on. Some clients acknowledge on another one, and close that when it is idle.
     pub connection: ConnectionId,
     next_epoch: i32,
-    partitions: SortedSet<PartitionId>,
+    partitions: BTreeSet<PartitionId>,
     rotation: usize,
     /// The fetch that waits.
     pub parked: Option<u64>,
@@ -25,7 +25,7 @@ pub struct ShareSession {
 impl ShareSession {
     /// A session that has just started.
     pub fn new(connection: ConnectionId) -> ShareSession {
-        ShareSession { connection, next_epoch: 1, partitions: SortedSet::new(), rotation: 0, parked: None }
+        ShareSession { connection, next_epoch: 1, partitions: BTreeSet::new(), rotation: 0, parked: None }
     }
 
     /// Continues the session with its next request.

@@ -17,7 +17,7 @@ use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::protocol::records::{self, BatchBuilder};
 use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 /// The source of a request to a coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub struct ShareStateResponses {
 #[derive(Debug, Clone)]
 pub struct ShareCoordinatorShard {
     partition: CoordinatorPartition<AddressedResponse>,
-    states: LargeMap<SharePartitionKey, ShareState>,
+    states: BTreeMap<SharePartitionKey, ShareState>,
     /// The high watermark that commits all writes.
     end: i64,
     ready: Vec<AddressedResponse>,
@@ -80,7 +80,7 @@ impl ShareCoordinatorShard {
     }
 
     /// The stored states, by share partition.
-    pub fn states(&self) -> &LargeMap<SharePartitionKey, ShareState> {
+    pub fn states(&self) -> &BTreeMap<SharePartitionKey, ShareState> {
         &self.states
     }
 
@@ -249,7 +249,7 @@ impl Coordinator for ShareCoordinatorShard {
         _context: &CoordinatorContext,
         partition: CoordinatorPartition<AddressedResponse>,
     ) -> ShareCoordinatorShard {
-        ShareCoordinatorShard { partition, states: LargeMap::new(), end: 0, ready: Vec::new() }
+        ShareCoordinatorShard { partition, states: BTreeMap::new(), end: 0, ready: Vec::new() }
     }
 
     fn partition(&self) -> &CoordinatorPartition<AddressedResponse> {

@@ -18,7 +18,7 @@ use crate::protocol::codec::RequestHeader;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::peer::{PeerRequest, PeerResponse};
 use crate::protocol::share_state::{ShareStateRequest, ShareStateResponse};
-use crate::sorted::{LargeMap, LargeSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The pause before a failed request is repeated, in milliseconds.
 const RETRY_MS: u64 = 50;
@@ -44,9 +44,9 @@ struct PendingStateRequest {
 /// All requests without a final response.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct ShareStateClient {
-    calls: LargeMap<u64, PendingStateRequest>,
+    calls: BTreeMap<u64, PendingStateRequest>,
     last: u64,
-    retries: LargeSet<(Instant, u64)>,
+    retries: BTreeSet<(Instant, u64)>,
     pub(super) works: PendingOperations,
 }
 

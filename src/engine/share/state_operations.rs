@@ -10,8 +10,8 @@ use crate::protocol::api::ApiKey;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{PartitionId, TopicId};
 use crate::protocol::share_state::{ShareStateRequest, ShareStateResponse};
-use crate::sorted::{LargeMap, SortedSet};
 use kafka_protocol::messages::{AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsResponse};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -51,7 +51,7 @@ struct PendingOperation {
 /// All operations on share states that are in progress.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct PendingOperations {
-    operations: LargeMap<u64, PendingOperation>,
+    operations: BTreeMap<u64, PendingOperation>,
     last: u64,
 }
 
@@ -150,7 +150,7 @@ impl Broker {
                         .any(|(request, result)| request.partition.topic == *topic && !result.error.is_none())
                 };
                 let topics = responses.iter().map(|(request, _)| request.partition.topic);
-                let ended: SortedSet<TopicId> = topics.filter(|topic| !is_left(topic)).collect();
+                let ended: BTreeSet<TopicId> = topics.filter(|topic| !is_left(topic)).collect();
                 // Another coordinator finds out by itself.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_states_deleted(cx, context, id, &ended)

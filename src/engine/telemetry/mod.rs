@@ -18,7 +18,6 @@ use crate::protocol::compression::Compression;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::ConnectionId;
 use crate::protocol::telemetry::ClientMetrics;
-use crate::sorted::LargeMap;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::{
@@ -26,6 +25,7 @@ use kafka_protocol::messages::{
     PushTelemetryResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 use subscriptions::RequestedMetrics;
 use uuid::Uuid;
 
@@ -71,9 +71,9 @@ impl ClientInstance {
 /// The clients that push metrics to this broker, with their subscriptions (KIP-714).
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct ClientMetricsManager {
-    instances: LargeMap<Uuid, ClientInstance>,
+    instances: BTreeMap<Uuid, ClientInstance>,
     /// The name and version of clients' software, by connection.
-    software: LargeMap<ConnectionId, (String, String)>,
+    software: BTreeMap<ConnectionId, (String, String)>,
 }
 
 impl ClientMetricsManager {

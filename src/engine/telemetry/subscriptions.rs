@@ -9,7 +9,7 @@ use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::ConfigResource;
 use crate::engine::pattern;
 use crate::protocol::telemetry;
-use crate::sorted::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The subscription that is there from the start.
 pub const BUILT_IN_SUBSCRIPTION: &str = "kafkarium";
@@ -42,7 +42,7 @@ pub fn value(image: &MetadataImage, subscription: &str, key: &str) -> String {
 }
 
 /// All subscriptions, by name.
-pub fn names(image: &MetadataImage) -> SortedSet<String> {
+pub fn names(image: &MetadataImage) -> BTreeSet<String> {
     let set = image.configs.keys().filter_map(|resource| match resource {
         ConfigResource::ClientMetrics(name) => Some(name.clone()),
         _ => None,
@@ -54,7 +54,7 @@ pub fn names(image: &MetadataImage) -> SortedSet<String> {
 ///
 /// # Errors
 /// Why not, in Kafka's words.
-pub fn validate(values: &SortedMap<String, String>) -> Result<(), String> {
+pub fn validate(values: &BTreeMap<String, String>) -> Result<(), String> {
     for (name, value) in values {
         let Some(def) = config_table::find(ConfigScope::ClientMetrics, name) else {
             return Err(format!("Unknown client metrics configuration: {name}"));
@@ -81,7 +81,7 @@ fn parse_match(part: &str) -> Result<(&str, regex_lite::Regex), String> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct RequestedMetrics {
     /// Names of metrics, or prefixes of them.
-    pub metrics: SortedSet<String>,
+    pub metrics: BTreeSet<String>,
     /// How often it pushes them.
     pub interval_ms: u64,
 }
@@ -91,7 +91,7 @@ impl RequestedMetrics {
     pub fn for_client(image: &MetadataImage, attribute: impl Fn(&str) -> Option<String>) -> RequestedMetrics {
         let default =
             config_table::find(ConfigScope::ClientMetrics, "interval.ms").and_then(|def| def.default?.parse().ok());
-        let mut requested = RequestedMetrics { metrics: SortedSet::new(), interval_ms: default.unwrap_or(300_000) };
+        let mut requested = RequestedMetrics { metrics: BTreeSet::new(), interval_ms: default.unwrap_or(300_000) };
         for name in names(image) {
             let matches = value(image, &name, "match");
             let is_match = split_list(&matches).all(|part| {
@@ -106,7 +106,7 @@ impl RequestedMetrics {
             }
         }
         if requested.metrics.contains(ALL_METRICS) {
-            requested.metrics = SortedSet::from([ALL_METRICS.to_owned()]);
+            requested.metrics = BTreeSet::from([ALL_METRICS.to_owned()]);
         }
         requested
     }

@@ -15,11 +15,11 @@ use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::protocol::peer::{PeerResponse, TxnMarker, WriteTxnMarkersResponse};
 use crate::protocol::records::BatchBuilder;
-use crate::sorted::LargeMap;
 use indexmap::IndexMap;
 use kafka_protocol::messages::write_txn_markers_response as wire;
 use kafka_protocol::messages::{ProducerId, TopicName, WriteTxnMarkersResponse as WireResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 
 /// The source of a request for markers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,7 +53,7 @@ struct MarkerWrite {
 /// All requests for markers in progress.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct MarkerWrites {
-    writes: LargeMap<u64, MarkerWrite>,
+    writes: BTreeMap<u64, MarkerWrite>,
     last: u64,
 }
 

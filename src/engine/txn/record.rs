@@ -6,8 +6,8 @@
 
 use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
 use crate::engine::txn::metadata::{NO_EPOCH, NO_PRODUCER, TopicPartition, TransactionMetadata, TransactionStatus};
-use crate::sorted::{SortedMap, SortedSet};
 use bytes::{BufMut, Bytes, BytesMut};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 const KEY_VERSION: i16 = 0;
@@ -67,7 +67,7 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
     if value.status == TransactionStatus::Empty {
         put_varint(&mut to, 0);
     } else {
-        let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
+        let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for (topic, partition) in &value.partitions {
             topics.entry(topic).or_default().push(*partition);
         }
@@ -109,7 +109,7 @@ fn decode_value(from: &mut FieldReader) -> Result<TransactionMetadata, Malformed
     let producer_epoch = from.int16()?;
     let timeout_ms = from.int32()?;
     let status = TransactionStatus::from_number(from.int8()?).ok_or(MalformedRecordError)?;
-    let mut partitions: SortedSet<TopicPartition> = SortedSet::new();
+    let mut partitions: BTreeSet<TopicPartition> = BTreeSet::new();
     for _ in 0..from.array_length()?.unwrap_or(0) {
         let topic = from.string()?;
         for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
@@ -157,7 +157,7 @@ mod tests {
             last_producer_epoch: NO_EPOCH,
             timeout_ms: 60_000,
             status: TransactionStatus::PrepareCommit,
-            partitions: SortedSet::from([(Arc::from("a"), 1), (Arc::from("a"), 2)]),
+            partitions: BTreeSet::from([(Arc::from("a"), 1), (Arc::from("a"), 2)]),
             started_at_ms: 5,
             updated_at_ms: 6,
             client_version: 2,
@@ -188,7 +188,7 @@ mod tests {
         let read = TransactionRecord::read(&record().key(), Some(&bytes)).expect("well formed").expect("known");
         let value = read.value.expect("a value");
         assert_eq!((value.status, value.client_version), (TransactionStatus::Ongoing, 0));
-        assert_eq!(value.partitions, SortedSet::from([(Arc::from("a"), 9)]));
+        assert_eq!(value.partitions, BTreeSet::from([(Arc::from("a"), 9)]));
         assert_eq!(TransactionRecord::read(&[0, 1, 0, 1, b't'], None), Ok(None));
         assert_eq!(TransactionRecord::read(&record().key(), Some(&[0, 2])), Ok(None));
         let tombstone = TransactionRecord { id: Arc::from("t"), value: None };

@@ -6,7 +6,7 @@ use crate::engine::txn::metadata::TopicPartition;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::TxnMarker;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A part of an AddPartitionsToTxn that is done.
@@ -71,8 +71,8 @@ pub(super) struct SentMarkers {
 /// outgoing messages.
 #[derive(Debug, Clone, Default)]
 pub struct TransactionRequests {
-    adds: LargeMap<u64, PendingAdd>,
-    sent: LargeMap<u64, SentMarkers>,
+    adds: BTreeMap<u64, PendingAdd>,
+    sent: BTreeMap<u64, SentMarkers>,
     last: u64,
     outgoing: Vec<TxnMessage>,
 }

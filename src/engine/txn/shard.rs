@@ -22,8 +22,7 @@ use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::protocol::peer::TxnMarker;
 use crate::protocol::records::{self, BatchBuilder};
-use crate::sorted::{LargeMap, LargeSet, SortedMap, SortedSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// The pause before a rejected marker is sent again, in milliseconds.
@@ -33,9 +32,9 @@ const MARKER_RETRY_MS: u64 = 50;
 #[derive(Debug, Clone, Default)]
 struct PendingMarkers {
     /// Still to be sent.
-    unsent: SortedSet<TopicPartition>,
+    unsent: BTreeSet<TopicPartition>,
     /// Sent, without a response yet.
-    in_flight: SortedSet<TopicPartition>,
+    in_flight: BTreeSet<TopicPartition>,
     /// When the `left` ones are sent again. There is one timer for all: with one per response, each refusal would double the requests.
     retry_at: Option<Instant>,
 }
@@ -68,18 +67,18 @@ impl TransactionEntry {
 }
 
 /// The markers for each broker, with their transactional ids.
-type MarkersByBroker = SortedMap<BrokerId, Vec<(Arc<str>, TxnMarker)>>;
+type MarkersByBroker = BTreeMap<BrokerId, Vec<(Arc<str>, TxnMarker)>>;
 
 /// The transaction coordinator of one partition of `__transaction_state`, with the states of its transactional ids.
 #[derive(Debug, Clone)]
 pub struct TransactionShard {
     partition: CoordinatorPartition<AfterCommit>,
-    entries: LargeMap<Arc<str>, TransactionEntry>,
+    entries: BTreeMap<Arc<str>, TransactionEntry>,
     /// Uncommitted writes: the high watermark that commits each, and its transactional id.
     uncommitted: VecDeque<(i64, Arc<str>)>,
     /// Transactional ids whose markers are to be sent now.
-    to_send: SortedSet<Arc<str>>,
-    retries: LargeSet<(Instant, Arc<str>)>,
+    to_send: BTreeSet<Arc<str>>,
+    retries: BTreeSet<(Instant, Arc<str>)>,
     sweep_at: Instant,
     done: Vec<CompletedAdd>,
 }
@@ -181,7 +180,7 @@ impl TransactionShard {
                 transaction_version: state.client_version,
                 partitions: Vec::new(),
             };
-            let mut by_leader: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();
+            let mut by_leader: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
             for partition in std::mem::take(&mut markers.unsent) {
                 let topic = context.env.image.topic_ids.get(&*partition.0).copied();
                 let found = topic.and_then(|topic| context.env.image.partition(PartitionId::new(topic, partition.1)));
@@ -347,10 +346,10 @@ impl Coordinator for TransactionShard {
     fn new(cx: &Ctx, context: &CoordinatorContext, partition: CoordinatorPartition<AfterCommit>) -> TransactionShard {
         TransactionShard {
             partition,
-            entries: LargeMap::new(),
+            entries: BTreeMap::new(),
             uncommitted: VecDeque::new(),
-            to_send: SortedSet::new(),
-            retries: LargeSet::new(),
+            to_send: BTreeSet::new(),
+            retries: BTreeSet::new(),
             sweep_at: cx.now.plus_millis(context.env.config.transaction_sweep_interval_ms),
             done: Vec::new(),
         }

@@ -17,9 +17,8 @@ use crate::engine::txn::{AddRequester, coordinator_of};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{ConnectionId, PartitionId};
 use crate::protocol::peer::{AddPartitionsToTxnRequest, PeerRequest};
-use crate::sorted::{LargeMap, LargeSet};
 use kafka_protocol::messages::{ProduceRequest, TopicName, TxnOffsetCommitRequest};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// The pause before a retry while the previous transaction is ending, and its maximum, in milliseconds
@@ -68,12 +67,12 @@ struct PendingVerification {
 /// All requests that wait for a coordinator to verify their transaction.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct PendingVerifications {
-    pending: LargeMap<u64, PendingVerification>,
+    pending: BTreeMap<u64, PendingVerification>,
     last: u64,
     /// Verifications that will be retried.
-    retries: LargeSet<(Instant, u64)>,
+    retries: BTreeSet<(Instant, u64)>,
     /// Connections with a waiting request, and their later requests.
-    queued: LargeMap<ConnectionId, VecDeque<DeferredRequest>>,
+    queued: BTreeMap<ConnectionId, VecDeque<DeferredRequest>>,
 }
 
 impl PendingVerifications {

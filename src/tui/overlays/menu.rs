@@ -6,7 +6,6 @@
 use super::{draw_dialog, move_selection};
 use crate::common::language::parse_line;
 use crate::common::picture::view::ClusterView;
-use crate::sorted::Sorting;
 use crate::tui::glyphs;
 use crate::tui::list::{ListState, visible_range};
 use crate::tui::msg::{Cmd, CommandForecast, DialogOutcome};
@@ -52,7 +51,7 @@ pub struct ActionMenu {
 impl ActionMenu {
     /// A list with at least one item.
     pub fn new(title: String, mut items: Vec<MenuItem>) -> ActionMenu {
-        items.order_by_key(|item| !item.is_read_only());
+        items.sort_by_key(|item| !item.is_read_only());
         ActionMenu { title, items, list: ListState::default(), is_effect_shown: false, forecast: None }
     }
 

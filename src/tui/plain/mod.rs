@@ -15,7 +15,7 @@ pub mod session;
 use super::headline::{self, HeadlineLevel};
 use super::numbers::{format_count, format_event_time, format_time, plural};
 use crate::common::picture::view::{ClockMode, ClusterView, EventKind, LedgerView, TimelineEvent};
-use crate::sorted::{SortedMap, Sorting};
+use std::collections::BTreeMap;
 
 /// The most lines of changes at once.
 pub const BURST: u64 = 24;
@@ -113,7 +113,7 @@ impl ChangeReporter {
     fn new_events(&mut self, view: &ClusterView) -> Vec<(u64, String)> {
         let last_event = self.last_event.unwrap_or(0);
         let new: Vec<&TimelineEvent> = view.timeline.events.iter().filter(|event| event.id > last_event).collect();
-        let mut of_kind: SortedMap<EventKind, Vec<&TimelineEvent>> = SortedMap::new();
+        let mut of_kind: BTreeMap<EventKind, Vec<&TimelineEvent>> = BTreeMap::new();
         for event in &new {
             of_kind.entry(event.kind).or_default().push(event);
         }
@@ -124,12 +124,12 @@ impl ChangeReporter {
                 let more = format_count((same_kind.len() - SAME_KIND_MAX) as u64);
                 counts.push((last_ms, format!("And {more} more like it: {}.", kind_text(kind))));
                 // The user's topics come before Kafka's own.
-                same_kind.order_by_key(|event| event.text.starts_with("__"));
+                same_kind.sort_by_key(|event| event.text.starts_with("__"));
                 same_kind.truncate(SAME_KIND_MAX);
             }
             one_by_one.extend(same_kind);
         }
-        one_by_one.order_by_key(|event| event.id);
+        one_by_one.sort_by_key(|event| event.id);
         let describe = |event: &TimelineEvent| match event.since_ms {
             None => to_sentence(&event.text),
             Some(_) => to_sentence(&format!("{} ({})", event.text, format_event_time(view, event))),

@@ -14,12 +14,12 @@ use crate::common::picture::view::{
     ViewChange, ViewRequest,
 };
 use crate::common::placement::reassign_options;
-use crate::sorted::SortedSet;
 use crate::tui::asciicast::{self, CastRecorder};
 use crate::tui::commands::{self, LocalCommand};
 use crate::tui::saving::{self, ReplayFn};
 use crate::tui::theme::{Theme, ThemeName};
 use crate::tui::{headline, run};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, Read, Write};
 use std::path::{Path, PathBuf};
@@ -263,7 +263,7 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
             "status" => self.print_view(&plain, sentences::describe_status),
             "brokers" if rest.is_empty() => self.print_view(&plain, sentences::describe_cluster),
             "partitions" => {
-                let opened = Some(SortedSet::new());
+                let opened = Some(BTreeSet::new());
                 self.print_view(
                     &ViewRequest { filter: rest.to_owned(), opened, ..plain },
                     sentences::describe_partitions,
@@ -396,7 +396,7 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
             Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => partition.topic.clone(),
             _ => String::new(),
         };
-        let opened = (!topic.is_empty()).then(SortedSet::new);
+        let opened = (!topic.is_empty()).then(BTreeSet::new);
         self.await_view(&ViewRequest { row_count: LIST_ROWS_MAX, filter: topic, opened, ..ViewRequest::default() });
         false
     }

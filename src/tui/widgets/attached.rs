@@ -9,7 +9,6 @@
 //! can change it. So is the warning ` INSECURE ` if certificates are not checked.
 
 use crate::common::picture::view::{AttachedStatus, ClusterView, DataKind, MissingData};
-use crate::sorted::Sorting;
 use crate::tui::glyphs;
 use crate::tui::layout::{FrameLayout, WidthClass};
 use crate::tui::model::Model;
@@ -107,7 +106,7 @@ pub fn supports_screen(screen: Screen) -> bool {
 fn missing_data(attached: &AttachedStatus, screen: Screen) -> Vec<&MissingData> {
     let index = |part: DataKind| data_of_screen(screen).iter().position(|known| *known == part).unwrap_or(usize::MAX);
     let mut all: Vec<&MissingData> = attached.missing.iter().collect();
-    all.order_by_key(|missing| index(missing.kind));
+    all.sort_by_key(|missing| index(missing.kind));
     all
 }
 

@@ -15,7 +15,6 @@
 use super::mark::{self, TimelineLane};
 use super::{hints, sparkline};
 use crate::common::picture::view::{ClockMode, ClusterView, TimelineEvent};
-use crate::sorted::Sorting;
 use crate::tui::keymap::Requirement;
 use crate::tui::layout::{FrameLayout, WidthClass};
 use crate::tui::numbers::{format_event_time, format_round_span, format_span};
@@ -204,7 +203,7 @@ fn draw_lane(
         })
         .collect();
     // Of events at the same time, the most important one has the cell and the text.
-    events.order_by_key(|(event, _)| (cursor == Some(event.id), mark::event_priority(event.kind), event.at_ms));
+    events.sort_by_key(|(event, _)| (cursor == Some(event.id), mark::event_priority(event.kind), event.at_ms));
     for (event, column) in events.iter().rev() {
         let index = usize::from(column - axis.x);
         if taken[index] {
@@ -344,7 +343,7 @@ fn draw_single_row(
         pen.repeat(axis.x, y, axis.cells(), "─", theme.fg(ColorRole::Line));
         // Of events at the same time, the most important one has the cell.
         let mut events: Vec<&TimelineEvent> = view.timeline.events.iter().collect();
-        events.order_by_key(|event| mark::event_priority(event.kind));
+        events.sort_by_key(|event| mark::event_priority(event.kind));
         for event in events {
             if let Some(column) = axis.column(event.at_ms) {
                 let mark = mark::for_event(event.kind);

@@ -7,7 +7,6 @@ use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
 use kafkarium::cluster::hosts::sim::run::SimRun;
 use kafkarium::common::language::{command_docs, parse_line};
 use kafkarium::common::picture::view::{ConsoleBackend, GroupsRequest, TopicsRequest, ViewRequest};
-use kafkarium::sorted::LargeSet;
 use kafkarium::tui::commands;
 use kafkarium::tui::model::{Model, Screen};
 use kafkarium::tui::msg::{Cmd, Msg};
@@ -16,7 +15,7 @@ use kafkarium::tui::run::{BackendResult, execute_on_backend};
 use kafkarium::tui::theme::{Theme, ThemeName};
 use kafkarium::tui::update::update;
 use ratatui::layout::Rect;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -95,7 +94,7 @@ impl SimConsole {
 }
 
 /// Every prefix of the name of a command, and of each word in it.
-fn command_prefixes() -> LargeSet<String> {
+fn command_prefixes() -> BTreeSet<String> {
     let names = command_docs().into_iter().map(|doc| doc.name);
     let words = names.flat_map(|name| name.split(' ').map(str::to_owned).chain([name.clone()]).collect::<Vec<_>>());
     words.flat_map(|word| (1..=word.len()).map(|end| word[..end].to_owned()).collect::<Vec<_>>()).collect()
@@ -123,7 +122,7 @@ fn an_incomplete_command_runs_nothing() {
 fn the_first_item_of_every_menu_is_harmless_or_shows_a_preview() {
     let mut world = SimConsole::new(80, 24);
     let before = world.cluster_state();
-    let mut menus = LargeSet::new();
+    let mut menus = BTreeSet::new();
     for screen in Screen::ALL {
         for tabs in 0..3 {
             for opens in [KeyCode::Enter, KeyCode::Char('x'), KeyCode::Char('X')] {

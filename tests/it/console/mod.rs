@@ -27,7 +27,6 @@ mod wire;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use fake::{FakeCluster, Scenario};
 use kafkarium::common::picture::view::{ConsoleBackend, ExplainSubject, PartitionName};
-use kafkarium::sorted::LargeMap;
 use kafkarium::tui::draw::draw;
 use kafkarium::tui::headline::HeadlineLevel;
 use kafkarium::tui::model::{Model, Screen};
@@ -40,6 +39,7 @@ use kafkarium::tui::{commands, screenshot};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier};
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::sync::Arc;
 
@@ -135,7 +135,7 @@ fn parse_asciicast(text: &str) -> Vec<(String, String)> {
 
 /// Every cell's style as a grid of letters, with the meaning of each letter. `.` is plain text on the canvas.
 fn style_grid(buffer: &Buffer) -> String {
-    let mut letters: LargeMap<String, char> = LargeMap::new();
+    let mut letters: BTreeMap<String, char> = BTreeMap::new();
     let mut order = Vec::new();
     let names = ('a'..='z').chain('A'..='Z').chain('0'..='9').chain('α'..='ω');
     let mut free = names.collect::<Vec<_>>().into_iter();

@@ -3,9 +3,9 @@
 
 use super::{admin, admin_options, block_on, client_config, read_partition};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
-use kafkarium::sorted::LargeMap;
 use rdkafka::admin::{NewTopic, TopicReplication};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const TOPIC: &str = "accounts";
@@ -58,7 +58,7 @@ fn write_records(server: &ServerProcess) {
 }
 
 /// The last value of each key but the filler's, and how many records that took.
-fn latest_values(server: &ServerProcess) -> (LargeMap<String, String>, usize) {
+fn latest_values(server: &ServerProcess) -> (BTreeMap<String, String>, usize) {
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
     let records = read_partition(server, TOPIC, 0, 0);
     let pairs: Vec<(String, String)> =
@@ -74,7 +74,7 @@ fn a_compacted_topic_keeps_the_last_value_of_each_key() {
     create_compacted_topic(&server);
     write_records(&server);
     let filler: BaseProducer = client_config(&server).create().expect("a producer");
-    let mut expected: LargeMap<String, String> =
+    let mut expected: BTreeMap<String, String> =
         (1..FIRST_DELETED_KEY).map(|key| (format!("k{key}"), (ROUNDS - 1).to_string())).collect();
     expected.insert("k0".to_owned(), "committed".to_owned());
     eventually("a compacted log", || {
@@ -88,6 +88,6 @@ fn a_compacted_topic_keeps_the_last_value_of_each_key() {
     server.start_process();
     // Another replica may lead, which cleans by itself and may not be as far: a deleted key may still be there as deleted.
     let after = eventually("a leader", || Some(latest_values(&server).0));
-    let after: LargeMap<String, String> = after.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+    let after: BTreeMap<String, String> = after.into_iter().filter(|(_, value)| !value.is_empty()).collect();
     assert_eq!(after, expected);
 }

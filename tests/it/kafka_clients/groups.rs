@@ -4,11 +4,11 @@
 use super::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use kafkarium::engine::group::{OFFSETS_TOPIC, partition_for};
-use kafkarium::sorted::{LargeMap, LargeSet};
 use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{Offset, TopicPartitionList};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub(super) const TOPIC: &str = "orders";
@@ -48,7 +48,7 @@ pub(super) fn classic_member(server: &ServerProcess, strategy: &str, more: &[(&s
 /// What a group reads: each partition's next offset, which no member may be given from an earlier one twice.
 #[derive(Default)]
 pub(super) struct GroupProgress {
-    next: LargeMap<i32, i64>,
+    next: BTreeMap<i32, i64>,
 }
 
 impl GroupProgress {
@@ -68,21 +68,21 @@ impl GroupProgress {
     }
 }
 
-fn partitions_of(member: &BaseConsumer) -> LargeSet<i32> {
+fn partitions_of(member: &BaseConsumer) -> BTreeSet<i32> {
     let assigned = member.assignment().expect("an assignment");
     assigned.elements().iter().map(|element| element.partition()).collect()
 }
 
 /// Whether the members have these numbers of partitions, and each partition one owner.
 pub(super) fn has_assignment_sizes(members: &[BaseConsumer], counts: &[usize]) -> bool {
-    let owned: Vec<LargeSet<i32>> = members.iter().map(partitions_of).collect();
-    let mut found: Vec<usize> = owned.iter().map(LargeSet::len).collect();
+    let owned: Vec<BTreeSet<i32>> = members.iter().map(partitions_of).collect();
+    let mut found: Vec<usize> = owned.iter().map(BTreeSet::len).collect();
     found.sort_unstable();
-    found == counts && owned.iter().flatten().collect::<LargeSet<_>>().len() == PARTITIONS
+    found == counts && owned.iter().flatten().collect::<BTreeSet<_>>().len() == PARTITIONS
 }
 
 /// What the group has committed, by partition.
-pub(super) fn committed_offsets(member: &BaseConsumer) -> LargeMap<i32, i64> {
+pub(super) fn committed_offsets(member: &BaseConsumer) -> BTreeMap<i32, i64> {
     let mut partitions = TopicPartitionList::new();
     partitions.add_partition_range(TOPIC, 0, i32::try_from(PARTITIONS - 1).expect("few"));
     let found =
@@ -136,7 +136,7 @@ fn a_group_shares_a_topic_and_resumes_at_its_committed_offsets() {
         produce(&server, 10);
         // Whoever comes next begins where the group was, and not with the first record.
         let next = [classic_member(&server, strategy, &[])];
-        let mut last_offsets = LargeMap::<i32, i64>::new();
+        let mut last_offsets = BTreeMap::<i32, i64>::new();
         eventually(&format!("{strategy}: the rest is read"), || {
             if let Some(Ok(record)) = next[0].poll(Duration::from_millis(20)) {
                 assert!(record.offset() >= 50, "{strategy}: offset {} again", record.offset());
@@ -196,7 +196,7 @@ fn a_group_outlives_its_coordinator_and_no_committed_offset_goes_back() {
     produce(&server, 20);
     let members: Vec<BaseConsumer> = (0..3).map(|_| classic_member(&server, "range", &[])).collect();
     let mut progress = GroupProgress::default();
-    let mut low = LargeMap::new();
+    let mut low = BTreeMap::new();
     for round in 1..=3_i64 {
         let records = round * 20;
         eventually(&format!("round {round}: everything is read and committed"), || {

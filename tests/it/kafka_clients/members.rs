@@ -4,10 +4,10 @@
 use super::groups::group_command;
 use super::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
-use kafkarium::sorted::{LargeMap, LargeSet};
 use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
@@ -18,7 +18,7 @@ const GROUP: &str = "billing";
 const PARTITIONS: usize = 6;
 
 /// Records by partition and offset.
-type Records = LargeSet<(i32, i64)>;
+type Records = BTreeSet<(i32, i64)>;
 
 /// Writes this many records to each partition.
 fn produce(server: &ServerProcess, records: usize) {
@@ -89,7 +89,7 @@ impl ConsumerProcess {
 fn distinct_records(readers: &[&ConsumerProcess]) -> Records {
     let all: Vec<(i32, i64)> = readers.iter().flat_map(|reader| reader.records()).collect();
     let once: Records = all.iter().copied().collect();
-    let mut counts: LargeMap<(i32, i64), usize> = LargeMap::new();
+    let mut counts: BTreeMap<(i32, i64), usize> = BTreeMap::new();
     all.iter().for_each(|record| *counts.entry(*record).or_default() += 1);
     counts.retain(|_, count| *count > 1);
     assert!(counts.is_empty(), "read more than once: {counts:?}");
@@ -141,7 +141,7 @@ fn check_sharing_and_failover(protocol: &str) {
     let described = await_group(&server, &["Stable", "2 members"]);
     produce(&server, 20);
     await_records(&[&first, &second], 40, "both read, and nothing twice");
-    assert_eq!(second.records().iter().map(|(partition, _)| *partition).collect::<LargeSet<_>>().len(), 3);
+    assert_eq!(second.records().iter().map(|(partition, _)| *partition).collect::<BTreeSet<_>>().len(), 3);
     await_committed(&server, 40);
 
     let coordinator = described.split("coordinator ").nth(1).and_then(|rest| rest.split_whitespace().next());

@@ -5,12 +5,12 @@ use super::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use kafkarium::engine::group::{OFFSETS_TOPIC, partition_for};
 use kafkarium::engine::txn::TRANSACTIONS_TOPIC;
-use kafkarium::sorted::LargeMap;
 use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{Offset, TopicPartitionList};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const INPUT_TOPIC: &str = "orders";
@@ -213,7 +213,7 @@ fn a_topic_is_copied_once_while_the_coordinator_dies_between_records_and_commits
     }
     assert!(kills >= 3, "{kills} coordinators died");
     let committed = read_copied_keys(&server, "read_committed", usize::try_from(RECORDS).expect("few"));
-    let mut expected: LargeMap<usize, Vec<i64>> = LargeMap::new();
+    let mut expected: BTreeMap<usize, Vec<i64>> = BTreeMap::new();
     for key in 0..RECORDS {
         expected.entry(usize::from(key % 2 == 1)).or_default().push(key);
     }

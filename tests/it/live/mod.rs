@@ -149,7 +149,7 @@ fn consume(cluster: &LiveCluster, topic: &str, partitions: i32, at_least: usize)
     }
     consumer.assign(&assignment).expect("assigned");
     let until = Instant::now() + TIMEOUT;
-    let (mut read, mut ends) = (Vec::new(), kafkarium::sorted::LargeSet::new());
+    let (mut read, mut ends) = (Vec::new(), std::collections::BTreeSet::new());
     while (read.len() < at_least || ends.len() < usize::try_from(partitions).expect("few")) && Instant::now() < until {
         match consumer.poll(Duration::from_millis(200)) {
             Some(Ok(message)) => {
@@ -237,7 +237,7 @@ fn run_faults_under_load(durability: Durability, steps: &[&str]) {
     expected.sort_unstable();
     let lost: Vec<_> =
         expected.iter().filter(|record| read.binary_search_by_key(&record.2, |r| r.2).is_err()).collect();
-    let found: kafkarium::sorted::LargeSet<u64> = read.iter().map(|read| read.2).collect();
+    let found: std::collections::BTreeSet<u64> = read.iter().map(|read| read.2).collect();
     assert!(expected.iter().all(|record| found.contains(&record.2)), "lost: {:?}", lost.len());
     assert_eq!(read.len(), expected.len(), "nothing came twice");
 }

@@ -8,7 +8,7 @@ use kafkarium::engine::controller::record::PartitionState;
 use kafkarium::engine::observe::{BrokerSnapshot, QuorumRole, QuorumSnapshot, ReplicaRole, ReplicaSnapshot};
 use kafkarium::engine::time::Instant;
 use kafkarium::protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
-use kafkarium::sorted::LargeSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use uuid::Uuid;
 
@@ -78,7 +78,7 @@ impl SnapshotFeed {
         }
     }
 
-    fn snapshot(&self, id: BrokerId, scope: Option<LargeSet<PartitionId>>) -> BrokerSnapshot {
+    fn snapshot(&self, id: BrokerId, scope: Option<BTreeSet<PartitionId>>) -> BrokerSnapshot {
         let now = i64::try_from(self.now_ms).expect("a few hours");
         let mut replicas = Vec::new();
         for (number, (partition, _, state)) in self.image.partitions().enumerate() {

@@ -5,7 +5,7 @@ use crate::support::TIMEOUT;
 use kafkarium::cluster::store::{BrokerStore, CrashKind, StoreEvent, StoreOptions};
 use kafkarium::engine::io::{LogRead, StorageOp};
 use kafkarium::protocol::ids::LogId;
-use kafkarium::sorted::LargeSet;
+use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ fn never_flushing() -> StoreOptions {
 }
 
 /// The journal's files by inode, which stays when a file is renamed for reuse.
-fn journal_files(directory: &Path) -> LargeSet<u64> {
+fn journal_files(directory: &Path) -> BTreeSet<u64> {
     let files = std::fs::read_dir(directory).expect("a directory").flatten();
     let files = files.filter(|file| file.file_name().to_string_lossy().starts_with("journal-"));
     files.filter_map(|file| Some(file.metadata().ok()?.ino())).collect()

@@ -11,8 +11,8 @@ use kafkarium::cluster::store::{
 use kafkarium::engine::io::{LogInfo, LogRead, LogStore, StorageOp};
 use kafkarium::protocol::batch::{Batch, BatchHeader};
 use kafkarium::protocol::ids::{LogId, PartitionId, TopicId};
-use kafkarium::sorted::LargeMap;
 use proptest::prelude::*;
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};
@@ -42,8 +42,8 @@ fn batch(base_offset: i64, records: i32, body: usize) -> Batch {
 /// What a store has to hold, as simply as possible.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct StoreModel {
-    logs: LargeMap<LogId, (i64, i64, Vec<Batch>)>,
-    meta: LargeMap<String, Bytes>,
+    logs: BTreeMap<LogId, (i64, i64, Vec<Batch>)>,
+    meta: BTreeMap<String, Bytes>,
 }
 
 impl StoreModel {

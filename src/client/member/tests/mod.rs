@@ -5,7 +5,6 @@ mod reconciling;
 use super::*;
 use crate::protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
 use crate::protocol::error::ErrorCode;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -16,6 +15,7 @@ use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 const GROUP: &str = "billing";
 const ID: &str = "m-1";
@@ -32,7 +32,7 @@ fn part(number: i32) -> TopicPartition {
     TopicPartition::new("orders", number)
 }
 
-fn parts(numbers: &[i32]) -> SortedSet<TopicPartition> {
+fn parts(numbers: &[i32]) -> BTreeSet<TopicPartition> {
     numbers.iter().map(|number| part(*number)).collect()
 }
 
@@ -176,10 +176,10 @@ impl ScriptedMember {
     }
 
     /// The offsets in its commit, and the generation.
-    fn respond_commit(&mut self, error: ErrorCode) -> (SortedMap<i32, i64>, i32) {
+    fn respond_commit(&mut self, error: ErrorCode) -> (BTreeMap<i32, i64>, i32) {
         let call = self.take_request("a commit", |request| matches!(request, Request::OffsetCommit(_)));
         let Request::OffsetCommit(commit) = &call.request else { unreachable!() };
-        let committed: SortedMap<i32, i64> =
+        let committed: BTreeMap<i32, i64> =
             commit.topics[0].partitions.iter().map(|part| (part.partition_index, part.committed_offset)).collect();
         let generation = commit.generation_id_or_member_epoch;
         let parts = committed.keys().map(|number| {
@@ -272,7 +272,7 @@ fn the_leader_shares_the_partitions_that_there_are() {
     script.respond_join(1, "range", &[("m-2", &[])], true);
     script.respond_metadata(5);
     let sync = script.respond_sync(&[0, 1, 2]);
-    let given: SortedMap<&str, Vec<i32>> = sync
+    let given: BTreeMap<&str, Vec<i32>> = sync
         .assignments
         .iter()
         .map(|given| {
@@ -280,7 +280,7 @@ fn the_leader_shares_the_partitions_that_there_are() {
             (given.member_id.as_str(), read.into_iter().map(|(_, number)| number).collect())
         })
         .collect();
-    assert_eq!(given, SortedMap::from([(ID, vec![0, 1, 2]), ("m-2", vec![3, 4])]));
+    assert_eq!(given, BTreeMap::from([(ID, vec![0, 1, 2]), ("m-2", vec![3, 4])]));
     assert_eq!(sync.protocol_name.as_deref(), Some("range"));
 }
 
@@ -324,7 +324,7 @@ fn in_an_eager_rebalance_everything_is_committed_and_given_up_before_joining_aga
     script.respond_heartbeat(ErrorCode::RebalanceInProgress);
     assert_eq!(script.events(), [MemberEvent::Revoked(parts(&[0, 1]))]);
     assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "the commit comes first");
-    assert_eq!(script.respond_commit(ErrorCode::None), (SortedMap::from([(0, 25)]), 1));
+    assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(0, 25)]), 1));
     script.respond_join(2, "range", &[], false);
     script.respond_sync(&[1]);
     assert_eq!(script.member.owned(), &parts(&[1]));
@@ -342,7 +342,7 @@ fn in_a_cooperative_rebalance_a_member_keeps_what_it_has_and_joins_once_more_whe
     script.respond_sync(&[0, 1]);
     let events = script.events();
     assert_eq!(events[1..], [MemberEvent::Revoked(parts(&[2]))]);
-    assert_eq!(script.respond_commit(ErrorCode::None), (SortedMap::from([(2, 31)]), 2), "in the new generation");
+    assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(2, 31)]), 2), "in the new generation");
     script.respond_join(3, "cooperative-sticky", &[], false);
     script.respond_sync(&[0, 1]);
     assert_eq!(script.events(), [MemberEvent::Joined { generation: 3, partitions: 2 }]);
@@ -436,9 +436,9 @@ fn a_commit_that_meets_a_failover_is_repeated_until_it_is_taken() {
     script.wait(RETRY_BACKOFF_MS);
     script.respond_find_coordinator(3);
     script.member.commit();
-    assert_eq!(script.respond_commit(ErrorCode::CoordinatorLoadInProgress).0, SortedMap::from([(0, 40)]));
+    assert_eq!(script.respond_commit(ErrorCode::CoordinatorLoadInProgress).0, BTreeMap::from([(0, 40)]));
     script.wait(RETRY_BACKOFF_MS);
-    assert_eq!(script.respond_commit(ErrorCode::None).0, SortedMap::from([(0, 40)]));
+    assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 40)]));
     assert!(script.member.is_committed());
     script.wait(5_000);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "nothing new was processed");
@@ -489,7 +489,7 @@ fn a_leaving_member_commits_and_then_sends_leave_group() {
     let mut script = follower(&[0], |_| {});
     script.member.processed(&part(0), at(12));
     script.member.leave(script.now_ms, 3_000);
-    assert_eq!(script.respond_commit(ErrorCode::None).0, SortedMap::from([(0, 12)]));
+    assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
     let call = script.take_request("to leave", |request| matches!(request, Request::LeaveGroup(_)));
     let Request::LeaveGroup(leave) = &call.request else { unreachable!() };
     assert_eq!(leave.members[0].member_id.as_str(), ID);
@@ -522,7 +522,7 @@ fn nothing_is_committed_by_itself_when_that_is_done_by_hand() {
     script.wait(60_000);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))));
     script.member.commit();
-    assert_eq!(script.respond_commit(ErrorCode::None).0, SortedMap::from([(0, 12)]));
+    assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
     script.member.processed(&part(0), at(13));
     script.wait(5_000);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "one word is one commit");

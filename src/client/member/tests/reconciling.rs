@@ -1,8 +1,8 @@
 //! A member of the protocol of KIP-848 against scripted coordinators.
 
 use super::*;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
+use std::collections::BTreeMap;
 use uuid::Uuid;
 
 const ORDERS: Uuid = Uuid::from_u128(77);
@@ -108,14 +108,14 @@ fn revoked_partitions_are_committed_and_released_before_the_acknowledgement() {
     script.respond_assignment(1, Some(&[0]));
     assert_eq!(script.events(), [MemberEvent::Revoked(parts(&[1]))]);
     assert!(!script.has_heartbeat(), "the commit comes first");
-    assert_eq!(script.respond_commit(ErrorCode::None), (SortedMap::from([(1, 25)]), 1));
+    assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(1, 25)]), 1));
     let heartbeat = script.respond_assignment(2, None);
     assert_eq!((heartbeat.member_epoch, owned(&heartbeat)), (1, Some(vec![0])));
     assert_eq!((script.member.owned(), script.member.generation()), (&parts(&[0]), 2));
     script.wait(500);
     script.respond_assignment(2, Some(&[0, 2]));
     script.respond_offsets(30);
-    assert_eq!(script.events().last(), Some(&MemberEvent::Assigned(SortedMap::from([(part(2), Some(at(30)))]))));
+    assert_eq!(script.events().last(), Some(&MemberEvent::Assigned(BTreeMap::from([(part(2), Some(at(30)))]))));
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn a_commit_in_an_epoch_that_has_passed_is_repeated_in_the_next() {
     assert_eq!(script.respond_commit(ErrorCode::StaleMemberEpoch).1, 1);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "not in the same one again");
     script.respond_assignment(2, None);
-    assert_eq!(script.respond_commit(ErrorCode::None), (SortedMap::from([(0, 25)]), 2));
+    assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(0, 25)]), 2));
     assert!(script.member.is_committed());
 }
 
@@ -198,7 +198,7 @@ fn a_leaving_member_reports_whether_it_leaves_permanently() {
         let mut script = stable_member(&[0], |options| options.instance.clone_from(&instance));
         script.member.processed(&part(0), at(12));
         script.member.leave(script.now_ms, 3_000);
-        assert_eq!(script.respond_commit(ErrorCode::None).0, SortedMap::from([(0, 12)]));
+        assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
         let heartbeat = script.respond_assignment(epoch, None);
         assert_eq!((heartbeat.member_epoch, heartbeat.instance_id.is_some()), (epoch, instance.is_some()));
         assert!(script.member.has_left());

@@ -18,7 +18,7 @@ use crate::engine::observe::{
 };
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Why a broker is silent that metadata omits, because the controller fenced it.
@@ -35,14 +35,14 @@ pub(super) struct ObserverFeed {
     /// When the reported metadata was received.
     metadata_ms: Option<u64>,
     /// The reported state of each broker.
-    states: SortedMap<BrokerId, BrokerState>,
+    states: BTreeMap<BrokerId, BrokerState>,
     /// The events of brokers that fell silent.
-    silence_events: SortedMap<BrokerId, EventId>,
+    silence_events: BTreeMap<BrokerId, EventId>,
     /// Brokers that have been silent since the first response of the cluster.
-    pub(super) silent_from_start: SortedSet<BrokerId>,
+    pub(super) silent_from_start: BTreeSet<BrokerId>,
     controller: Option<(BrokerId, i32)>,
     /// The newest reported rebalance of each group, in milliseconds.
-    rebalances: SortedMap<Arc<str>, u64>,
+    rebalances: BTreeMap<Arc<str>, u64>,
 }
 
 /// Why a new leader was elected, derived from the previous state of the partition.
@@ -114,7 +114,7 @@ impl ObserverFeed {
 
     /// Reports brokers in the metadata or with replicas, and controllers that are not brokers.
     fn report_nodes(&self, remote: &RemoteState, observer: &mut Observer) {
-        let known: SortedSet<BrokerId> = observer.nodes().map(|(id, _)| id).collect();
+        let known: BTreeSet<BrokerId> = observer.nodes().map(|(id, _)| id).collect();
         for (id, node) in &remote.nodes {
             if !known.contains(id) {
                 observer.add_broker(*id, node.port);
@@ -124,7 +124,7 @@ impl ObserverFeed {
         if Arc::ptr_eq(&remote.image, &self.image) {
             return;
         }
-        let hosts: SortedSet<BrokerId> =
+        let hosts: BTreeSet<BrokerId> =
             remote.image.partitions().flat_map(|(_, _, state)| state.replicas.iter().copied()).collect();
         for id in hosts.iter().filter(|id| !known.contains(id) && !remote.nodes.contains_key(id)) {
             observer.add_broker(*id, NO_PORT);

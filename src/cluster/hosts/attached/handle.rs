@@ -22,7 +22,7 @@ use crate::common::picture::view::{
 };
 use crate::engine::config::{ClusterConfig, Timing};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet, Sorting};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
@@ -58,24 +58,24 @@ pub(super) struct PollStatus {
     /// How the cluster is seen.
     pub(super) attached: AttachedStatus,
     /// The right that would show a part that is missing.
-    pub(super) missing_rights: SortedMap<DataKind, AccessRight>,
+    pub(super) missing_rights: BTreeMap<DataKind, AccessRight>,
     /// When a broker last answered.
     pub(super) last_response_ms: Option<u64>,
-    settings: SortedMap<String, Arc<[TopicSetting]>>,
+    settings: BTreeMap<String, Arc<[TopicSetting]>>,
     /// Groups whose members are known.
-    pub(super) described: SortedSet<Arc<str>>,
+    pub(super) described: BTreeSet<Arc<str>>,
     /// Groups whose committed offsets are known, or that have none.
-    pub(super) committed: SortedSet<Arc<str>>,
+    pub(super) committed: BTreeSet<Arc<str>>,
     /// Every coordinator has listed its groups since groups came into view.
     pub(super) knows_groups: bool,
     /// A broker has returned the list of topics.
     pub(super) knows_topics: bool,
     /// Where clients reach each broker.
-    pub(super) addresses: SortedMap<BrokerId, String>,
+    pub(super) addresses: BTreeMap<BrokerId, String>,
     /// Every leader of a log in view has returned its log start offset.
     pub(super) knows_start_offsets: bool,
     /// Topics in view whose log sizes are not known.
-    unsized_topics: SortedSet<String>,
+    unsized_topics: BTreeSet<String>,
     /// How many requests were sent.
     pub(super) sent: u64,
     /// Every broker in the metadata has answered once, or counts as silent.
@@ -366,21 +366,21 @@ impl ObservedCluster {
             let mut names = self.observer.group_names(GROUPS_MAX);
             if let Some(name) = self.previewed_group.as_ref().filter(|name| !names.contains(name)) {
                 names.push(Arc::clone(name));
-                names.order();
+                names.sort();
             }
             self.scope.groups = Some(names);
         }
         partitions.extend(
             self.predicates.iter().filter_map(|watched| self.observer.partition_id(watched.predicate.partition()?)),
         );
-        partitions.order();
+        partitions.sort();
         partitions.dedup();
         let mut groups = self.scope.groups.clone();
         for group in self.predicates.iter().filter_map(|watched| watched.predicate.group()) {
             let groups = groups.get_or_insert_default();
             if !groups.iter().any(|known| **known == *group) {
                 groups.push(group.into());
-                groups.order();
+                groups.sort();
             }
         }
         let beyond = if self.sorts_by_lag { self.observer.group_names(usize::MAX) } else { Vec::new() };
@@ -436,8 +436,7 @@ impl ObservedCluster {
     fn update_scope(&mut self, request: &ViewRequest, view: &ClusterView) {
         let groups = view.groups.as_ref().map(|groups| {
             let detail = groups.detail.iter().map(|detail| Arc::clone(&detail.name));
-            let names: SortedSet<Arc<str>> =
-                detail.chain(groups.rows.iter().map(|row| Arc::clone(&row.name))).collect();
+            let names: BTreeSet<Arc<str>> = detail.chain(groups.rows.iter().map(|row| Arc::clone(&row.name))).collect();
             // Sorted by name: a new order in the view is no reason to ask again.
             names.into_iter().collect()
         });

@@ -5,7 +5,6 @@
 use crate::client::metadata::topic_name;
 use crate::protocol::codec::Request;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -15,6 +14,7 @@ use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The metadata log's topic.
@@ -36,7 +36,7 @@ pub(super) const TOPIC_RESOURCE: i8 = 2;
 pub(super) const BROKER_RESOURCE: i8 = 4;
 
 /// Partitions by the names of their topics.
-pub(super) type PartitionsByTopic<'a> = SortedMap<&'a str, Vec<i32>>;
+pub(super) type PartitionsByTopic<'a> = BTreeMap<&'a str, Vec<i32>>;
 
 fn str_bytes(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())

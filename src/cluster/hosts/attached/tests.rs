@@ -13,7 +13,6 @@ use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::list_groups_response::ListedGroup;
@@ -26,23 +25,24 @@ use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A cluster with a topic. By default it has one partition per broker, with a replica on the next broker.
 struct FakeCluster {
     brokers: i32,
     partitions: i32,
-    down: SortedSet<i32>,
+    down: BTreeSet<i32>,
     /// Whether the metadata omits brokers that are down, and names other leaders.
     has_failed_over: bool,
-    ends: SortedMap<i32, i64>,
+    ends: BTreeMap<i32, i64>,
     /// The first offset of every log.
     start: i64,
     /// The leader of the quorum, if it can be requested.
     controller: Option<i32>,
-    refused: SortedMap<ApiKey, ErrorCode>,
+    refused: BTreeMap<ApiKey, ErrorCode>,
     /// The partition and committed offset of each group. Its place in the order of names selects its coordinator.
-    groups: SortedMap<String, (i32, i64)>,
+    groups: BTreeMap<String, (i32, i64)>,
     requests: Vec<(u64, ApiKey)>,
 }
 
@@ -52,9 +52,9 @@ impl FakeCluster {
     }
 
     fn with_partitions(brokers: i32, partitions: i32) -> FakeCluster {
-        let (down, refused) = (SortedSet::new(), SortedMap::new());
+        let (down, refused) = (BTreeSet::new(), BTreeMap::new());
         let ends = (0..partitions).map(|partition| (partition, 100)).collect();
-        let (groups, requests) = (SortedMap::new(), Vec::new());
+        let (groups, requests) = (BTreeMap::new(), Vec::new());
         FakeCluster {
             brokers,
             partitions,
@@ -301,7 +301,7 @@ fn a_dead_broker_is_reported_with_its_consequences() {
     assert!(steps.iter().any(|step| step.contains("led by 3, epoch 1")), "{steps:?}");
     let death = view.health.last_outage.expect("a loss");
     assert_eq!((death.elected, death.is_clean, death.back_at_ms), (1, true, None));
-    (harness.cluster.down, harness.cluster.has_failed_over) = (SortedSet::new(), false);
+    (harness.cluster.down, harness.cluster.has_failed_over) = (BTreeSet::new(), false);
     harness.advance(4_000);
     assert_eq!(harness.view(None).brokers[1].state, BrokerState::Running);
 }
@@ -312,13 +312,13 @@ fn the_downtime_of_a_broker_is_known_only_if_it_ever_responded() {
     cluster.down.insert(2);
     let mut harness = PollerHarness::new(cluster, 20);
     harness.advance(3_000);
-    assert_eq!(harness.feed.silent_from_start, SortedSet::from([BrokerId(2)]));
-    harness.cluster.down = SortedSet::new();
+    assert_eq!(harness.feed.silent_from_start, BTreeSet::from([BrokerId(2)]));
+    harness.cluster.down = BTreeSet::new();
     harness.advance(3_000);
     harness.cluster.down.insert(2);
     harness.advance(3_000);
     assert!(matches!(harness.view(None).brokers[1].state, BrokerState::Silent { .. }));
-    assert_eq!(harness.feed.silent_from_start, SortedSet::new(), "it died while somebody looked");
+    assert_eq!(harness.feed.silent_from_start, BTreeSet::new(), "it died while somebody looked");
 }
 
 #[test]
@@ -346,7 +346,7 @@ fn a_quorum_that_cannot_be_described_has_no_controller() {
     harness.cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::RequestTimedOut);
     harness.advance(12_000);
     assert_eq!(harness.observer.controller(), None);
-    harness.cluster.refused = SortedMap::new();
+    harness.cluster.refused = BTreeMap::new();
     harness.advance(6_000);
     assert_eq!(harness.observer.controller(), Some(BrokerId(2)));
 }

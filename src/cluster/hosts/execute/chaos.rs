@@ -148,7 +148,7 @@ fn chaos_report(seed: u64, total: Duration, done: &[(Duration, String)]) -> Repl
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sorted::LargeSet;
+    use std::collections::BTreeSet;
 
     fn three() -> Vec<BrokerId> {
         (1..=3).map(BrokerId).collect()
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn every_line_is_a_command_and_seeds_together_have_every_kind() {
-        let mut seen = LargeSet::new();
+        let mut seen = BTreeSet::new();
         for seed in 0..60 {
             for fault in fault_schedule(seed, &three()).take(20) {
                 for line in [&fault.begin, &fault.end].into_iter().filter(|line| !line.is_empty()) {

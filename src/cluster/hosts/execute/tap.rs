@@ -16,7 +16,6 @@ use crate::common::picture::pipelines::record_pairs::{
     PairingResult, RecordPair, RecordSample, SampledRecord, newest, pair_records,
 };
 use crate::common::picture::view::{Application, PipelineEdge, Pipelines, ReadRequest, TailStart};
-use crate::sorted::Sorting;
 use serde_json::json;
 use std::cmp::Reverse;
 
@@ -89,7 +88,7 @@ fn select_topics(
     if !named.is_empty() {
         return Ok(named.to_vec());
     }
-    edges.order_by_key(|edge| Reverse(edge.records_per_s));
+    edges.sort_by_key(|edge| Reverse(edge.records_per_s));
     if let Some(beyond) = edges.get(TOPICS_MAX..).filter(|beyond| !beyond.is_empty()) {
         notes.push(format!("It {verb} {} more topics: --{verb} names one.", beyond.len()));
     }
@@ -138,7 +137,7 @@ impl RecordSampler<'_> {
     /// The last written records, the newest first.
     fn last_written(&mut self, topics: &[String]) -> Vec<SampledRecord> {
         let (mut written, _) = self.read_records(topics, TailStart::Last(NEWEST_RECORDS), READ_MAX);
-        written.order_by_key(|record| Reverse(record.timestamp));
+        written.sort_by_key(|record| Reverse(record.timestamp));
         written.truncate(WRITTEN_MAX);
         written
     }

@@ -21,9 +21,8 @@ use crate::engine::observe::EventKind;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::ProduceResponse;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::channel;
@@ -61,7 +60,7 @@ impl BatchFingerprint {
 
 /// What a broker has written as leader and not acknowledged yet.
 #[derive(Debug, Default)]
-pub struct UnackedBatches(SortedMap<PartitionId, VecDeque<BatchFingerprint>>);
+pub struct UnackedBatches(BTreeMap<PartitionId, VecDeque<BatchFingerprint>>);
 
 impl UnackedBatches {
     /// Takes in an event of a leader.
@@ -160,7 +159,7 @@ impl PartitionAudit {
 #[derive(Debug, Default)]
 pub struct AckAudit {
     is_enabled: AtomicBool,
-    partitions: Mutex<SortedMap<PartitionId, PartitionAudit>>,
+    partitions: Mutex<BTreeMap<PartitionId, PartitionAudit>>,
     /// Receipts since the last clean-up, in case no check follows.
     added_since_prune: AtomicUsize,
     /// One check at a time.
@@ -197,7 +196,7 @@ impl AckAudit {
         self.is_enabled.load(Ordering::Relaxed)
     }
 
-    fn partitions(&self) -> MutexGuard<'_, SortedMap<PartitionId, PartitionAudit>> {
+    fn partitions(&self) -> MutexGuard<'_, BTreeMap<PartitionId, PartitionAudit>> {
         self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -222,7 +221,7 @@ impl AckAudit {
     }
 
     /// Forgets receipts beyond the limit, first the oldest that were found.
-    fn evict_oldest(&self, partitions: &mut SortedMap<PartitionId, PartitionAudit>) {
+    fn evict_oldest(&self, partitions: &mut BTreeMap<PartitionId, PartitionAudit>) {
         self.added_since_prune.store(0, Ordering::Relaxed);
         let tracked: usize = partitions.values().map(PartitionAudit::len).sum();
         let beyond = tracked.saturating_sub(TRACKED_MAX);
@@ -251,9 +250,9 @@ impl AckAudit {
         &self,
         image: &MetadataImage,
         all: bool,
-        silent: &SortedSet<PartitionId>,
-    ) -> SortedMap<BrokerId, CheckRequest> {
-        let mut requests: SortedMap<BrokerId, (CheckRequest, usize)> = SortedMap::new();
+        silent: &BTreeSet<PartitionId>,
+    ) -> BTreeMap<BrokerId, CheckRequest> {
+        let mut requests: BTreeMap<BrokerId, (CheckRequest, usize)> = BTreeMap::new();
         for (id, audit) in self.partitions().iter().filter(|(id, _)| !silent.contains(id)) {
             let Some(leader) = image.partition(*id).and_then(|state| state.leader) else { continue };
             let (request, count) = requests.entry(leader).or_default();
@@ -281,8 +280,8 @@ impl AckAudit {
     }
 
     /// The results so far, by topic; `responded`: the partitions whose leaders have responded.
-    fn report(&self, image: &MetadataImage, responded: &SortedSet<PartitionId>) -> Vec<TopicLedger> {
-        let mut topics: SortedMap<String, TopicLedger> = SortedMap::new();
+    fn report(&self, image: &MetadataImage, responded: &BTreeSet<PartitionId>) -> Vec<TopicLedger> {
+        let mut topics: BTreeMap<String, TopicLedger> = BTreeMap::new();
         for (id, audit) in &*self.partitions() {
             let Some(topic) = image.topics.get(&id.topic) else { continue };
             let ledger = topics
@@ -370,7 +369,7 @@ impl Supervisor {
         let receipts = &self.host.ack_audit;
         let _one = receipts.checking.lock().unwrap_or_else(PoisonError::into_inner);
         let until = Instant::now() + limit;
-        let (mut is_first, mut silent, mut responded) = (true, SortedSet::new(), SortedSet::new());
+        let (mut is_first, mut silent, mut responded) = (true, BTreeSet::new(), BTreeSet::new());
         loop {
             self.refresh_groups(Some(Vec::new()));
             let image = std::sync::Arc::clone(self.host.watch().observer.image());

@@ -12,7 +12,7 @@ use crate::cluster::hosts::live::supervisor::Supervisor;
 use crate::common::picture::client_counters::ConnectionReport;
 use crate::common::picture::observation::client_traffic::LocalProcess;
 use crate::protocol::ids::ConnectionId;
-use crate::sorted::{LargeMap, SortedMap, SortedSet, Sorting};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -32,7 +32,7 @@ pub type SocketPair = (SocketAddr, SocketAddr);
 /// Maps client connections to the local processes that opened them.
 #[derive(Debug, Default)]
 pub struct ClientProcesses {
-    known: LargeMap<ConnectionId, Option<LocalProcess>>,
+    known: BTreeMap<ConnectionId, Option<LocalProcess>>,
     /// What connections did whose processes were not searched yet.
     waiting: Vec<ConnectionReport>,
     next_scan: Option<Instant>,
@@ -43,14 +43,14 @@ impl ClientProcesses {
     fn resolve_pending(
         &mut self,
         activity: Vec<ConnectionReport>,
-        ends: &SortedMap<ConnectionId, SocketPair>,
+        ends: &BTreeMap<ConnectionId, SocketPair>,
     ) -> Vec<ConnectionReport> {
         self.waiting.extend(activity);
         let is_new = self.waiting.iter().any(|entry| !self.known.contains_key(&entry.connection));
         let now = Instant::now();
         if is_new && self.next_scan.is_none_or(|at| at <= now) {
             let unresolved = self.waiting.iter().map(|entry| entry.connection);
-            let unresolved: SortedMap<ConnectionId, Option<SocketPair>> =
+            let unresolved: BTreeMap<ConnectionId, Option<SocketPair>> =
                 unresolved.filter(|id| !self.known.contains_key(id)).map(|id| (id, ends.get(&id).copied())).collect();
             self.known.retain(|id, _| ends.contains_key(id));
             let sockets = socket_inodes(unresolved.values().flatten());
@@ -86,7 +86,7 @@ impl Supervisor {
         if activity.is_empty() && client_processes.waiting.is_empty() {
             return activity;
         }
-        let mut ends = SortedMap::new();
+        let mut ends = BTreeMap::new();
         for (service, address) in &services {
             ends.extend(service.connections().iter().map(|(id, connection)| (*id, connection.socket_addrs(*address))));
         }
@@ -100,7 +100,7 @@ impl Supervisor {
         let slots = self.slots();
         let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
         drop(slots);
-        let (mut processes, mut machines) = (SortedSet::new(), SortedSet::new());
+        let (mut processes, mut machines) = (BTreeSet::new(), BTreeSet::new());
         for (service, address) in &services {
             for (id, connection) in service.connections().iter() {
                 let (client, broker) = connection.socket_addrs(*address);
@@ -116,10 +116,10 @@ impl Supervisor {
 }
 
 /// The number of the client's socket of each connection that has both ends on this machine.
-fn socket_inodes<'a>(unresolved: impl Iterator<Item = &'a SocketPair>) -> SortedMap<SocketPair, u64> {
-    let unresolved: SortedMap<SocketPair, ()> = unresolved.map(|ends| (*ends, ())).collect();
+fn socket_inodes<'a>(unresolved: impl Iterator<Item = &'a SocketPair>) -> BTreeMap<SocketPair, u64> {
+    let unresolved: BTreeMap<SocketPair, ()> = unresolved.map(|ends| (*ends, ())).collect();
     if unresolved.is_empty() {
-        return SortedMap::new();
+        return BTreeMap::new();
     }
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| fs::read_to_string(path).unwrap_or_default());
     let found = tables.iter().flat_map(|table| table.lines().skip(1)).filter_map(parse_socket_line);
@@ -152,14 +152,14 @@ pub fn canonical_address(address: SocketAddr) -> SocketAddr {
 }
 
 /// The processes that have these sockets open. The youngest are checked first, until all sockets are found.
-fn find_socket_owners(mut unresolved: Vec<u64>) -> SortedMap<u64, LocalProcess> {
-    let mut found = SortedMap::new();
+fn find_socket_owners(mut unresolved: Vec<u64>) -> BTreeMap<u64, LocalProcess> {
+    let mut found = BTreeMap::new();
     if unresolved.is_empty() {
         return found;
     }
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let mut pids: Vec<u32> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
-    pids.order_by(|one, other| other.cmp(one));
+    pids.sort_by(|one, other| other.cmp(one));
     // The cluster's own clients are known by their names.
     for pid in pids.into_iter().filter(|pid| *pid != std::process::id()) {
         let files = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();

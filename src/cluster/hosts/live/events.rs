@@ -15,16 +15,16 @@ use crate::engine::observe::EventKind;
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, TopicId};
 use crate::protocol::peer::EventId;
-use crate::sorted::{LargeMap, SortedMap};
 use serde_json::{Value, json};
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Writes facts with the names of their topics, even if a topic was deleted in the meantime.
 #[derive(Debug, Default)]
 pub struct JsonEventEncoder {
     /// Of all topics seen so far.
-    names: LargeMap<TopicId, String>,
+    names: BTreeMap<TopicId, String>,
 }
 
 impl JsonEventEncoder {
@@ -40,7 +40,7 @@ impl JsonEventEncoder {
 
     fn encode_with(
         &mut self,
-        fetch_names: impl Fn() -> SortedMap<TopicId, String>,
+        fetch_names: impl Fn() -> BTreeMap<TopicId, String>,
         events: &[ClusterEvent],
         mut emit: impl FnMut(&ClusterEvent, Option<Value>) -> bool,
     ) {
@@ -271,7 +271,7 @@ mod tests {
         let (mut lines, mut partitions) = (JsonEventEncoder::default(), Vec::new());
         // Read one by one, as they happen, and no broker has applied anything.
         for event in events {
-            lines.encode_with(SortedMap::new, &[event], |_, line| {
+            lines.encode_with(BTreeMap::new, &[event], |_, line| {
                 partitions.push(line.expect("a fact")["partition"].clone());
                 true
             });

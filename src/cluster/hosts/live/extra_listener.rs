@@ -13,7 +13,7 @@ use crate::cluster::security::authority::CertAuthority;
 use crate::cluster::security::cert_resolver::CertResolver;
 use crate::engine::access::{ConnectionInfo, ListenerAuth};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -26,7 +26,7 @@ pub struct ExtraListener {
     first_port: u16,
     /// How its connections are announced to the broker; `None`: like those of the plain listener.
     security: Option<ListenerSecurity>,
-    ports: Mutex<SortedMap<BrokerId, BrokerPort>>,
+    ports: Mutex<BTreeMap<BrokerId, BrokerPort>>,
 }
 
 /// The security of a listener.
@@ -114,7 +114,7 @@ impl ExtraListener {
         second.into_iter().chain(further).map(Arc::new).collect()
     }
 
-    fn ports(&self) -> MutexGuard<'_, SortedMap<BrokerId, BrokerPort>> {
+    fn ports(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerPort>> {
         self.ports.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

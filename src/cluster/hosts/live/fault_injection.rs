@@ -17,7 +17,7 @@ use crate::common::picture::observation::active_faults::{self, FaultDescription}
 use crate::common::picture::view::FaultKind;
 use crate::engine::observe::SnapshotScope;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -172,7 +172,7 @@ impl Supervisor {
         offset: Option<i64>,
     ) -> Result<Option<DamagedBatch>, String> {
         let broker_state = self
-            .snapshots(&SortedMap::from([(id, SnapshotScope { groups: Some(Vec::new()), ..SnapshotScope::default() })]))
+            .snapshots(&BTreeMap::from([(id, SnapshotScope { groups: Some(Vec::new()), ..SnapshotScope::default() })]))
             .into_iter()
             .find(|snapshot| snapshot.broker == id);
         let broker_state = broker_state.ok_or_else(|| format!("broker {id} does not answer"))?;

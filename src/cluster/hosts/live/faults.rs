@@ -9,7 +9,7 @@ use crate::common::language::Command;
 use crate::common::picture::command_history::HistoryEntry;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How many interventions can be undone.
@@ -31,11 +31,11 @@ pub struct DiskFaults {
 /// The active disk and user faults of a live cluster, its undo stack and its command history.
 #[derive(Debug, Default)]
 pub struct FaultState {
-    disks: SortedMap<BrokerId, DiskFaults>,
+    disks: BTreeMap<BrokerId, DiskFaults>,
     /// Users whose clients cannot log in, each with its fault.
-    pub users: SortedMap<String, &'static str>,
+    pub users: BTreeMap<String, &'static str>,
     /// When each fault began, by its name.
-    since: SortedMap<String, Instant>,
+    since: BTreeMap<String, Instant>,
     undo: Vec<Command>,
     /// What was done, the oldest first.
     history: Vec<HistoryEntry>,

@@ -17,7 +17,7 @@ use crate::common::picture::command_history::HistoryEntry;
 use crate::common::schemas::registry::SchemaRegistry;
 use crate::engine::observe::{EventKind, SnapshotScope};
 use crate::protocol::ids::{BrokerId, TopicId};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -180,7 +180,7 @@ impl LiveCluster {
     }
 
     /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest broker's step.
-    pub fn topic_names(&self) -> SortedMap<TopicId, String> {
+    pub fn topic_names(&self) -> BTreeMap<TopicId, String> {
         let ids: Vec<BrokerId> = self.inner.slots().keys().copied().collect();
         let none = SnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
         let snapshots = self.inner.snapshots(&ids.into_iter().map(|id| (id, none.clone())).collect());

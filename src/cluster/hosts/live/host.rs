@@ -21,7 +21,7 @@ use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::{EventId, PeerMessage};
-use crate::sorted::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
@@ -50,9 +50,9 @@ pub struct BrokerHost {
 /// The brokers that can be reached.
 #[derive(Default)]
 struct Peers {
-    running: SortedMap<BrokerId, Arc<Mailbox>>,
+    running: BTreeMap<BrokerId, Arc<Mailbox>>,
     /// Their machines are off: no operating system there refuses a connection.
-    without_power: SortedSet<BrokerId>,
+    without_power: BTreeSet<BrokerId>,
 }
 
 impl BrokerHost {
@@ -193,7 +193,7 @@ impl BrokerHost {
     }
 
     /// The running brokers.
-    pub fn running_brokers(&self) -> SortedSet<BrokerId> {
+    pub fn running_brokers(&self) -> BTreeSet<BrokerId> {
         self.peers().running.keys().copied().collect()
     }
 
@@ -240,7 +240,7 @@ impl BrokerHost {
     }
 
     /// Messages and bytes that brokers sent each other so far and that were not lost, by sender and receiver.
-    pub fn link_traffic(&self) -> SortedMap<Link, (u64, u64)> {
+    pub fn link_traffic(&self) -> BTreeMap<Link, (u64, u64)> {
         let peers = self.peers();
         let received = |(to, mailbox): (&BrokerId, &Arc<Mailbox>)| (*to, mailbox.received());
         let received: Vec<_> = peers.running.iter().map(received).collect();

@@ -19,9 +19,8 @@ use crate::engine::time::Instant;
 use crate::protocol::codec::{Request, RequestHeader};
 use crate::protocol::ids::{BrokerId, ConnectionId};
 use crate::protocol::peer::{EventId, PeerBody, PeerMessage, PeerRequest, PeerResponse};
-use crate::sorted::SortedMap;
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -138,7 +137,7 @@ struct MailboxState {
     delayed: BinaryHeap<Reverse<DelayedItem>>,
     numbers: u64,
     /// Messages and bytes that came from each peer.
-    received: SortedMap<BrokerId, (u64, u64)>,
+    received: BTreeMap<BrokerId, (u64, u64)>,
     controls: Vec<ControlMessage>,
     is_asleep: bool,
     is_suspended: bool,
@@ -229,7 +228,7 @@ impl Mailbox {
     }
 
     /// Messages and bytes that came from each peer so far.
-    pub fn received(&self) -> SortedMap<BrokerId, (u64, u64)> {
+    pub fn received(&self) -> BTreeMap<BrokerId, (u64, u64)> {
         self.lock().received.clone()
     }
 

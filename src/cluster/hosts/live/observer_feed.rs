@@ -22,7 +22,7 @@ use crate::engine::io::LogInfo;
 use crate::engine::observe::{Event, EventKind as Told, SnapshotScope};
 use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::EventId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -34,7 +34,7 @@ pub struct LiveObserver {
     recorder: Option<Recorder>,
     last_event: u64,
     /// Active faults, by their text.
-    active_faults: SortedMap<String, EventId>,
+    active_faults: BTreeMap<String, EventId>,
     /// The logs of dead brokers that were reported, and the end of the metadata then.
     reported_dead_logs: Vec<(Arc<[LogInfo]>, i64)>,
 }
@@ -46,7 +46,7 @@ impl LiveObserver {
             observer,
             recorder: None,
             last_event: 0,
-            active_faults: SortedMap::new(),
+            active_faults: BTreeMap::new(),
             reported_dead_logs: Vec::new(),
         }
     }

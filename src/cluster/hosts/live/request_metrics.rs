@@ -8,7 +8,7 @@
 
 use crate::common::picture::cluster_api::Latency;
 use crate::protocol::api::ApiKey;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -129,13 +129,13 @@ impl RequestMetrics {
     }
 
     /// The number of requests of each API, if any.
-    pub fn counts_by_api(&self) -> LargeMap<&'static str, u64> {
+    pub fn counts_by_api(&self) -> BTreeMap<&'static str, u64> {
         let counted = ApiKey::ALL.iter().map(|api| (api.name(), self.counts[*api as usize].load(Ordering::Relaxed)));
         counted.filter(|(_, count)| *count > 0).collect()
     }
 
     /// The response times of each API.
-    pub fn latency(&self) -> LargeMap<&'static str, Latency> {
+    pub fn latency(&self) -> BTreeMap<&'static str, Latency> {
         let window = self.started_at.elapsed().as_secs() / WINDOW_S;
         let latency = |api: &ApiKey| Some((api.name(), self.latencies[*api as usize].get()?.latency(window)));
         ApiKey::ALL.iter().filter_map(latency).collect()

@@ -12,8 +12,8 @@ use crate::cluster::store::durable_file;
 use crate::cluster::store::files::{self, DataFile};
 use crate::engine::prng::Prng;
 use crate::protocol::ids::{BrokerId, DirectoryId};
-use crate::sorted::{SortedMap, Sorting};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -53,7 +53,7 @@ struct RosterFile {
     #[serde(default = "default_log_dirs", skip_serializing_if = "is_one")]
     log_dirs: u8,
     brokers: Vec<RosterEntry>,
-    voters: SortedMap<i32, DirectoryId>,
+    voters: BTreeMap<i32, DirectoryId>,
 }
 
 fn default_log_dirs() -> u8 {
@@ -70,7 +70,7 @@ fn is_one(count: &u8) -> bool {
 pub struct ClusterRoster {
     path: Option<PathBuf>,
     contents: RosterFile,
-    voters: SortedMap<BrokerId, DirectoryId>,
+    voters: BTreeMap<BrokerId, DirectoryId>,
 }
 
 impl ClusterRoster {
@@ -99,7 +99,7 @@ impl ClusterRoster {
                 });
             }
         }
-        contents.brokers.order_by_key(|member| member.id);
+        contents.brokers.sort_by_key(|member| member.id);
         if let Some(racks) = &options.racks {
             let members = contents.brokers.iter_mut().enumerate();
             members.for_each(|(index, member)| member.rack = racks.rack_at(index).cloned());
@@ -142,7 +142,7 @@ impl ClusterRoster {
     }
 
     /// The voters of the quorum when the cluster was made.
-    pub fn voters(&self) -> &SortedMap<BrokerId, DirectoryId> {
+    pub fn voters(&self) -> &BTreeMap<BrokerId, DirectoryId> {
         &self.voters
     }
 

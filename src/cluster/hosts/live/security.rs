@@ -23,9 +23,9 @@ use crate::common::picture::view::FaultKind;
 use crate::engine::access::delegation::TokenSecretKey;
 use crate::engine::controller::config_table::AUTHORIZER;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -46,7 +46,7 @@ pub struct ClusterSecurity {
     folder: PathBuf,
     authority: Arc<CertAuthority>,
     /// By user.
-    passwords: SortedMap<String, Secret>,
+    passwords: BTreeMap<String, Secret>,
     /// The key that signs delegation tokens, if there are users.
     token_key: Option<TokenSecretKey>,
 }
@@ -68,7 +68,7 @@ impl ClusterSecurity {
         let passwords = if options.is_secure {
             users::load_passwords(&folder.join("passwords.json"))?
         } else {
-            SortedMap::default()
+            BTreeMap::default()
         };
         let token_key =
             if options.is_secure { users::load_token_key(&folder.join("delegation-token.key"))? } else { None };
@@ -92,10 +92,7 @@ impl ClusterSecurity {
 ///
 /// # Errors
 /// If that would give all rights to the anonymous clients of another listener too.
-pub(super) fn add_plain_super_user(
-    options: &ClusterOptions,
-    super_users: &mut SortedSet<String>,
-) -> Result<(), String> {
+pub(super) fn add_plain_super_user(options: &ClusterOptions, super_users: &mut BTreeSet<String>) -> Result<(), String> {
     if !options.is_secure || super_users.contains(ANONYMOUS) {
         return Ok(());
     }
@@ -327,7 +324,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     /// Everything in a data folder by its relative path: the permissions, and the content of a file.
-    type Snapshot = SortedMap<PathBuf, (u32, Option<Vec<u8>>)>;
+    type Snapshot = BTreeMap<PathBuf, (u32, Option<Vec<u8>>)>;
 
     fn snapshot(data: &Path) -> Snapshot {
         let (mut found, mut folders) = (Snapshot::new(), vec![data.to_owned()]);
@@ -441,7 +438,7 @@ mod tests {
             let settings = settings.iter().map(|setting| setting.parse().expect("KEY=VALUE")).collect();
             let options =
                 apply_listener_configs(ClusterOptions { is_secure: true, settings, ..ClusterOptions::default() })?;
-            let mut users: SortedSet<String> = ["User:deploy".to_owned()].into_iter().collect();
+            let mut users: BTreeSet<String> = ["User:deploy".to_owned()].into_iter().collect();
             add_plain_super_user(&options, &mut users).map(|()| users.iter().cloned().collect::<Vec<_>>().join(";"))
         };
         let (listeners, both) = ("listeners=PLAINTEXT://:1,SSL://:11", Ok("User:ANONYMOUS;User:deploy".to_owned()));

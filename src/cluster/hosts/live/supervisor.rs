@@ -40,7 +40,7 @@ use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, DirectoryId};
 use crate::protocol::peer::EventId;
-use crate::sorted::{SortedMap, Sorting};
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
@@ -120,7 +120,7 @@ pub struct Supervisor {
     pub(super) security: Option<ClusterSecurity>,
     pub(super) config: ClusterConfig,
     pub(super) faults: Mutex<FaultState>,
-    pub(super) slots: Mutex<SortedMap<BrokerId, BrokerSlot>>,
+    pub(super) slots: Mutex<BTreeMap<BrokerId, BrokerSlot>>,
     /// The processes of clients. Locked while all brokers are asked for snapshots.
     pub(super) client_processes: Mutex<ClientProcesses>,
     /// How many other programs were connected then.
@@ -202,7 +202,7 @@ impl Supervisor {
         Ok(supervisor)
     }
 
-    pub(super) fn slots(&self) -> MutexGuard<'_, SortedMap<BrokerId, BrokerSlot>> {
+    pub(super) fn slots(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerSlot>> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -338,7 +338,7 @@ impl Supervisor {
         let ip = if self.options.listen.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { self.options.listen };
         let mut ports: Vec<(BrokerId, u16)> =
             self.slots().iter().map(|(id, slot)| (*id, slot.address.port())).collect();
-        ports.order_by_key(|(id, _)| Some(*id) != first);
+        ports.sort_by_key(|(id, _)| Some(*id) != first);
         let addresses = ports.into_iter().map(|(_, port)| SocketAddr::new(ip, port).to_string());
         addresses.collect::<Vec<_>>().join(",")
     }
@@ -606,7 +606,7 @@ impl Supervisor {
     }
 
     /// The snapshots of all running brokers, requested at once. Brokers that are busy for long are left out.
-    pub(super) fn snapshots(&self, scopes: &SortedMap<BrokerId, SnapshotScope>) -> Vec<BrokerSnapshot> {
+    pub(super) fn snapshots(&self, scopes: &BTreeMap<BrokerId, SnapshotScope>) -> Vec<BrokerSnapshot> {
         let receivers: Vec<Receiver<BrokerSnapshot>> = self
             .slots()
             .iter()

@@ -17,8 +17,7 @@ use crate::protocol::batch::Batch;
 use crate::protocol::codec::{Request, RequestHeader, Response};
 use crate::protocol::ids::{BrokerId, ConnectionId};
 use crate::protocol::peer::{PeerBody, PeerMessage};
-use crate::sorted::{SortedMap, SortedSet, Sorting};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, TryLockError};
 
@@ -78,7 +77,7 @@ struct CapturedMessages {
 #[derive(Default)]
 pub struct WireRecorder {
     watchers: AtomicU32,
-    queues: RwLock<SortedMap<BrokerId, Arc<CaptureQueue>>>,
+    queues: RwLock<BTreeMap<BrokerId, Arc<CaptureQueue>>>,
     captured: Mutex<CapturedMessages>,
 }
 
@@ -183,13 +182,7 @@ impl WireRecorder {
     }
 
     /// The captured messages that a reader requests. `running` are the brokers that can still receive some.
-    pub fn view(
-        &self,
-        request: &WireRequest,
-        now: Instant,
-        is_paused: bool,
-        running: &SortedSet<BrokerId>,
-    ) -> WireView {
+    pub fn view(&self, request: &WireRequest, now: Instant, is_paused: bool, running: &BTreeSet<BrokerId>) -> WireView {
         let queues: Vec<Arc<CaptureQueue>> =
             self.queues.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
         let mut captured = self.captured();
@@ -202,7 +195,7 @@ impl WireRecorder {
         let mut numbered: Vec<(bool, CaptureEvent)> =
             events.into_iter().enumerate().map(|(number, event)| (number < known, event)).collect();
         // A message is sent before it arrives.
-        numbered.order_by_key(|(_, event)| (event.at, !matches!(event.kind, CaptureKind::Sent(..))));
+        numbered.sort_by_key(|(_, event)| (event.at, !matches!(event.kind, CaptureKind::Sent(..))));
         for (is_old, event) in numbered {
             if let Some(early) = captured.apply(event).filter(|_| !is_old) {
                 captured.early.push(early);

@@ -5,7 +5,6 @@
 //!
 //! Not here: how much virtual time passes, and the view (`stage`).
 
-use crate::caught::caught;
 use crate::cluster::hosts::sim::interactive::InteractiveSim;
 use crate::common::language::{Command, CommandDoc, CommandExecutor, Completion, ProduceDraft, Reply, command_docs};
 use crate::common::picture::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
@@ -14,6 +13,7 @@ use crate::common::picture::view::{
     ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, PredictedEffect, ReadRequest, TailBatch,
     TailId, TopicSummary, ViewChange, ViewRequest,
 };
+use crate::engine::panics::caught;
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

@@ -1,9 +1,9 @@
 //! Checks with SQLite's query plan whether a statement can process single records continuously.
 
 use super::super::QueryError;
-use crate::sorted::SortedSet;
 use rusqlite::Connection;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 /// What to do instead.
@@ -23,9 +23,9 @@ const STATEFUL_OPCODES: [(&str, &str); 6] = [
 /// The tables that a statement names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StatementTables {
-    pub read: SortedSet<String>,
+    pub read: BTreeSet<String>,
     /// Those that it inserts into.
-    pub written: SortedSet<String>,
+    pub written: BTreeSet<String>,
     /// Whether it changes rows that are there.
     pub modifies_rows: bool,
 }
@@ -173,7 +173,7 @@ mod tests {
         let found =
             tables(&mut db, "with x as (select * from o) insert into big select x.key from x join c using (key)")
                 .expect("a statement");
-        let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<SortedSet<_>>();
+        let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<BTreeSet<_>>();
         assert_eq!((found.read, found.written, found.modifies_rows), (names(&["c", "o"]), names(&["big"]), false));
     }
 }

@@ -18,8 +18,7 @@ use crate::common::admin::net::ClientDriver;
 use crate::common::admin::net::config::ConnectionConfig;
 use crate::protocol::batch::Batch;
 use crate::protocol::records::BatchBuilder;
-use crate::sorted::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 /// Records and bytes that are processed in one transaction.
@@ -41,7 +40,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 struct OpenTransaction {
     member: String,
     generation: i32,
-    positions: SortedMap<TopicPartition, OffsetAndEpoch>,
+    positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
     started_at: Instant,
 }
 
@@ -81,8 +80,8 @@ fn is_revoked(event: &MemberEvent, partition: &TopicPartition) -> bool {
     matches!(event, MemberEvent::Revoked(revoked) | MemberEvent::Lost(revoked) if revoked.contains(partition))
 }
 
-fn build_batches(records: &[ProducerRecord]) -> Result<SortedMap<TopicPartition, Vec<Batch>>, String> {
-    let mut open: SortedMap<TopicPartition, (BatchBuilder, usize, Vec<Batch>)> = SortedMap::new();
+fn build_batches(records: &[ProducerRecord]) -> Result<BTreeMap<TopicPartition, Vec<Batch>>, String> {
+    let mut open: BTreeMap<TopicPartition, (BatchBuilder, usize, Vec<Batch>)> = BTreeMap::new();
     let build = |builder: BatchBuilder| builder.build().map_err(|error| error.to_string());
     for record in records {
         let at = TopicPartition::new(&record.topic, record.partition.expect("it was given one"));

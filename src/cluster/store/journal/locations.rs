@@ -5,9 +5,9 @@
 
 use super::SegmentFile;
 use crate::cluster::store::tail::OpNumber;
-use crate::sorted::LargeMap;
 use bytes::Bytes;
 use rustix::buffer::spare_capacity;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -15,7 +15,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 /// The file positions of unflushed writes, by the number of each segment's first write.
 #[derive(Debug, Default)]
 pub struct WriteLocations {
-    segments: RwLock<LargeMap<OpNumber, SegmentLocations>>,
+    segments: RwLock<BTreeMap<OpNumber, SegmentLocations>>,
 }
 
 #[derive(Debug)]

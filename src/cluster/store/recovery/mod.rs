@@ -22,9 +22,8 @@ use crate::cluster::store::start_offsets::SyncedStarts;
 use crate::cluster::store::tail::{CachedLog, OpNumber, StoreCache};
 use crate::cluster::store::{Durability, StoreError, StoreOptions, durable_file};
 use crate::protocol::ids::LogId;
-use crate::sorted::LargeMap;
 use repair::JournalRepair;
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -40,7 +39,7 @@ const DAMAGED_PREFIX: &str = "damaged-";
 pub struct RecoveredStore {
     pub tables: LogDatabase,
     /// What the database holds.
-    pub rows: LargeMap<LogId, LogRow>,
+    pub rows: BTreeMap<LogId, LogRow>,
     /// The last write in the database.
     pub flushed_op: OpNumber,
     /// Memory, with everything recovered in it.
@@ -88,7 +87,7 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
         repair.record_holes(&tables.first_holes());
         repair
     };
-    let spare = if older > 0 { meta.clone() } else { LargeMap::new() };
+    let spare = if older > 0 { meta.clone() } else { BTreeMap::new() };
     let (mut repair, mut journal) = match JournalReplay::from_heads(options, begin(meta), &heads[..older])? {
         Some(replayed) => replayed,
         None => (begin(spare), JournalReplay::new(options, flushed_op)),

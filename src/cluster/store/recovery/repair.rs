@@ -13,8 +13,7 @@ use crate::cluster::store::tail::{OpNumber, StoreCache};
 use crate::engine::data_loss::{LogLoss, StoreLosses};
 use crate::engine::io::StorageOp;
 use crate::protocol::ids::{LogId, PartitionId};
-use crate::sorted::LargeSet;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 
 /// Writes that are missing.
@@ -38,9 +37,9 @@ pub struct JournalRepair {
     flushed: OpNumber,
     gaps: Vec<Gap>,
     /// Missing writes whose log is known.
-    claimed: LargeSet<OpNumber>,
+    claimed: BTreeSet<OpNumber>,
     /// Logs whose later writes do not count.
-    broken: LargeSet<LogId>,
+    broken: BTreeSet<LogId>,
     lost: StoreLosses,
 }
 
@@ -54,8 +53,8 @@ impl JournalRepair {
             last_of_logs: HashMap::new(),
             flushed,
             gaps: Vec::new(),
-            claimed: LargeSet::new(),
-            broken: LargeSet::new(),
+            claimed: BTreeSet::new(),
+            broken: BTreeSet::new(),
             lost,
         }
     }

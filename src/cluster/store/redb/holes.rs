@@ -3,8 +3,8 @@
 use super::Result;
 use crate::cluster::store::flush::LogChange;
 use crate::protocol::ids::LogId;
-use crate::sorted::LargeMap;
 use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, TableError};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// By log and first offset: the offset after the last.
@@ -13,7 +13,7 @@ pub(super) const TABLE: TableDefinition<(u64, i64), i64> = TableDefinition::new(
 /// The unreadable offset ranges of each log. The ranges of a log do not overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DamagedRanges {
-    of_logs: LargeMap<LogId, LargeMap<i64, i64>>,
+    of_logs: BTreeMap<LogId, BTreeMap<i64, i64>>,
 }
 
 impl DamagedRanges {
@@ -46,7 +46,7 @@ impl DamagedRanges {
     pub(super) fn first_within(&self, log: LogId, within: &Range<i64>) -> Option<Range<i64>> {
         let holes = self.of_logs.get(&log)?;
         let before = holes.range(..=within.start).next_back().filter(|(_, end)| **end > within.start);
-        let found = before.or_else(|| holes.range(within.start..within.end).next());
+        let found = before.or_else(|| holes.range(within.start..within.end.max(within.start)).next());
         found.map(|(start, end)| *start..*end)
     }
 
@@ -88,7 +88,7 @@ impl DamagedRanges {
         let Some(holes) = self.of_logs.remove(&log) else { return };
         let parts =
             holes.into_iter().flat_map(|(start, end)| [start..end.min(removed.start), start.max(removed.end)..end]);
-        let left: LargeMap<i64, i64> =
+        let left: BTreeMap<i64, i64> =
             parts.filter(|part| part.start < part.end).map(|part| (part.start, part.end)).collect();
         if !left.is_empty() {
             self.of_logs.insert(log, left);

@@ -23,18 +23,18 @@ mod writer;
 
 pub use salvage::{OpenedDatabase, open};
 
-use crate::caught::{caught, silence_expected};
 use crate::cluster::store::checked_file::{CheckedFile, checksums_path};
 use crate::cluster::store::files;
 use crate::cluster::store::flush::FlushChanges;
 use crate::cluster::store::tail::{LogBounds, OpNumber};
 use crate::cluster::store::{lock_unpoisoned, panic_message};
+use crate::engine::panics::{caught, silence_expected};
 use crate::protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use crate::protocol::ids::{LogId, PartitionId, TopicId};
-use crate::sorted::LargeMap;
 use bytes::{Buf, BufMut, Bytes};
 use holes::DamagedRanges;
 use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition, TableError};
+use std::collections::BTreeMap;
 use std::io;
 use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
@@ -154,9 +154,9 @@ impl LogRow {
 /// Everything but the batches.
 #[derive(Debug, Default)]
 pub struct DatabaseContents {
-    pub rows: LargeMap<LogId, LogRow>,
+    pub rows: BTreeMap<LogId, LogRow>,
     /// The named values.
-    pub meta: LargeMap<String, Bytes>,
+    pub meta: BTreeMap<String, Bytes>,
     /// The number of the last write that is in here.
     pub flushed: OpNumber,
 }
@@ -406,7 +406,7 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error; the database refuses further writes then.
-    pub fn commit(&self, changes: &FlushChanges, rows: &mut LargeMap<LogId, LogRow>) -> Result<()> {
+    pub fn commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, LogRow>) -> Result<()> {
         let touched = changes.deleted.iter().chain(changes.logs.keys());
         let before: Vec<_> = touched.map(|log| (*log, rows.get(log).cloned())).collect();
         match catch_damage(|| self.commit_all(changes, rows)) {
@@ -425,7 +425,7 @@ impl LogDatabase {
         }
     }
 
-    fn commit_all(&self, changes: &FlushChanges, rows: &mut LargeMap<LogId, LogRow>) -> Result<()> {
+    fn commit_all(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, LogRow>) -> Result<()> {
         let database = self.open_or_create()?;
         let mut holes = lock_unpoisoned(&self.holes).clone();
         let had_holes = !holes.is_empty();

@@ -18,9 +18,9 @@ use crate::cluster::store::tail::{LogBounds, OpNumber, batch_bytes, collect_with
 use crate::engine::data_loss::StoreLosses;
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::LogId;
-use crate::sorted::LargeMap;
 use bytes::Bytes;
 use redb::{ReadTransaction, ReadableDatabase, TableDefinition, TableError};
+use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -253,7 +253,7 @@ impl LogDatabase {
     /// `logs_lost` is the reason why logs may be missing in `rows`.
     pub(super) fn rebuild(
         &self,
-        rows: &mut LargeMap<LogId, LogRow>,
+        rows: &mut BTreeMap<LogId, LogRow>,
         reason: &str,
         logs_lost: Option<String>,
     ) -> Result<()> {
@@ -265,8 +265,8 @@ impl LogDatabase {
         let (contents, mut lost) = self.salvage_contents(reason)?;
         lost.everything = logs_lost;
         let last_op = self.flushed.load(Ordering::Acquire);
-        let mut new_rows = LargeMap::new();
-        let mut meta: LargeMap<String, Option<Bytes>> =
+        let mut new_rows = BTreeMap::new();
+        let mut meta: BTreeMap<String, Option<Bytes>> =
             contents.meta.into_iter().map(|(key, value)| (key, Some(value))).collect();
         for op in lost.to_ops() {
             if let crate::engine::io::StorageOp::PutMeta { key, value } = op {
@@ -293,14 +293,14 @@ impl LogDatabase {
         log: LogId,
         row: &LogRow,
         new: &LogDatabase,
-        new_rows: &mut LargeMap<LogId, LogRow>,
+        new_rows: &mut BTreeMap<LogId, LogRow>,
         last_op: OpNumber,
     ) -> Result<()> {
         let extent = LogBounds { start: row.extent.start, end: row.extent.start };
         let mut waiting = LogChange::new(Some((row.partition, row.topic.clone())), extent);
         let mut bytes = 0;
         let mut write = |change: LogChange| {
-            let changes = FlushChanges { logs: LargeMap::from([(log, change)]), last_op, ..FlushChanges::default() };
+            let changes = FlushChanges { logs: BTreeMap::from([(log, change)]), last_op, ..FlushChanges::default() };
             new.commit_all(&changes, new_rows)
         };
         self.visit_parts(log, row.extent.start..row.extent.end, &mut |part| {
@@ -352,7 +352,7 @@ fn first_key<V: redb::Value + 'static>(
 }
 
 /// Copies the rows of all readable logs. Returns whether none is missing.
-fn salvage_rows(read: &ReadTransaction, into: &mut LargeMap<LogId, LogRow>) -> bool {
+fn salvage_rows(read: &ReadTransaction, into: &mut BTreeMap<LogId, LogRow>) -> bool {
     let at = |from: u64| {
         catch_damage(|| {
             let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
@@ -390,7 +390,7 @@ fn salvage_rows(read: &ReadTransaction, into: &mut LargeMap<LogId, LogRow>) -> b
 }
 
 /// Copies all readable named values: by the logs they belong to, and by first letter. Returns whether none is missing.
-fn salvage_values(read: &ReadTransaction, logs: &[LogId], into: &mut LargeMap<String, Bytes>) -> bool {
+fn salvage_values(read: &ReadTransaction, logs: &[LogId], into: &mut BTreeMap<String, Bytes>) -> bool {
     let mut take = |from: &str, to: &str| {
         catch_damage(|| {
             for entry in read.open_table(META)?.range(from..to)? {

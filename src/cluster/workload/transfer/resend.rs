@@ -18,8 +18,7 @@ use crate::common::admin::net::ClientDriver;
 use crate::common::admin::net::config::ConnectionConfig;
 use crate::common::admin::wall_ms;
 use crate::common::language::record_filter::RecordFilter;
-use crate::sorted::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
@@ -31,7 +30,7 @@ const TXN_BYTES_MAX: usize = 512 << 10;
 const METADATA_CHARS_MAX: usize = 4_000;
 
 /// The metadata that the group commits for each partition.
-type CommitMetadata = SortedMap<TopicPartition, String>;
+type CommitMetadata = BTreeMap<TopicPartition, String>;
 
 /// What is to be sent.
 #[derive(Debug, Clone)]
@@ -55,7 +54,7 @@ pub struct ResendOptions {
     /// Nothing is sent: it only reports what would be.
     pub is_dry_run: bool,
     /// How many partitions each topic of the cluster has.
-    pub topics: SortedMap<String, i32>,
+    pub topics: BTreeMap<String, i32>,
 }
 
 /// A record that was sent.
@@ -91,13 +90,13 @@ pub struct ResendStats {
 /// The state of a running resend.
 struct Resender<'a> {
     config: &'a ResendOptions,
-    partitions: SortedMap<TopicPartition, ResendPartition>,
+    partitions: BTreeMap<TopicPartition, ResendPartition>,
     /// Up to here each partition was checked.
-    checked_to: SortedMap<TopicPartition, i64>,
+    checked_to: BTreeMap<TopicPartition, i64>,
     waiting: VecDeque<ConsumerRecord>,
     in_flight: Vec<ResentRecord>,
     /// The lanes once the transaction is committed.
-    after: SortedMap<TopicPartition, ResendPartition>,
+    after: BTreeMap<TopicPartition, ResendPartition>,
     stats: ResendStats,
     round_robin: i32,
 }
@@ -107,7 +106,7 @@ struct Resender<'a> {
 pub async fn run(
     config: &ResendOptions,
     claim: Option<&TopicLock>,
-    partitions: SortedMap<TopicPartition, ResendPartition>,
+    partitions: BTreeMap<TopicPartition, ResendPartition>,
     stats: &mut ResendStats,
     is_ending: &AtomicBool,
     on_sent: &mut dyn FnMut(&ResentRecord) -> bool,
@@ -177,12 +176,12 @@ pub async fn run(
 impl<'a> Resender<'a> {
     fn new(
         config: &'a ResendOptions,
-        partitions: SortedMap<TopicPartition, ResendPartition>,
+        partitions: BTreeMap<TopicPartition, ResendPartition>,
         stats: ResendStats,
     ) -> Resender<'a> {
         let checked_to =
             partitions.iter().map(|(at, partition_state)| (at.clone(), partition_state.done.before)).collect();
-        let (waiting, in_flight, after) = (VecDeque::new(), Vec::new(), SortedMap::new());
+        let (waiting, in_flight, after) = (VecDeque::new(), Vec::new(), BTreeMap::new());
         Resender { config, partitions, checked_to, waiting, in_flight, after, stats, round_robin: 0 }
     }
 
@@ -200,7 +199,7 @@ impl<'a> Resender<'a> {
     /// The next transaction, and the metadata to commit with it. `None` if there is nothing to send.
     fn next_transaction(&mut self, seat: &GroupMembership) -> Result<Option<(Transaction, CommitMetadata)>, String> {
         let (mut records, mut bytes) = (Vec::new(), 0);
-        self.after = SortedMap::new();
+        self.after = BTreeMap::new();
         let left = usize::try_from(self.config.max_records - self.stats.sent).unwrap_or(usize::MAX);
         while records.len() < left.min(TXN_RECORDS_MAX) && bytes < TXN_BYTES_MAX {
             let Some(read) = self.waiting.pop_front() else { break };
@@ -344,7 +343,7 @@ mod tests {
         config.query =
             crate::common::language::record_filter::parse("value = 3 or value = 6", 0, 0).expect("a condition");
         let at = TopicPartition::new("dead", 0);
-        let partitions: SortedMap<_, _> =
+        let partitions: BTreeMap<_, _> =
             [(at.clone(), ResendPartition { done: ProcessedOffsets::default(), end: 9 })].into();
         let mut resender = Resender::new(&config, partitions, ResendStats::default());
         // 4 and 5 are markers.

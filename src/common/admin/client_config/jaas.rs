@@ -4,14 +4,14 @@
 //! is accepted, unlike in Kafka.
 
 use crate::client::secret::Secret;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// A login.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JaasConfig {
     /// The class of the login's module.
     pub module: String,
-    pub options: SortedMap<String, Secret>,
+    pub options: BTreeMap<String, Secret>,
 }
 
 /// Reads a login.
@@ -25,7 +25,7 @@ pub fn parse(text: &str) -> Result<JaasConfig, String> {
     if !["required", "requisite", "sufficient", "optional"].iter().any(|known| flag.eq_ignore_ascii_case(known)) {
         return Err("after the login module there is no `required`".to_owned());
     }
-    let mut options = SortedMap::new();
+    let mut options = BTreeMap::new();
     while let Some(name) = tokens.next()? {
         tokens.rest = tokens.rest.trim_start();
         let after =

@@ -20,9 +20,9 @@ use crate::client::secret::Secret;
 use crate::common::admin::net::address::{self, Address};
 use crate::common::admin::net::config::{ConnectionConfig, RegistryConfig};
 use crate::common::admin::net::tls::{CertVerification, ClientIdentity, TlsClient, TlsOptions};
-use crate::sorted::{SortedMap, Sorting};
 use keys::KeySupport;
 use rustls::pki_types::CertificateDer;
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -100,7 +100,7 @@ pub struct ClientProperties {
     added_by: Option<String>,
     /// The folder for relative file names.
     folder: PathBuf,
-    values: SortedMap<String, ConfigValue>,
+    values: BTreeMap<String, ConfigValue>,
     /// A warning that others can read a password in the file.
     exposure_warning: Option<String>,
     /// Whether the cluster may be changed, if the configuration defines it.
@@ -235,7 +235,7 @@ impl ClientProperties {
         }
         let entries = fs::read_dir(&path).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(failed)?;
         let mut files: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).filter(|path| path.is_file()).collect();
-        files.order();
+        files.sort();
         let mut all = Vec::new();
         for file in files {
             all.extend(read_limited(&file).map_err(failed)?);

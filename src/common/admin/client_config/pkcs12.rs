@@ -9,7 +9,6 @@
 //! Not here: other types of stores (`keystores.rs`), and ciphers (`encryption.rs`).
 
 use super::encryption::{KeyStoreError, Password, check_iterations, decrypt, decrypt_key};
-use crate::sorted::Sorting;
 use hmac::digest::{Digest, FixedOutputReset, block_api::BlockSizeUser};
 use hmac::{KeyInit, Mac, SimpleHmac};
 use kafkarium_sorted::caught;
@@ -178,7 +177,7 @@ fn verify_pbmac1(mac: &MacData, password: &str, contents: &[u8]) -> Result<(), K
 /// The first key by alias that has a certificate, in PKCS8, with its certificate chain.
 pub fn identity(archive: Pkcs12Archive) -> Option<(Vec<u8>, Vec<CertificateDer<'static>>)> {
     let Pkcs12Archive { mut keys, certs, .. } = archive;
-    keys.order_by(|one, other| one.friendly_name.cmp(&other.friendly_name));
+    keys.sort_by(|one, other| one.friendly_name.cmp(&other.friendly_name));
     let certificate_of = |key: &PrivateKeyBag| {
         let id = key.local_key_id.as_ref()?;
         certs.iter().find(|bag| bag.local_key_id.as_ref() == Some(&id.0))

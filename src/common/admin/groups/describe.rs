@@ -15,13 +15,13 @@ use crate::protocol::consumer_protocol::decode_assignment;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::messages::{StreamsGroupDescribeRequest, streams};
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, consumer_group_describe_response as newer,
     describe_groups_response as classic,
 };
 use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The protocol type whose assignments can be read.
 const CONSUMER: &str = "consumer";
@@ -235,7 +235,7 @@ fn from_consumer_group(found: newer::DescribedGroup) -> GroupDescription {
 }
 
 /// The name of each member, by its id: its instance or client id, with the end of its member id if another has the same name.
-pub(super) fn member_names(members: &[MemberDescription]) -> SortedMap<&str, String> {
+pub(super) fn member_names(members: &[MemberDescription]) -> BTreeMap<&str, String> {
     let alike = |name: &str| members.iter().filter(|member| member.name() == name).count();
     let name = |member: &MemberDescription| match alike(member.name()) {
         1 => member.name().to_owned(),
@@ -262,12 +262,12 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
     }
     let offsets = fetch_committed(name, coordinator, transport)?;
     let names = member_names(&group.members);
-    let mut owners: SortedMap<(String, i32), &MemberDescription> = SortedMap::new();
+    let mut owners: BTreeMap<(String, i32), &MemberDescription> = BTreeMap::new();
     for member in &group.members {
         owners.extend(member.assigned.iter().map(|partition| (partition.clone(), member)));
     }
     let mut ends = PartitionOffsets::new();
-    let topics: SortedSet<&String> = offsets.keys().chain(owners.keys()).map(|(topic, _)| topic).collect();
+    let topics: BTreeSet<&String> = offsets.keys().chain(owners.keys()).map(|(topic, _)| topic).collect();
     for topic in topics {
         // The end of a deleted topic is unknown: the rest is still useful.
         let Ok(found) = topic_metadata(topic, transport) else { continue };
@@ -277,7 +277,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
                 .map(|(part, end)| ((topic.clone(), part), end)),
         );
     }
-    let partitions: SortedSet<&(String, i32)> = offsets.keys().chain(owners.keys()).collect();
+    let partitions: BTreeSet<&(String, i32)> = offsets.keys().chain(owners.keys()).collect();
     let (mut rows, mut data) = (Vec::new(), Vec::new());
     for partition in partitions {
         let (offset, end, owner) =
@@ -312,7 +312,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
 }
 
 /// The tasks of each member of a group of Kafka Streams.
-fn tasks(group: &GroupDescription, names: &SortedMap<&str, String>) -> Option<String> {
+fn tasks(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
     let busy = group.members.iter().filter(|member| !member.tasks.is_empty());
     let lines: Vec<String> =
         busy.map(|member| format!("tasks of {}: {}", names[member.id.as_str()], member.tasks.join(", "))).collect();
@@ -320,7 +320,7 @@ fn tasks(group: &GroupDescription, names: &SortedMap<&str, String>) -> Option<St
 }
 
 /// The members that no line about a partition names.
-fn format_idle_members(group: &GroupDescription, names: &SortedMap<&str, String>) -> Option<String> {
+fn format_idle_members(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
     let idle = group.members.iter().filter(|member| member.assigned.is_empty());
     let idle: Vec<&str> = idle.map(|member| names[member.id.as_str()].as_str()).collect();
     // The assignments of other types of members, such as Connect's tasks, are not shown.

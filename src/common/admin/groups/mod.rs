@@ -21,7 +21,6 @@ use crate::common::language::{GroupCommand, Reply};
 use crate::engine::group::snapshot::SHARE_GROUP_TYPE;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, Sorting};
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -29,6 +28,7 @@ use kafka_protocol::messages::{
     DeleteGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use topic_lock::GroupMembership;
 
 /// Shown for an unknown value.
@@ -38,7 +38,7 @@ const PLACEHOLDER: &str = "–";
 pub const HAS_MEMBERS: &str = "has members";
 
 /// Offsets by topic and partition.
-type PartitionOffsets = SortedMap<(String, i32), i64>;
+type PartitionOffsets = BTreeMap<(String, i32), i64>;
 
 /// Runs a command about groups.
 pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
@@ -62,7 +62,7 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
         check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.groups.into_iter().map(|group| (group, broker.node_id.0)));
     }
-    found.order_by(|(a, _), (b, _)| a.group_id.cmp(&b.group_id));
+    found.sort_by(|(a, _), (b, _)| a.group_id.cmp(&b.group_id));
     let rows: Vec<Vec<String>> = found
         .iter()
         .map(|(group, coordinator)| {
@@ -188,7 +188,7 @@ fn target_offsets(
     topic: &MetadataResponseTopic,
     to: StartPosition,
     transport: &mut dyn Transport,
-) -> SortedMap<i32, i64> {
+) -> BTreeMap<i32, i64> {
     let (starts, ends) = topics::offset_ranges(topic, transport);
     let moment_ms = match to {
         StartPosition::Timestamp(at_ms) => Some(at_ms),
@@ -234,7 +234,7 @@ fn commit_with_metadata<'a>(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
-    let mut topics: SortedMap<&str, Vec<OffsetCommitRequestPartition>> = SortedMap::new();
+    let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
     for (topic, part, offset, metadata) in offsets {
         let partition = OffsetCommitRequestPartition::default()
             .with_partition_index(part)

@@ -13,11 +13,11 @@ use crate::client::metadata::{TopicPartition, topic_name};
 use crate::common::language::Reply;
 use crate::common::language::values::StartPosition;
 use crate::protocol::error::ErrorCode;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::OffsetFetchRequest;
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use std::collections::{BTreeMap, BTreeSet};
 
-fn by_topic_partition(offsets: PartitionOffsets) -> SortedMap<TopicPartition, i64> {
+fn by_topic_partition(offsets: PartitionOffsets) -> BTreeMap<TopicPartition, i64> {
     offsets.into_iter().map(|((topic, part), offset)| (TopicPartition::new(&topic, part), offset)).collect()
 }
 
@@ -40,7 +40,7 @@ pub fn list_groups(transport: &mut dyn Transport) -> Result<Vec<String>, String>
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn committed_offsets(group: &str, transport: &mut dyn Transport) -> Result<SortedMap<TopicPartition, i64>, String> {
+pub fn committed_offsets(group: &str, transport: &mut dyn Transport) -> Result<BTreeMap<TopicPartition, i64>, String> {
     let found = with_retries(transport, |transport| {
         let coordinator = coordinator(group, transport)?;
         fetch_committed(group, coordinator, transport)
@@ -49,7 +49,7 @@ pub fn committed_offsets(group: &str, transport: &mut dyn Transport) -> Result<S
 }
 
 /// An offset of each partition, with its metadata.
-pub type OffsetsAndMetadata = SortedMap<TopicPartition, (i64, String)>;
+pub type OffsetsAndMetadata = BTreeMap<TopicPartition, (i64, String)>;
 
 /// The committed offsets of these partitions and their metadata; `None` while an open transaction may change them.
 ///
@@ -70,7 +70,7 @@ fn try_fetch_stable(
     transport: &mut dyn Transport,
 ) -> Result<Option<OffsetsAndMetadata>, AdminError> {
     let coordinator = coordinator(group, transport)?;
-    let mut topics: SortedMap<&str, Vec<i32>> = SortedMap::new();
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for at in partitions {
         topics.entry(&at.topic).or_default().push(at.partition);
     }
@@ -83,7 +83,7 @@ fn try_fetch_stable(
         .with_topics(Some(topics.into_iter().map(topic).collect()));
     let request = OffsetFetchRequest::default().with_groups(vec![request_group]).with_require_stable(true);
     let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetFetch, request)?;
-    let mut offsets = SortedMap::new();
+    let mut offsets = BTreeMap::new();
     for found in response.groups {
         check_error(group, found.error_code, None)?;
         for topic in found.topics {
@@ -140,7 +140,7 @@ fn try_reset_all(
     let coordinator = coordinator(group, transport)?;
     require_no_members(group, coordinator, transport)?;
     let before = fetch_committed(group, coordinator, transport)?;
-    let names: SortedSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
+    let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
     if names.is_empty() {
         return Err(AdminError::new(format!("{group} has committed no offsets: name a topic")));
     }
@@ -163,7 +163,7 @@ fn try_reset_all(
 /// nearer end.
 pub fn reset_to(
     group: &str,
-    offsets: &SortedMap<TopicPartition, i64>,
+    offsets: &BTreeMap<TopicPartition, i64>,
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Reply {
@@ -173,14 +173,14 @@ pub fn reset_to(
 
 fn try_reset_to(
     group: &str,
-    offsets: &SortedMap<TopicPartition, i64>,
+    offsets: &BTreeMap<TopicPartition, i64>,
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
     let coordinator = coordinator(group, transport)?;
     require_no_members(group, coordinator, transport)?;
     let before = fetch_committed(group, coordinator, transport)?;
-    let names: SortedSet<&str> = offsets.keys().map(|at| at.topic.as_str()).collect();
+    let names: BTreeSet<&str> = offsets.keys().map(|at| at.topic.as_str()).collect();
     let mut after = PartitionOffsets::new();
     for name in names {
         let topic = topics::find(name, transport)?;

@@ -11,7 +11,6 @@ use crate::client::metadata::topic_name;
 use crate::common::language::Reply;
 use crate::engine::group::snapshot::SHARE_GROUP_TYPE;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::alter_share_group_offsets_request as alter;
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::share_group_describe_response as told;
@@ -19,6 +18,7 @@ use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
 };
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A share group; `None` if the cluster cannot describe it.
 pub(super) fn describe_share_group(
@@ -87,7 +87,7 @@ pub(super) fn alter_start_offsets(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
-    let mut topics: SortedMap<&str, Vec<alter::AlterShareGroupOffsetsRequestPartition>> = SortedMap::new();
+    let mut topics: BTreeMap<&str, Vec<alter::AlterShareGroupOffsetsRequestPartition>> = BTreeMap::new();
     for ((topic, partition), offset) in offsets {
         let partition = alter::AlterShareGroupOffsetsRequestPartition::default()
             .with_partition_index(*partition)
@@ -117,15 +117,15 @@ pub(super) fn describe(
 ) -> Result<Reply, AdminError> {
     let starts = start_offsets(name, coordinator, transport)?;
     let names = member_names(&group.members);
-    let mut readers: SortedMap<(String, i32), Vec<&MemberDescription>> = SortedMap::new();
+    let mut readers: BTreeMap<(String, i32), Vec<&MemberDescription>> = BTreeMap::new();
     for member in &group.members {
         for partition in &member.assigned {
             readers.entry(partition.clone()).or_default().push(member);
         }
     }
-    let keys: SortedSet<&(String, i32)> = starts.keys().chain(readers.keys()).collect();
+    let keys: BTreeSet<&(String, i32)> = starts.keys().chain(readers.keys()).collect();
     let mut ends = PartitionOffsets::new();
-    for topic in keys.iter().map(|(topic, _)| topic).collect::<SortedSet<&String>>() {
+    for topic in keys.iter().map(|(topic, _)| topic).collect::<BTreeSet<&String>>() {
         // The end of a deleted topic is unknown.
         let Ok(found) = topic_metadata(topic, transport) else { continue };
         let latest = topics::offsets(&found, topics::LATEST, transport);

@@ -19,13 +19,13 @@ use crate::protocol::consumer_protocol::{
 };
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet, Sorting};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
 };
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -270,7 +270,7 @@ impl LockMember {
         to: BrokerId,
         transport: &mut dyn Transport,
     ) -> Result<Result<Vec<(String, Subscription)>, CoordinatorOutcome>, AdminError> {
-        let topics: SortedSet<&String> = self.partitions.iter().map(|(topic, _)| topic).collect();
+        let topics: BTreeSet<&String> = self.partitions.iter().map(|(topic, _)| topic).collect();
         let subscription = Subscription {
             topics: topics.into_iter().cloned().collect(),
             owned: self.partitions.clone(),
@@ -370,11 +370,11 @@ impl LockMember {
 }
 
 /// Assigns each member all its partitions, or none. Members with a claim come first, then the others by their ids.
-fn assign_topics(members: &[(String, Subscription)]) -> SortedMap<&str, TopicPartitionList> {
+fn assign_topics(members: &[(String, Subscription)]) -> BTreeMap<&str, TopicPartitionList> {
     let mut order: Vec<&(String, Subscription)> = members.iter().collect();
-    order.order_by_key(|(id, subscription)| (subscription.generation < 0, subscription.generation, id));
-    let mut taken: SortedSet<&str> = SortedSet::new();
-    let mut given = SortedMap::new();
+    order.sort_by_key(|(id, subscription)| (subscription.generation < 0, subscription.generation, id));
+    let mut taken: BTreeSet<&str> = BTreeSet::new();
+    let mut given = BTreeMap::new();
     for (id, subscription) in order {
         let is_free = !subscription.topics.iter().any(|topic| taken.contains(topic.as_str()));
         if is_free {

@@ -15,10 +15,10 @@ use crate::client::login::{LoginError, LoginSession, SaslLogin};
 use crate::client::{RequestResult, newest_version};
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::{self, Request, RequestHeader, Response};
-use crate::sorted::SortedMap;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -189,7 +189,7 @@ impl ActivityTracker {
 }
 
 /// The versions of each API that a broker knows, by key.
-pub type SupportedVersions = SortedMap<i16, (i16, i16)>;
+pub type SupportedVersions = BTreeMap<i16, (i16, i16)>;
 
 /// Resolves the name of a broker.
 pub async fn resolve(address: &Address) -> Result<Vec<SocketAddr>, ConnectError> {
@@ -352,7 +352,7 @@ enum PendingResponse {
 }
 
 /// Requests that wait for their response on a connection, in order of correlation id.
-type InFlightRequests = Arc<Mutex<SortedMap<i32, PendingResponse>>>;
+type InFlightRequests = Arc<Mutex<BTreeMap<i32, PendingResponse>>>;
 
 fn register_pending(in_flight: &InFlightRequests, correlation_id: i32, pending: PendingResponse) {
     in_flight.lock().unwrap_or_else(PoisonError::into_inner).insert(correlation_id, pending);

@@ -21,11 +21,10 @@ use crate::client::address_rotation::AddressRotation;
 use crate::client::{Client, OutgoingRequest, RequestResult, RequestTarget};
 use crate::protocol::codec::Request;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use address::Address;
 use config::ConnectionConfig;
 use connection::{ActivityTracker, ConnectErrorKind, ConnectStep, ConnectionActivity};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -87,9 +86,9 @@ struct Deadline {
 pub struct ClientDriver<M> {
     pub client: M,
     config: Arc<ConnectionConfig>,
-    addresses: SortedMap<BrokerId, Address>,
-    connections: SortedMap<Destination, Connection>,
-    deadlines: SortedMap<u64, Deadline>,
+    addresses: BTreeMap<BrokerId, Address>,
+    connections: BTreeMap<Destination, Connection>,
+    deadlines: BTreeMap<u64, Deadline>,
     started_at: Instant,
     rotation: AddressRotation,
     last_connection_id: u64,
@@ -120,9 +119,9 @@ impl<M: Client> ClientDriver<M> {
         ClientDriver {
             client,
             config: Arc::new(access),
-            addresses: SortedMap::new(),
-            connections: SortedMap::new(),
-            deadlines: SortedMap::new(),
+            addresses: BTreeMap::new(),
+            connections: BTreeMap::new(),
+            deadlines: BTreeMap::new(),
             started_at: Instant::now(),
             rotation: AddressRotation::default(),
             last_connection_id: 0,

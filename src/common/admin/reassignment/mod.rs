@@ -21,9 +21,9 @@ use crate::common::language::values::join_ids;
 use crate::common::language::{Command, PartitionArg, ReassignCommand, Reply};
 use crate::common::placement::{ClusterLayout, PartitionPlacement, PlacementGoal, ReassignmentPlan};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet, Sorting};
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Pause between two checks whether moves have ended.
@@ -104,7 +104,7 @@ fn append_warnings((reply, reassigner): StartedReassignment) -> StartedReassignm
 
 /// The current replicas of the cluster, without sizes.
 fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterLayout, AdminError> {
-    let mut leaving: SortedMap<PartitionArg, Vec<BrokerId>> = SortedMap::new();
+    let mut leaving: BTreeMap<PartitionArg, Vec<BrokerId>> = BTreeMap::new();
     for topic in partitions::list_reassignments(transport)? {
         for part in topic.partitions {
             let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
@@ -131,7 +131,7 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterLayout, Admin
         let name = topic.name.map(|name| name.0.to_string()).unwrap_or_default();
         partitions.extend(topic.partitions.into_iter().map(|part| placed(&name, part)));
     }
-    partitions.order_by(|a, b| a.partition.cmp(&b.partition));
+    partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
     let brokers = found.brokers.into_iter();
     let brokers = brokers.map(|broker| (broker_id(broker.node_id), broker.rack.map(|rack| rack.to_string())));
     Ok(ClusterLayout { brokers: brokers.collect(), partitions })
@@ -204,7 +204,7 @@ fn elect_preferred_leaders(placement: &ClusterLayout, topics: &[String], transpo
 fn started_reply(request: &PlacementGoal<'_>, plan: &ReassignmentPlan) -> Reply {
     let moving = plan.moves.len();
     if let PlacementGoal::Spread { topics, over: Some(to) } = request {
-        let to: SortedSet<BrokerId> = to.iter().copied().collect();
+        let to: BTreeSet<BrokerId> = to.iter().copied().collect();
         let (what, to) = (topics.join(", "), to.into_iter().collect::<Vec<_>>());
         let message = match moving {
             0 => format!("{what}: spread evenly over {} already.", join_ids(&to)),

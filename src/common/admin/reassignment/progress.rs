@@ -14,10 +14,10 @@ use crate::common::placement::format_bytes;
 use crate::engine::time::format_duration;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How long the growth of new replicas is measured.
@@ -27,18 +27,18 @@ const MEASUREMENT_WINDOW: Duration = Duration::from_secs(1);
 pub(super) const BATCH_GAP: Duration = Duration::from_millis(2_500);
 
 /// Replicas: a broker and a partition.
-type ReplicaSet = SortedSet<(BrokerId, PartitionArg)>;
+type ReplicaSet = BTreeSet<(BrokerId, PartitionArg)>;
 
 /// The size of replicas on their brokers, in bytes. Those that no broker reports are left out.
 pub(super) fn replica_sizes(
     copies: &ReplicaSet,
     transport: &mut dyn Transport,
-) -> SortedMap<(BrokerId, PartitionArg), u64> {
-    let mut of_broker: SortedMap<BrokerId, SortedMap<&str, Vec<i32>>> = SortedMap::new();
+) -> BTreeMap<(BrokerId, PartitionArg), u64> {
+    let mut of_broker: BTreeMap<BrokerId, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
     for (broker, partition) in copies {
         of_broker.entry(*broker).or_default().entry(&partition.topic).or_default().push(partition.partition);
     }
-    let mut found = SortedMap::new();
+    let mut found = BTreeMap::new();
     for (broker, topics) in of_broker {
         let topics = topics.into_iter().map(|(name, numbers)| {
             DescribableLogDirTopic::default().with_topic(topic_name(name)).with_partitions(numbers)
@@ -67,7 +67,7 @@ struct OngoingMove {
 
 impl OngoingMove {
     /// The bytes in its new replicas, now and at the end; `None` if that is unknown.
-    fn copied_bytes(&self, sizes: &SortedMap<(BrokerId, PartitionArg), u64>) -> Option<(u64, u64)> {
+    fn copied_bytes(&self, sizes: &BTreeMap<(BrokerId, PartitionArg), u64>) -> Option<(u64, u64)> {
         let size = |broker: BrokerId| sizes.get(&(broker, self.partition.clone())).copied();
         let total_bytes = size(self.leader?)?;
         let copied: u64 = self.adding.iter().map(|broker| size(*broker).unwrap_or(0).min(total_bytes)).sum();
@@ -96,7 +96,7 @@ fn ongoing_moves(transport: &mut dyn Transport) -> Result<Vec<OngoingMove>, Admi
             });
         }
     }
-    let names: SortedSet<String> = all.iter().map(|moving| moving.partition.topic.clone()).collect();
+    let names: BTreeSet<String> = all.iter().map(|moving| moving.partition.topic.clone()).collect();
     if !names.is_empty() {
         let leaders = topics::leaders(&names.into_iter().collect::<Vec<_>>(), transport)?;
         all.iter_mut().for_each(|moving| moving.leader = leaders.get(&moving.partition).copied());
@@ -142,7 +142,7 @@ pub(in crate::common::admin) fn list(transport: &mut dyn Transport) -> Result<Re
         moving.adding.iter().copied().chain(moving.leader).map(|broker| (broker, moving.partition.clone()))
     });
     let copies: ReplicaSet = copies.collect();
-    let total = |sizes: &SortedMap<_, _>| {
+    let total = |sizes: &BTreeMap<_, _>| {
         let copied = all.iter().filter_map(|moving| moving.copied_bytes(sizes));
         copied.fold((0, 0), |(done, of), (copied, total_bytes)| (done + copied, of + total_bytes))
     };

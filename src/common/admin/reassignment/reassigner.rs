@@ -14,7 +14,7 @@ use crate::client::{Client, Output, RequestResult};
 use crate::common::language::PartitionArg;
 use crate::common::placement::ReassignmentPlan;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -222,7 +222,7 @@ impl Reassigner {
     /// Moves that have ended since the last check are done, or were cancelled.
     fn record_ended_moves(
         &mut self,
-        in_progress: &SortedSet<PartitionArg>,
+        in_progress: &BTreeSet<PartitionArg>,
         transport: &mut dyn Transport,
     ) -> Result<(), AdminError> {
         let started: Vec<usize> = (0..self.states.len())
@@ -256,8 +256,8 @@ impl Reassigner {
         &self,
         indexes: &[usize],
         transport: &mut dyn Transport,
-    ) -> Result<SortedMap<PartitionArg, Vec<BrokerId>>, AdminError> {
-        let names: SortedSet<&String> = indexes.iter().map(|index| &self.partition(*index).topic).collect();
+    ) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
+        let names: BTreeSet<&String> = indexes.iter().map(|index| &self.partition(*index).topic).collect();
         topics::replicas(&names.into_iter().cloned().collect::<Vec<_>>(), transport)
     }
 

@@ -6,7 +6,6 @@ use crate::client::metadata::topic_name;
 use crate::common::language::parse_line;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
@@ -20,6 +19,7 @@ use kafka_protocol::messages::list_partition_reassignments_response::{
 };
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 
 /// The size of every replica, in bytes.
 const SIZE: u64 = 4_000_000;
@@ -29,7 +29,7 @@ struct FakeCluster {
     brokers: i32,
     partitions: Vec<(Vec<i32>, Option<Vec<i32>>)>,
     /// The settings, by the kind and the name of the resource and by their own name.
-    settings: SortedMap<(i8, String, String), String>,
+    settings: BTreeMap<(i8, String, String), String>,
     may_change: bool,
     /// Partitions that it refuses to move.
     refuses: Vec<i32>,
@@ -44,7 +44,7 @@ impl FakeCluster {
         FakeCluster {
             brokers,
             partitions,
-            settings: SortedMap::new(),
+            settings: BTreeMap::new(),
             may_change: true,
             refuses: Vec::new(),
             most_at_once: 0,

@@ -12,10 +12,10 @@ use crate::client::RequestTarget;
 use crate::common::language::values::Setting;
 use crate::common::language::{ConfigEntity, PartitionArg};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{DescribeConfigsRequest, MetadataResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 const RATE_CONFIGS: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
@@ -83,7 +83,7 @@ pub(super) fn set(
         None => find(transport).unwrap_or_default().permanent,
     };
     let brokers = if permanent.is_empty() { brokers } else { Vec::new() };
-    let mut topics: SortedMap<&str, [Vec<String>; 2]> = SortedMap::new();
+    let mut topics: BTreeMap<&str, [Vec<String>; 2]> = BTreeMap::new();
     for ThrottledMove { partition, from, to } in moving {
         let named = |broker: &BrokerId| format!("{}:{broker}", partition.partition);
         let [leaders, followers] = topics.entry(&partition.topic).or_default();
@@ -188,7 +188,7 @@ fn throttled_topics(
 ) -> Result<(Vec<String>, Vec<String>), AdminError> {
     let names = cluster.topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.0.to_string()));
     let names: Vec<String> = names.collect();
-    let (mut some, mut all) = (SortedSet::new(), SortedSet::new());
+    let (mut some, mut all) = (BTreeSet::new(), BTreeSet::new());
     for names in names.chunks(TOPICS_PER_REQUEST) {
         for (topic, _, value) in dynamic_configs(
             (configs::TOPIC, names),

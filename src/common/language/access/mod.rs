@@ -12,7 +12,6 @@ pub use json::{AclJson, CredentialJson, QuotaJson};
 
 use super::display::quote as quoted;
 use crate::engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
-use crate::sorted::Sorting;
 use std::fmt;
 use std::str::FromStr;
 
@@ -102,7 +101,7 @@ impl FromStr for AclOperations {
     type Err = String;
     fn from_str(text: &str) -> Result<AclOperations, String> {
         let mut operations = text.split(',').map(str::parse).collect::<Result<Vec<Operation>, _>>()?;
-        operations.order();
+        operations.sort();
         operations.dedup();
         Ok(AclOperations(operations))
     }

@@ -16,10 +16,9 @@ mod range_set;
 use crate::client::metadata::TopicPartition;
 use crate::common::language::Acks;
 use crate::common::picture::view::LedgerView as Counts;
-use crate::sorted::{LargeMap, LargeSet};
 use range_set::RangeSet;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 
 /// The name of the header that holds a record's tag.
@@ -109,9 +108,9 @@ struct TrackedPartition {
     /// The last records that were read: offset and tag, in order of offset.
     window: VecDeque<(i64, Option<RecordTag>)>,
     /// Acknowledged and not read yet, by offset.
-    unread: LargeMap<i64, RecordTag>,
+    unread: BTreeMap<i64, RecordTag>,
     /// The highest number read of each load.
-    newest: LargeMap<LoadId, u64>,
+    newest: BTreeMap<LoadId, u64>,
 }
 
 /// Tracks the records of our own producers from acknowledgement to read, and counts the lost, duplicated and
@@ -119,10 +118,10 @@ struct TrackedPartition {
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
     counts: Counts,
-    loads: LargeMap<LoadId, LoadState>,
-    partitions: LargeMap<TopicPartition, TrackedPartition>,
+    loads: BTreeMap<LoadId, LoadState>,
+    partitions: BTreeMap<TopicPartition, TrackedPartition>,
     /// Acknowledged and lost, with partition and offset.
-    lost: LargeMap<RecordTag, (TopicPartition, i64)>,
+    lost: BTreeMap<RecordTag, (TopicPartition, i64)>,
 }
 
 impl Ledger {
@@ -272,10 +271,10 @@ impl Ledger {
     /// Takes back records that were read and are no longer in the log.
     fn revoke_reads(&mut self, partition: &TopicPartition, dropped: Vec<(i64, Option<RecordTag>)>) {
         // If a record was written twice, the other one may still be there.
-        let retained: LargeSet<RecordTag> = match self.partitions.get(partition).filter(|_| self.counts.duplicated > 0)
+        let retained: BTreeSet<RecordTag> = match self.partitions.get(partition).filter(|_| self.counts.duplicated > 0)
         {
             Some(tracked) => tracked.window.iter().filter_map(|(_, tag)| *tag).collect(),
-            None => LargeSet::new(),
+            None => BTreeSet::new(),
         };
         for (offset, tag) in dropped.into_iter().filter_map(|(offset, tag)| Some((offset, tag?))) {
             let Some(load) = self.loads.get_mut(&tag.load).filter(|_| !retained.contains(&tag)) else { continue };

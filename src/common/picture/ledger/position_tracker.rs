@@ -7,7 +7,7 @@
 use super::{Ledger, RecordTag, TAG_HEADER};
 use crate::client::consumer::ConsumerRecord;
 use crate::client::metadata::TopicPartition;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// The position of a consumer in a partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -22,7 +22,7 @@ struct PartitionPosition {
 /// Tracks the position of a consumer in each partition, and reports its reads and resets to the ledger.
 #[derive(Debug, Clone, Default)]
 pub struct PositionTracker {
-    positions: SortedMap<TopicPartition, PartitionPosition>,
+    positions: BTreeMap<TopicPartition, PartitionPosition>,
 }
 
 impl PositionTracker {

@@ -2,13 +2,13 @@
 //!
 //! Invariants: ranges do not touch. The memory depends on the number of gaps.
 
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 /// A set of numbers, stored as disjoint ranges.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct RangeSet {
     /// First number of each range, and the one after its last.
-    ranges: LargeMap<u64, u64>,
+    ranges: BTreeMap<u64, u64>,
 }
 
 impl RangeSet {
@@ -57,11 +57,11 @@ impl RangeSet {
 mod tests {
     use super::*;
     use crate::engine::prng::Prng;
-    use crate::sorted::LargeSet;
+    use std::collections::BTreeSet;
 
     #[test]
     fn it_agrees_with_a_plain_set() {
-        let (mut rng, mut ranges, mut model) = (Prng::new(3), RangeSet::default(), LargeSet::new());
+        let (mut rng, mut ranges, mut model) = (Prng::new(3), RangeSet::default(), BTreeSet::new());
         for _ in 0..20_000 {
             let number = rng.below(200);
             if rng.chance(1, 2) {

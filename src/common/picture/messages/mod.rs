@@ -15,8 +15,7 @@ use crate::engine::time::Instant;
 use crate::protocol::codec::{Request, RequestHeader, Response};
 use crate::protocol::ids::{BrokerId, ConnectionId};
 use crate::protocol::peer::{PeerBody, PeerMessage};
-use crate::sorted::SortedSet;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 use summary::MessageSummary;
 
@@ -292,7 +291,7 @@ impl MessageRing {
     pub fn view(&self, request: &WireRequest, is_paused: bool) -> WireView {
         let filter = MessageFilter::parse(&request.filter);
         // A fetch is not routine if its response is not.
-        let notable: SortedSet<MessageKey> = self
+        let notable: BTreeSet<MessageKey> = self
             .all()
             .filter(|entry| !entry.summary().is_routine && entry.summary().is_response)
             .map(|entry| entry.key.counterpart())

@@ -10,7 +10,7 @@ use crate::common::link_faults::{CLIENTS, Link, LinkFaults, Links};
 use crate::common::picture::view::{ActiveFault, FaultChip, FaultKind};
 use crate::engine::time::format_signed_duration;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, SortedSet, Sorting};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// An offset of a clock, or a delay: `+5 s`, `−1.5 s`.
@@ -74,14 +74,14 @@ pub fn to_faults(found: Vec<FaultDescription>, mut since: impl FnMut(&str) -> u6
             }
         })
         .collect();
-    faults.order_by_key(|fault| std::cmp::Reverse(fault.active.since_ms));
+    faults.sort_by_key(|fault| std::cmp::Reverse(fault.active.since_ms));
     faults
 }
 
 /// The faults of links, and the messages that will be dropped.
 pub fn link_faults(links: &Links) -> Vec<FaultDescription> {
     let mut found = Vec::new();
-    let mut listed = SortedSet::new();
+    let mut listed = BTreeSet::new();
     for ((from, to), faults) in links.faulty() {
         let both = links.faults((to, from)) == faults;
         // The clients come last in the text.
@@ -116,8 +116,8 @@ pub fn link_faults(links: &Links) -> Vec<FaultDescription> {
 }
 
 /// The faults and the traffic of every link that has a fault or is counted.
-pub fn link_reports(links: &Links, passed: &SortedMap<Link, (u64, u64)>) -> Vec<LinkReport> {
-    let known: SortedSet<Link> = links.faulty().map(|(link, _)| link).chain(passed.keys().copied()).collect();
+pub fn link_reports(links: &Links, passed: &BTreeMap<Link, (u64, u64)>) -> Vec<LinkReport> {
+    let known: BTreeSet<Link> = links.faulty().map(|(link, _)| link).chain(passed.keys().copied()).collect();
     let report = |link: Link| LinkReport {
         link,
         faults: links.faults(link),

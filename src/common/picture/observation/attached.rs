@@ -12,7 +12,6 @@ use crate::common::picture::view::{BrokerState, PartitionName, ViewRequest};
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::observe::EventId;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::Sorting;
 use std::sync::Arc;
 
 /// Up to this many partitions of users' topics, all are requested, in view or not.
@@ -125,7 +124,7 @@ impl Observer {
         let worst = self.partitions.unhealthy().take(ATTENTION_MAX);
         let named = named.into_iter().flatten().filter_map(find);
         let mut ids: Vec<PartitionId> = small.chain(window).chain(worst).chain(named).chain(read).collect();
-        ids.order();
+        ids.sort();
         ids.dedup();
         ids
     }
@@ -137,7 +136,7 @@ impl Observer {
             let Some(id) = self.image.topic_ids.get(&**topic) else { continue };
             ids.extend(partitions.keys().map(|number| PartitionId::new(*id, *number)));
         }
-        ids.order();
+        ids.sort();
         ids.dedup();
         ids
     }

@@ -18,7 +18,7 @@ use crate::common::picture::view::{BrokerState, FaultKind, PredictedEffect, Seve
 use crate::common::placement::{ClusterLayout, PartitionPlacement, PlacementGoal, ReassignmentPlan};
 use crate::engine::time::format_duration;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedSet, Sorting};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// With more partitions, no plan is made while the user types.
@@ -256,8 +256,8 @@ impl Observer {
             }
             impact.fewer_in_sync += usize::from(in_sync < before);
         }
-        impact.leaderless.order();
-        impact.below_min_isr.order();
+        impact.leaderless.sort();
+        impact.below_min_isr.sort();
         impact
     }
 
@@ -334,7 +334,7 @@ impl Observer {
         let up: Vec<BrokerId> = brokers.iter().copied().filter(|broker| self.is_up(*broker)).collect();
         let worst = up.iter().map(|broker| self.outage_impact(&[*broker]));
         let stuck =
-            worst.flat_map(|impact| [impact.leaderless, impact.below_min_isr].concat()).collect::<SortedSet<_>>();
+            worst.flat_map(|impact| [impact.leaderless, impact.below_min_isr].concat()).collect::<BTreeSet<_>>();
         if !stuck.is_empty() {
             let stuck: Vec<String> = stuck.into_iter().collect();
             return predict(Severity::Severe, format!("{} cannot be written until it is back.", format_names(&stuck)));
@@ -376,7 +376,7 @@ impl Observer {
         };
         let mut only: Vec<String> =
             self.partitions.iter().filter(is_only).map(|partition| partition.name.to_string()).collect();
-        only.order();
+        only.sort();
         only
     }
 
@@ -463,7 +463,7 @@ impl Observer {
     }
 
     fn predict_link_cut(&self, link: &LinkSpec) -> Option<PredictedEffect> {
-        let links: SortedSet<(BrokerId, BrokerId)> = link.directed().into_iter().collect();
+        let links: BTreeSet<(BrokerId, BrokerId)> = link.directed().into_iter().collect();
         let mut ends = link.from.iter().chain(&link.to).filter(|end| **end != CLIENTS);
         if let Some(unknown) = ends.find(|id| !self.brokers.contains_key(id)) {
             return predict(Severity::Refused, format!("There is no broker {unknown}."));
@@ -492,7 +492,7 @@ impl Observer {
             let after = milliseconds(cluster.broker_session_timeout_ms);
             sentences.push(format!("Broker {fenced} loses the controller: fenced after {after}."));
         }
-        impact.below_min_isr.order();
+        impact.below_min_isr.sort();
         if !impact.below_min_isr.is_empty() {
             let refuse = if impact.below_min_isr.len() == 1 { "refuses" } else { "refuse" };
             sentences.push(format!("{} then {refuse} acks=all: below min ISR.", format_names(&impact.below_min_isr)));
@@ -501,7 +501,7 @@ impl Observer {
             let over = count_partitions(impact.fewer_in_sync);
             sentences.push(format!("{over} replicate over it: followers leave the ISR after {after}."));
         }
-        let unreachable: SortedSet<BrokerId> = links
+        let unreachable: BTreeSet<BrokerId> = links
             .iter()
             .filter_map(|(from, to)| match (*from == CLIENTS, *to == CLIENTS) {
                 (true, _) => Some(*to),
@@ -674,7 +674,7 @@ impl Observer {
             }
         };
         let mut partitions: Vec<PartitionPlacement> = self.partitions.iter().map(placed).collect();
-        partitions.order_by(|a, b| a.partition.cmp(&b.partition));
+        partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
         let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
         ClusterLayout { brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(), partitions }
     }

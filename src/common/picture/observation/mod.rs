@@ -55,7 +55,6 @@ use crate::engine::controller::configs;
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::observe::{BrokerSnapshot, EventId, SnapshotScope};
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{LargeMap, SortedMap, Sorting};
 use broker::ObservedBroker;
 use client_traffic::ClientTraffic;
 use coordinators::CoordinatorSnapshots;
@@ -65,6 +64,7 @@ use meter::SampleRing;
 use partition::{BrokerLiveness, Liveness, ObservedPartition};
 use partitions::{ObservedPartitions, SeverityChange};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -138,7 +138,7 @@ pub struct DisplayedFault {
 struct ObserverGroupContext<'a> {
     partitions: &'a ObservedPartitions,
     liveness: &'a BrokerLiveness,
-    offsets_reported_at: Option<&'a SortedMap<Arc<str>, u64>>,
+    offsets_reported_at: Option<&'a BTreeMap<Arc<str>, u64>>,
     coordinated: &'a CoordinatorSnapshots,
 }
 
@@ -173,7 +173,7 @@ pub struct Observer {
     #[serde(rename = "is_outside")]
     is_attached: bool,
     moment: ClockReading,
-    brokers: SortedMap<BrokerId, ObservedBroker>,
+    brokers: BTreeMap<BrokerId, ObservedBroker>,
     #[serde(rename = "lives")]
     liveness: BrokerLiveness,
     #[serde(with = "once")]
@@ -186,7 +186,7 @@ pub struct Observer {
     stalls: SampleRing<u32>,
     bytes_in: SampleRing<u64>,
     faults: Vec<DisplayedFault>,
-    links: SortedMap<Link, ObservedLink>,
+    links: BTreeMap<Link, ObservedLink>,
     ledger: Option<LedgerReport>,
     notice: Option<String>,
     /// The URL of the HTTP interface.
@@ -205,7 +205,7 @@ pub struct Observer {
     controller_lost: Option<EventId>,
     /// Partitions with an event that is newer than the metadata, and since when.
     #[serde(skip)]
-    ahead: LargeMap<PartitionId, u64>,
+    ahead: BTreeMap<PartitionId, u64>,
     #[serde(skip)]
     deleted_topics: Vec<String>,
     groups: groups::ObservedGroups,
@@ -224,19 +224,19 @@ pub struct Observer {
     last_request: ViewRequest,
     /// When the offsets of groups were reported, in milliseconds; `None` if every snapshot has them.
     #[serde(skip)]
-    offsets_reported_at: Option<SortedMap<Arc<str>, u64>>,
+    offsets_reported_at: Option<BTreeMap<Arc<str>, u64>>,
     /// Where the next snapshot of each broker continues with the partitions that are not in view.
     #[serde(skip)]
-    partition_cursors: SortedMap<BrokerId, usize>,
+    partition_cursors: BTreeMap<BrokerId, usize>,
     /// How many snapshots of each broker were made since the last one with all groups.
     #[serde(skip)]
-    rounds: SortedMap<BrokerId, usize>,
+    rounds: BTreeMap<BrokerId, usize>,
 }
 
 impl Observer {
     /// An observer that knows only which brokers there are.
     pub fn new(setup: ObserverConfig) -> Observer {
-        let brokers: SortedMap<BrokerId, ObservedBroker> =
+        let brokers: BTreeMap<BrokerId, ObservedBroker> =
             setup.brokers.iter().map(|(id, port)| (*id, ObservedBroker::new(*id, *port, 0))).collect();
         let liveness = brokers.iter().map(|(id, broker)| (*id, broker.liveness())).collect();
         Observer {
@@ -253,7 +253,7 @@ impl Observer {
             stalls: SampleRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
             bytes_in: SampleRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
             faults: Vec::new(),
-            links: SortedMap::new(),
+            links: BTreeMap::new(),
             ledger: None,
             notice: None,
             http: None,
@@ -264,7 +264,7 @@ impl Observer {
             controller: None,
             no_controller_since_ms: Some(0),
             controller_lost: None,
-            ahead: LargeMap::new(),
+            ahead: BTreeMap::new(),
             deleted_topics: Vec::new(),
             groups: groups::ObservedGroups::default(),
             flows: ClientTraffic::default(),
@@ -276,8 +276,8 @@ impl Observer {
             shown: (u64::MAX, u64::MAX),
             last_request: ViewRequest::default(),
             offsets_reported_at: None,
-            partition_cursors: SortedMap::new(),
-            rounds: SortedMap::new(),
+            partition_cursors: BTreeMap::new(),
+            rounds: BTreeMap::new(),
         }
     }
 
@@ -469,7 +469,7 @@ impl Observer {
             .chain(rotating)
             .chain(log_range.map(|range| range.partition))
             .collect();
-        partitions.order();
+        partitions.sort();
         partitions.dedup();
         SnapshotScope { partitions: Some(partitions), log_range, groups }
     }
@@ -493,7 +493,7 @@ impl Observer {
             view.rows.into_iter().map(|row| row.name).chain(detail)
         });
         let mut names: Vec<_> = names.collect();
-        names.order();
+        names.sort();
         names.dedup();
         Some(names)
     }
@@ -504,7 +504,7 @@ impl Observer {
     }
 
     /// Sets when the offsets of the groups in the next snapshot were reported, in milliseconds, if that was before it.
-    pub fn set_offsets_reported_at(&mut self, reported: SortedMap<Arc<str>, u64>) {
+    pub fn set_offsets_reported_at(&mut self, reported: BTreeMap<Arc<str>, u64>) {
         self.offsets_reported_at = Some(reported);
     }
 

@@ -7,13 +7,12 @@
 //! Invariant: a number identifies one `Arc`, and is shared again after reading. A reference to nothing, or to another
 //! type, is an error.
 
-use crate::sorted::SortedMap;
 use serde::de::Error as _;
 use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::any::Any;
 use std::cell::RefCell;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 thread_local! {
@@ -112,22 +111,22 @@ pub(super) mod option {
 
 /// The same for the values of a map.
 pub(super) mod values {
-    use super::{Any, Arc, Deduplicated, Deserialize, Deserializer, Serialize, Serializer, SortedMap};
+    use super::{Any, Arc, BTreeMap, Deduplicated, Deserialize, Deserializer, Serialize, Serializer};
 
     pub(in super::super) fn serialize<K: Serialize, V: Serialize, S: Serializer>(
-        map: &SortedMap<K, Arc<V>>,
+        map: &BTreeMap<K, Arc<V>>,
         to: S,
     ) -> Result<S::Ok, S::Error> {
         to.collect_map(map.iter().map(|(key, value)| (key, Deduplicated(value))))
     }
 
-    pub(in super::super) fn deserialize<'de, K, V, D>(from: D) -> Result<SortedMap<K, Arc<V>>, D::Error>
+    pub(in super::super) fn deserialize<'de, K, V, D>(from: D) -> Result<BTreeMap<K, Arc<V>>, D::Error>
     where
         K: Deserialize<'de> + Ord,
         V: Deserialize<'de> + Any + Send + Sync,
         D: Deserializer<'de>,
     {
-        let read = SortedMap::<K, Deduplicated<Arc<V>>>::deserialize(from)?;
+        let read = BTreeMap::<K, Deduplicated<Arc<V>>>::deserialize(from)?;
         Ok(read.into_iter().map(|(key, once)| (key, once.0)).collect())
     }
 }
@@ -149,7 +148,7 @@ mod tests {
         #[serde(with = "super::option")]
         other: Option<Arc<String>>,
         #[serde(with = "super::values")]
-        numbered: SortedMap<u8, Arc<String>>,
+        numbered: BTreeMap<u8, Arc<String>>,
     }
 
     #[test]
@@ -158,7 +157,7 @@ mod tests {
         let state = State {
             name: Arc::clone(&name),
             other: Some(Arc::clone(&name)),
-            numbered: SortedMap::from([(1, Arc::new("another".to_owned())), (2, name)]),
+            numbered: BTreeMap::from([(1, Arc::new("another".to_owned())), (2, name)]),
         };
         let bytes = with_write_table(|| packed(&state)).expect("written");
         assert_eq!(bytes.windows(6).filter(|part| part == b"a long").count(), 1);

@@ -21,7 +21,7 @@ use crate::engine::controller::config_table;
 use crate::engine::controller::record::ConfigResource;
 use crate::engine::group::partition_of;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The maximum number of completions of one kind.
@@ -258,7 +258,7 @@ impl CompletionSource for Observer {
 
     fn settings(&self, start: &str) -> Vec<CompletionValue> {
         let defs = config_table::TOPIC_CONFIGS.iter().chain(config_table::BROKER_CONFIGS);
-        let names: SortedSet<&str> = defs.map(|def| def.name).filter(|name| name.starts_with(start)).collect();
+        let names: BTreeSet<&str> = defs.map(|def| def.name).filter(|name| name.starts_with(start)).collect();
         let value = |name: &str| CompletionValue { text: name.to_owned(), ..CompletionValue::default() };
         names.into_iter().map(value).collect()
     }

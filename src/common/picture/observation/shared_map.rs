@@ -6,7 +6,6 @@
 //! Not here: the content (`partitions`, `topics`, `groups`), and how long it is kept (`recorder`).
 
 use super::once::Deduplicated;
-use crate::sorted::Sorting;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::any::Any;
@@ -198,7 +197,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     /// Its size in memory, without the data that it shares with another. `bytes_of` returns the size of a value.
     pub(super) fn unshared_bytes(&self, other: &SharedMap<K, V>, bytes_of: impl Fn(&V) -> usize) -> usize {
         let mut theirs: Vec<*const Chunk<K, V>> = other.chunks.iter().map(Arc::as_ptr).collect();
-        theirs.order();
+        theirs.sort();
         let own = self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
         let of_chunk = |chunk: &Arc<Chunk<K, V>>| {
             let is_own =
@@ -214,12 +213,12 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
 mod tests {
     use super::*;
     use crate::engine::prng::Prng;
-    use crate::sorted::LargeMap;
+    use std::collections::BTreeMap;
 
     #[test]
     fn it_agrees_with_a_map_and_its_copies_stay_as_they_were() {
         let mut rng = Prng::new(11);
-        let (mut shared, mut model) = (SharedMap::default(), LargeMap::new());
+        let (mut shared, mut model) = (SharedMap::default(), BTreeMap::new());
         let mut copies = Vec::new();
         for step in 0..6_000_u64 {
             let key = rng.below(900);

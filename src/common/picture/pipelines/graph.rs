@@ -22,7 +22,7 @@ use crate::engine::group::record::CommittedOffset;
 use crate::engine::group::snapshot::GroupSnapshot;
 use crate::protocol::ids::TopicId;
 use crate::protocol::telemetry::ClientMetrics;
-use crate::sorted::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A bottleneck has at least this many records waiting.
@@ -46,15 +46,15 @@ pub struct GroupInput {
     /// Its members: client id and host.
     pub members: Vec<(Arc<str>, Arc<str>)>,
     /// The topics that its members read or subscribe to.
-    pub topics: SortedSet<Arc<str>>,
+    pub topics: BTreeSet<Arc<str>>,
     /// Its lag in the topics that it has committed offsets for.
-    pub waiting: SortedMap<Arc<str>, TopicLag>,
+    pub waiting: BTreeMap<Arc<str>, TopicLag>,
 }
 
 impl GroupInput {
     /// A group as its coordinator reports it.
     pub fn from_snapshot(snapshot: &GroupSnapshot, high_watermark: impl Fn(&str, i32) -> Option<i64>) -> GroupInput {
-        let behind = |(topic, offsets): (&Arc<str>, &SortedMap<i32, _>)| {
+        let behind = |(topic, offsets): (&Arc<str>, &BTreeMap<i32, _>)| {
             let behind = offsets.iter().filter_map(|(partition, committed): (&i32, &CommittedOffset)| {
                 Some(lag(committed.offset, high_watermark(topic, *partition)?))
             });
@@ -91,15 +91,15 @@ pub struct GraphInput<'a> {
 #[derive(Default)]
 struct ApplicationBuilder<'a> {
     kind: ApplicationKind,
-    groups: SortedSet<Arc<str>>,
+    groups: BTreeSet<Arc<str>>,
     members: usize,
-    software: SortedSet<Arc<str>>,
-    processes: SortedSet<LocalProcess>,
+    software: BTreeSet<Arc<str>>,
+    processes: BTreeSet<LocalProcess>,
     guessed: Option<String>,
-    reads: SortedMap<Arc<str>, PipelineEdge>,
-    writes: SortedMap<Arc<str>, PipelineEdge>,
+    reads: BTreeMap<Arc<str>, PipelineEdge>,
+    writes: BTreeMap<Arc<str>, PipelineEdge>,
     given: Vec<(Arc<str>, &'a TopicTraffic)>,
-    written_ms: SortedMap<Arc<str>, u64>,
+    written_ms: BTreeMap<Arc<str>, u64>,
     pause_ms: u64,
     throttle_ms: u64,
     measured: ClientMetrics,
@@ -127,28 +127,28 @@ impl ClientOwner {
 struct GraphBuilder<'a> {
     input: &'a GraphInput<'a>,
     /// The name of each group's application.
-    application_of_group: SortedMap<Arc<str>, Arc<str>>,
+    application_of_group: BTreeMap<Arc<str>, Arc<str>>,
     /// The groups that each process reads for, if there are any.
-    of_process: SortedMap<u32, SortedSet<Arc<str>>>,
+    of_process: BTreeMap<u32, BTreeSet<Arc<str>>>,
     /// The application of each instance of Kafka Streams, by the prefix of its client ids.
-    instances: SortedMap<&'a str, Arc<str>>,
+    instances: BTreeMap<&'a str, Arc<str>>,
     /// Workers of Kafka Connect.
-    workers: SortedSet<&'a str>,
+    workers: BTreeSet<&'a str>,
     /// The internal topics of Connect's workers and connectors.
-    connect_topics: SortedSet<Arc<str>>,
-    drafts: SortedMap<Arc<str>, ApplicationBuilder<'a>>,
+    connect_topics: BTreeSet<Arc<str>>,
+    drafts: BTreeMap<Arc<str>, ApplicationBuilder<'a>>,
 }
 
 /// Builds the graph.
 pub fn build_pipelines(input: &GraphInput) -> Pipelines {
     let mut builder = GraphBuilder {
         input,
-        application_of_group: SortedMap::new(),
-        of_process: SortedMap::new(),
-        instances: SortedMap::new(),
+        application_of_group: BTreeMap::new(),
+        of_process: BTreeMap::new(),
+        instances: BTreeMap::new(),
         workers: workers(input.flows),
-        connect_topics: SortedSet::new(),
-        drafts: SortedMap::new(),
+        connect_topics: BTreeSet::new(),
+        drafts: BTreeMap::new(),
     };
     input.groups.iter().for_each(|group| builder.add_group(group));
     for (key, client) in input.flows.clients() {
@@ -166,13 +166,13 @@ pub fn build_pipelines(input: &GraphInput) -> Pipelines {
 }
 
 /// Workers of Kafka Connect: they have a client each for configurations, offsets and statuses.
-fn workers(flows: &ClientTraffic) -> SortedSet<&str> {
-    let mut internal: SortedMap<&str, SortedSet<&str>> = SortedMap::new();
+fn workers(flows: &ClientTraffic) -> BTreeSet<&str> {
+    let mut internal: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (worker, what) in flows.clients().filter_map(|(key, _)| names::connect_worker(&key.client_id)) {
         internal.entry(worker).or_default().insert(what);
     }
     let is_complete =
-        |internal: &SortedSet<&str>| ["configs", "offsets", "statuses"].iter().all(|what| internal.contains(what));
+        |internal: &BTreeSet<&str>| ["configs", "offsets", "statuses"].iter().all(|what| internal.contains(what));
     internal.into_iter().filter(|(_, internal)| is_complete(internal)).map(|(worker, _)| worker).collect()
 }
 
@@ -248,9 +248,9 @@ impl<'a> GraphBuilder<'a> {
     }
 
     /// The groups that a client names, or may belong to by its client id and address.
-    fn groups_of(&self, key: &ClientKey, client: &ObservedClient) -> SortedSet<Arc<str>> {
+    fn groups_of(&self, key: &ClientKey, client: &ObservedClient) -> BTreeSet<Arc<str>> {
         let known = client.groups.iter().filter(|group| self.application_of_group.contains_key(*group));
-        let known: SortedSet<Arc<str>> = known.cloned().collect();
+        let known: BTreeSet<Arc<str>> = known.cloned().collect();
         let is_member = |group: &&GroupInput| {
             group.members.iter().any(|(client_id, host)| *client_id == key.client_id && *host == key.host)
         };
@@ -285,7 +285,7 @@ impl<'a> GraphBuilder<'a> {
         &mut self,
         key: &'a ClientKey,
         client: &'a ObservedClient,
-        groups: &SortedSet<Arc<str>>,
+        groups: &BTreeSet<Arc<str>>,
         topic: &Arc<str>,
         stream: &'a TopicTraffic,
     ) {
@@ -329,14 +329,14 @@ impl<'a> GraphBuilder<'a> {
     }
 
     /// The application of a client that writes.
-    fn writer_owner(&self, key: &'a ClientKey, client: &ObservedClient, groups: &SortedSet<Arc<str>>) -> ClientOwner {
+    fn writer_owner(&self, key: &'a ClientKey, client: &ObservedClient, groups: &BTreeSet<Arc<str>>) -> ClientOwner {
         let named = self
             .owner_by_framework(key)
             .or_else(|| names::application_of_transactional_id(&key.transactional_id).map(ClientOwner::from_name));
         if let Some(owner) = named {
             return owner;
         }
-        let only = |groups: &SortedSet<Arc<str>>| match groups.len() {
+        let only = |groups: &BTreeSet<Arc<str>>| match groups.len() {
             1 => groups.first().and_then(|group| self.application_of_group.get(group)).cloned(),
             _ => None,
         };
@@ -408,8 +408,8 @@ impl<'a> GraphBuilder<'a> {
         let internal = self.connect_topics;
         let drafts = self.drafts.into_iter().filter(|(_, draft)| !draft.reads.is_empty() || !draft.writes.is_empty());
         let mut applications: Vec<Application> = drafts.map(|(name, draft)| draft.finish(name, input)).collect();
-        let mut topics: SortedMap<Arc<str>, PipelineTopic> = SortedMap::new();
-        let mut users: SortedMap<Arc<str>, (SortedSet<usize>, SortedSet<usize>)> = SortedMap::new();
+        let mut topics: BTreeMap<Arc<str>, PipelineTopic> = BTreeMap::new();
+        let mut users: BTreeMap<Arc<str>, (BTreeSet<usize>, BTreeSet<usize>)> = BTreeMap::new();
         for (number, one) in applications.iter().enumerate() {
             for edge in one.reads.iter().chain(&one.writes) {
                 let name = Arc::clone(&edge.topic);
@@ -438,7 +438,7 @@ impl<'a> GraphBuilder<'a> {
         };
         for one in &mut applications {
             let of_one = one.reads.iter().chain(&one.writes);
-            let own: SortedSet<Arc<str>> =
+            let own: BTreeSet<Arc<str>> =
                 of_one.map(|edge| &edge.topic).filter(|topic| is_own(one, topic)).cloned().collect();
             one.reads.iter_mut().chain(&mut one.writes).for_each(|edge| edge.own = own.contains(&edge.topic));
         }
@@ -500,7 +500,7 @@ impl<'a> ApplicationBuilder<'a> {
 }
 
 /// Adds a client's share of a stream to an edge.
-fn add_to_edge(edges: &mut SortedMap<Arc<str>, PipelineEdge>, topic: &Arc<str>, stream: &TopicTraffic, share: u64) {
+fn add_to_edge(edges: &mut BTreeMap<Arc<str>, PipelineEdge>, topic: &Arc<str>, stream: &TopicTraffic, share: u64) {
     let new = || PipelineEdge { topic: Arc::clone(topic), ..PipelineEdge::default() };
     let edge = edges.entry(Arc::clone(topic)).or_insert_with(new);
     *edge.records_per_s.get_or_insert(0) += stream.records_per_s() / share;

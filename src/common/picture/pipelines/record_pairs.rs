@@ -9,10 +9,10 @@
 //! Not here: which records are read (`hosts/execute/tap.rs`).
 
 use crate::common::language::DisplayRecord;
-use crate::sorted::{SortedMap, SortedSet, Sorting};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How much the clocks of two producers may differ, in milliseconds.
 const SKEW_MS: i64 = 1_000;
@@ -104,13 +104,13 @@ impl PairingResult {
 
 /// The newest `max` passages, the newest first.
 pub fn newest(mut passages: Vec<RecordPair>, max: usize) -> Vec<RecordPair> {
-    passages.order_by_key(|record_pair| Reverse(record_pair.at_ms()));
+    passages.sort_by_key(|record_pair| Reverse(record_pair.at_ms()));
     passages.truncate(max);
     passages
 }
 
 /// The traits that two records can share: headers, and the value or, of a JSON object, its fields.
-fn record_features(record: &SampledRecord) -> SortedSet<String> {
+fn record_features(record: &SampledRecord) -> BTreeSet<String> {
     let headers = record.headers.iter().map(|header| format!("{}={}", header.key, header.value));
     let value = record.value.as_deref().unwrap_or_default();
     let fields = match serde_json::from_str(value) {
@@ -122,13 +122,13 @@ fn record_features(record: &SampledRecord) -> SortedSet<String> {
 
 /// Finds the input record of each output record. `behind_ms`: the age of records when the application reads them.
 pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], behind_ms: i64) -> PairingResult {
-    let keys: SortedSet<&String> = written.iter().filter_map(|record| record.key.as_ref()).collect();
+    let keys: BTreeSet<&String> = written.iter().filter_map(|record| record.key.as_ref()).collect();
     read.retain(|record| record.key.is_some());
-    read.order_by(|one, other| (&one.key, one.timestamp).cmp(&(&other.key, other.timestamp)));
+    read.sort_by(|one, other| (&one.key, one.timestamp).cmp(&(&other.key, other.timestamp)));
     let describe =
         |record: &SampledRecord| record.key.as_ref().filter(|key| keys.contains(*key)).map(|_| record_features(record));
-    let read_traits: Vec<Option<SortedSet<String>>> = read.iter().map(describe).collect();
-    let mut used: SortedSet<usize> = SortedSet::new();
+    let read_traits: Vec<Option<BTreeSet<String>>> = read.iter().map(describe).collect();
+    let mut used: BTreeSet<usize> = BTreeSet::new();
     let mut pairs = PairingResult::default();
     for after in written.iter().filter(|record| record.key.is_some()) {
         let until = |ms: i64| {
@@ -152,7 +152,7 @@ pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], beh
         pairs.passages.push(RecordPair { before: Some(read[at].clone()), after: Some(after.clone()) });
     }
     // A partition is read in order: a record between two that have an output will not get one any more.
-    let mut between: SortedMap<(&str, i32), (i64, i64)> = SortedMap::new();
+    let mut between: BTreeMap<(&str, i32), (i64, i64)> = BTreeMap::new();
     for record in used.iter().map(|at| &read[*at]) {
         let range = between.entry((&record.topic, record.partition)).or_insert((record.offset, record.offset));
         *range = (range.0.min(record.offset), range.1.max(record.offset));

@@ -9,7 +9,7 @@ use crate::common::picture::view::{Application, PipelineEdge, Pipelines};
 use crate::engine::controller::image::{MetadataImage, TopicImage};
 use crate::engine::time::Instant;
 use crate::protocol::ids::{ConnectionId, TopicId};
-use crate::sorted::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -37,7 +37,7 @@ fn image() -> MetadataImage {
     for name in TOPICS {
         let id = id_of(name);
         image.topic_ids.insert(name.to_owned(), id);
-        image.topics.insert(id, Arc::new(TopicImage { name: name.to_owned(), id, partitions: SortedMap::new() }));
+        image.topics.insert(id, Arc::new(TopicImage { name: name.to_owned(), id, partitions: BTreeMap::new() }));
     }
     image
 }
@@ -330,7 +330,7 @@ fn flink_is_one_application_wherever_it_runs_and_what_waits_for_it_is_known() {
             },
         ]
     };
-    let committed = GroupInput { topics: SortedSet::new(), ..group("sums", &[], &[("orders", 70)]) };
+    let committed = GroupInput { topics: BTreeSet::new(), ..group("sums", &[], &[("orders", 70)]) };
     let here = graph_of(&clients(Some(7)), std::slice::from_ref(&committed));
     assert_eq!(describe_shared(&here), ["sums: orders 600 > returns 20"]);
     let sums = here.application("sums").expect("it is there");

@@ -4,14 +4,14 @@
 use super::{Violation, forget_old_epochs};
 use crate::engine::observe::{EventKind, QuorumRole};
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 pub const RULE: &str = "ElectionSafety";
 
 /// The leader of each epoch.
 #[derive(Debug, Clone, Default)]
 pub struct EpochLeaders {
-    known: LargeMap<(PartitionId, i32), BrokerId>,
+    known: BTreeMap<(PartitionId, i32), BrokerId>,
 }
 
 impl EpochLeaders {

@@ -4,14 +4,14 @@
 use super::{Violation, forget_old_epochs};
 use crate::engine::observe::{EventKind, ReplicaRole, ReplicaSnapshot};
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 pub const RULE: &str = "HighWatermarkMonotonic";
 
 /// The last high watermark of each leader epoch.
 #[derive(Debug, Clone, Default)]
 pub struct HighWatermarks {
-    last: LargeMap<(PartitionId, i32), i64>,
+    last: BTreeMap<(PartitionId, i32), i64>,
 }
 
 impl HighWatermarks {

@@ -17,10 +17,10 @@ use crate::engine::controller::image::{MetadataDelta, MetadataImage};
 use crate::engine::io::{StaticStr, deserialize_static_str};
 use crate::engine::observe::{BrokerSnapshot, Event};
 use crate::protocol::ids::PartitionId;
-use crate::sorted::LargeMap;
 use election_safety::EpochLeaders;
 use high_watermark_monotonic::HighWatermarks;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// The rules that [`RuleChecker`] checks.
@@ -117,7 +117,7 @@ pub fn check_metadata_change(
 }
 
 /// Keeps only the newest epochs of a partition, after one was added.
-fn forget_old_epochs<V>(map: &mut LargeMap<(PartitionId, i32), V>, (id, epoch): (PartitionId, i32)) {
+fn forget_old_epochs<V>(map: &mut BTreeMap<(PartitionId, i32), V>, (id, epoch): (PartitionId, i32)) {
     while let Some((&oldest, _)) = map.range((id, i32::MIN)..(id, epoch.saturating_sub(EPOCHS_RETAINED))).next() {
         map.remove(&oldest);
     }

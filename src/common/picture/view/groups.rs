@@ -10,7 +10,6 @@ use crate::engine::group::offsets::lag;
 use crate::engine::group::snapshot::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
 use crate::engine::share::snapshot::ShareRecordRange;
 use crate::protocol::telemetry::ClientMetrics;
-use crate::sorted::Sorting;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -297,7 +296,7 @@ impl GroupDetail {
         let is_new = now_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS;
         let is_stalled = |one: &&GroupPartition| one.owner.is_some() && one.stalled_ms >= STUCK_AFTER_MS && !is_new;
         let mut stalled: Vec<&GroupPartition> = self.partitions.iter().filter(is_stalled).collect();
-        stalled.order_by_key(|one| std::cmp::Reverse(one.stalled_ms));
+        stalled.sort_by_key(|one| std::cmp::Reverse(one.stalled_ms));
         stalled
     }
 

@@ -58,8 +58,8 @@ pub use topics::{
     TopicSums, TopicsRequest, TopicsView,
 };
 
-use crate::sorted::SortedSet;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -76,7 +76,7 @@ pub struct ViewRequest {
     pub sort: RowSort,
     /// Internal topics whose partitions have a row each. The others have one row per topic, beside partitions with problems, unless a filter
     /// selects some. `None`: every partition has a row.
-    pub opened: Option<SortedSet<Arc<str>>>,
+    pub opened: Option<BTreeSet<Arc<str>>>,
     /// The selected partition: the host returns its index ([`PartitionRows::selected_index`]), in the window or not.
     pub selected: Option<PartitionName>,
     /// Return the causes of this in [`ClusterView::explanation`].

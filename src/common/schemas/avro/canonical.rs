@@ -3,7 +3,6 @@
 
 use super::super::json::Json;
 use super::{AvroSchema, full_name, namespace_of, primitive_type};
-use crate::sorted::Sorting;
 
 /// The fields of a type that the specification defines, in their canonical order.
 const TYPE_ATTRIBUTES: [&str; 11] =
@@ -28,7 +27,7 @@ fn custom_attributes<'a>(json: &'a Json, known: &'a [&str], normalize: bool) -> 
     let mut others: Vec<(String, Json)> = json.fields().iter().filter(is_other).cloned().collect();
     if normalize {
         others.iter_mut().for_each(|(_, value)| *value = value.sorted());
-        others.order_by(|(one, _), (other, _)| one.cmp(other));
+        others.sort_by(|(one, _), (other, _)| one.cmp(other));
     }
     others
 }

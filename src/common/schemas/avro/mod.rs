@@ -16,9 +16,9 @@ mod logical_type;
 mod resolved;
 
 use super::json::Json;
-use crate::sorted::SortedMap;
 use fixed::FixedLogicalType;
 use logical_type::LogicalType;
+use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, PartialEq)]
 enum AvroType {
@@ -178,7 +178,7 @@ fn primitive_type(name: &str) -> Option<AvroType> {
 #[derive(Default)]
 struct SchemaParser {
     names: Vec<NamedType>,
-    indexes: SortedMap<String, usize>,
+    indexes: BTreeMap<String, usize>,
 }
 
 impl SchemaParser {
@@ -264,7 +264,7 @@ impl SchemaParser {
             return Err(format!("Record has no fields: {json}"));
         };
         let mut read: Vec<RecordField> = Vec::with_capacity(fields.len());
-        let mut names = SortedMap::new();
+        let mut names = BTreeMap::new();
         for field in fields {
             let name = field.get_str("name").ok_or_else(|| format!("No field name: {field}"))?;
             if !is_valid_name(name) {
@@ -291,7 +291,7 @@ fn parse_enum(json: &Json) -> Result<NamedKind, String> {
         return Err(format!("Enum has no symbols: {json}"));
     };
     let mut read: Vec<String> = Vec::with_capacity(symbols.len());
-    let mut seen = SortedMap::new();
+    let mut seen = BTreeMap::new();
     for symbol in symbols {
         let symbol =
             symbol.as_str().filter(|text| is_valid_name(text)).ok_or_else(|| format!("Illegal symbol: {symbol}"))?;

@@ -2,15 +2,15 @@
 
 use super::super::json::Json;
 use super::{AvroSchema, full_name, namespace_of, primitive_type};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// Types that other schemas declare, by their full names, each with the enclosing namespace.
-struct Declarations<'a>(SortedMap<String, (&'a Json, String)>);
+struct Declarations<'a>(BTreeMap<String, (&'a Json, String)>);
 
 impl AvroSchema {
     /// The canonical text of a parsed schema, with its references included.
     pub fn inline_references(schema: &Json, others: &[&Json], normalize: bool) -> String {
-        let mut declared = Declarations(SortedMap::new());
+        let mut declared = Declarations(BTreeMap::new());
         others.iter().for_each(|other| declared.collect(other, ""));
         AvroSchema::canonical(&declared.inline(schema, ""), normalize)
     }

@@ -13,8 +13,8 @@ mod validate;
 
 use super::SchemaError;
 use super::json::Json;
-use crate::sorted::SortedMap;
 use regex_lite::Regex;
+use std::collections::BTreeMap;
 
 /// The names of types.
 const TYPES: [&str; 7] = ["null", "boolean", "integer", "number", "string", "array", "object"];
@@ -26,7 +26,7 @@ pub struct JsonSchema {
     /// The schema and its references, each with the name in the reference.
     documents: Vec<(String, Json)>,
     /// The patterns that are supported.
-    patterns: SortedMap<String, Regex>,
+    patterns: BTreeMap<String, Regex>,
 }
 
 impl JsonSchema {
@@ -37,7 +37,7 @@ impl JsonSchema {
     pub fn parse(schema: &Json, others: Vec<(String, Json)>) -> Result<JsonSchema, String> {
         let mut documents = vec![(String::new(), schema.clone())];
         documents.extend(others);
-        let mut patterns = SortedMap::new();
+        let mut patterns = BTreeMap::new();
         documents.iter().for_each(|(_, document)| collect_patterns(document, &mut patterns));
         let read = JsonSchema { documents, patterns };
         read.validate_schema(schema)?;
@@ -223,7 +223,7 @@ fn find_anchor<'a>(json: &'a Json, name: &str) -> Option<&'a Json> {
 }
 
 /// Collects the patterns in a schema.
-fn collect_patterns(json: &Json, patterns: &mut SortedMap<String, Regex>) {
+fn collect_patterns(json: &Json, patterns: &mut BTreeMap<String, Regex>) {
     let mut put = |pattern: &str| {
         if let Ok(regex) = Regex::new(pattern) {
             patterns.insert(pattern.to_owned(), regex);

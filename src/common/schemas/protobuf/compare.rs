@@ -5,10 +5,9 @@
 
 use super::super::{CompatibilityContext, Incompatibility};
 use super::ProtobufSchema;
-use crate::sorted::{SortedMap, Sorting};
 use prost_reflect::prost_types::field_descriptor_proto::Label;
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor};
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 struct CompatibilityCheck<'a> {
     roles: CompatibilityContext<'a>,
@@ -100,7 +99,7 @@ impl CompatibilityCheck<'_> {
         if !self.visited.insert((old.full_name().to_owned(), new.full_name().to_owned())) {
             return;
         }
-        let by_number = |message: &MessageDescriptor| -> SortedMap<u32, FieldDescriptor> {
+        let by_number = |message: &MessageDescriptor| -> BTreeMap<u32, FieldDescriptor> {
             message.fields().map(|field| (field.number(), field)).collect()
         };
         let (before, after) = (by_number(old), by_number(new));
@@ -140,14 +139,14 @@ impl CompatibilityCheck<'_> {
     }
 
     /// Fields that could all be set at once, and now share a `oneof`.
-    fn compare_oneofs(&mut self, before: &SortedMap<u32, FieldDescriptor>, new: &MessageDescriptor, at: &str) {
+    fn compare_oneofs(&mut self, before: &BTreeMap<u32, FieldDescriptor>, new: &MessageDescriptor, at: &str) {
         for choice in new.oneofs().filter(|choice| !choice.is_synthetic()) {
             let known: Vec<&FieldDescriptor> =
                 choice.fields().filter_map(|field| before.get(&field.number())).collect();
             let mut origins: Vec<String> =
                 known.iter().map(|field| oneof_name(field).unwrap_or_else(|| format!("/{}", field.number()))).collect();
             let moved = known.iter().filter(|field| oneof_name(field).is_none()).count();
-            origins.order();
+            origins.sort();
             origins.dedup();
             if origins.len() > 1 {
                 let kind = if moved > 1 { "MULTIPLE_FIELDS_MOVED_TO_ONEOF" } else { "FIELD_MOVED_TO_EXISTING_ONEOF" };

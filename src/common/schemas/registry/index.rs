@@ -4,8 +4,7 @@
 
 use super::super::{SchemaFingerprint, SchemaSource};
 use super::state::SchemaVersion;
-use crate::sorted::{LargeMap, LargeSet, SortedMap};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -16,17 +15,17 @@ type SubjectVersion = (String, i32);
 struct IndexedSchema {
     source: Arc<SchemaSource>,
     fingerprint: SchemaFingerprint,
-    versions: LargeSet<SubjectVersion>,
+    versions: BTreeSet<SubjectVersion>,
 }
 
 /// The subjects, versions and schemas of a registry, indexed by name, id and fingerprint.
 #[derive(Debug, Default)]
 pub(super) struct SchemaIndex {
-    subjects: LargeMap<String, SortedMap<i32, SchemaVersion>>,
-    schemas: LargeMap<i32, IndexedSchema>,
-    ids_by_fingerprint: HashMap<SchemaFingerprint, LargeSet<i32>>,
+    subjects: BTreeMap<String, BTreeMap<i32, SchemaVersion>>,
+    schemas: BTreeMap<i32, IndexedSchema>,
+    ids_by_fingerprint: HashMap<SchemaFingerprint, BTreeSet<i32>>,
     /// The versions whose references name another version.
-    referenced_by: LargeMap<SubjectVersion, LargeSet<SubjectVersion>>,
+    referenced_by: BTreeMap<SubjectVersion, BTreeSet<SubjectVersion>>,
     last_id: i32,
 }
 
@@ -40,7 +39,7 @@ impl SchemaIndex {
             Some(known) if known.fingerprint != fingerprint => return,
             Some(known) => new.source = Arc::clone(&known.source),
             None => {
-                let known = IndexedSchema { source: Arc::clone(&new.source), fingerprint, versions: LargeSet::new() };
+                let known = IndexedSchema { source: Arc::clone(&new.source), fingerprint, versions: BTreeSet::new() };
                 self.schemas.insert(new.id, known);
                 self.ids_by_fingerprint.entry(fingerprint).or_default().insert(new.id);
             }
@@ -131,7 +130,7 @@ impl SchemaIndex {
     }
 
     /// All subjects with a prefix.
-    pub fn subjects(&self, prefix: &str) -> impl Iterator<Item = (&str, &SortedMap<i32, SchemaVersion>)> {
+    pub fn subjects(&self, prefix: &str) -> impl Iterator<Item = (&str, &BTreeMap<i32, SchemaVersion>)> {
         let prefix = prefix.to_owned();
         let from = (Bound::Included(prefix.clone()), Bound::Unbounded);
         let begins = move |(subject, _): &(&String, _)| subject.starts_with(&prefix);
@@ -142,7 +141,7 @@ impl SchemaIndex {
         &self,
         subject: &str,
     ) -> impl DoubleEndedIterator<Item = (&i32, &SchemaVersion)> + ExactSizeIterator {
-        static NONE: SortedMap<i32, SchemaVersion> = SortedMap::new();
+        static NONE: BTreeMap<i32, SchemaVersion> = BTreeMap::new();
         self.subjects.get(subject).unwrap_or(&NONE).iter()
     }
 

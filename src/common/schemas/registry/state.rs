@@ -7,7 +7,7 @@ use super::super::{CompatibilityLevel, Json, ResolvedReferences, Schema, SchemaK
 use super::index::SchemaIndex;
 use super::records::{RegistryKey, RegistryRecord, json_field};
 use super::request::{DeletedFilter, RegisterRequest};
-use crate::sorted::{LargeMap, SortedMap, Sorting};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Why a request was refused.
@@ -106,8 +106,8 @@ pub struct RegistryUpdate<T> {
 pub struct RegistryState {
     index: SchemaIndex,
     /// The empty name stands for all subjects.
-    configs: LargeMap<String, SubjectConfig>,
-    modes: LargeMap<String, RegistryMode>,
+    configs: BTreeMap<String, SubjectConfig>,
+    modes: BTreeMap<String, RegistryMode>,
 }
 
 impl RegistryState {
@@ -154,7 +154,7 @@ impl RegistryState {
 
     /// The subjects with a prefix that have an included version.
     pub fn subjects(&self, prefix: &str, deleted: DeletedFilter) -> impl Iterator<Item = &str> {
-        let is_included = move |versions: &SortedMap<i32, SchemaVersion>| match deleted {
+        let is_included = move |versions: &BTreeMap<i32, SchemaVersion>| match deleted {
             DeletedFilter::Exclude => versions.values().any(|version| !version.is_deleted),
             DeletedFilter::Include => true,
             DeletedFilter::Only => versions.values().all(|version| version.is_deleted),
@@ -212,7 +212,7 @@ impl RegistryState {
         if is_last {
             ids.extend(self.index.referrers(subject, LATEST, deleted));
         }
-        ids.order();
+        ids.sort();
         ids.dedup();
         ids
     }

@@ -12,8 +12,8 @@ use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::TopicId;
 use crate::protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
 use crate::protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
-use crate::sorted::SortedSet;
 use kafka_protocol::messages as m;
+use std::collections::BTreeSet;
 use uuid::Uuid;
 
 /// A topic whose name reads as a topic id.
@@ -146,7 +146,7 @@ fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
 #[test]
 fn every_api_has_a_request() {
     let apis = versions().flat_map(|version| requests::all(Uuid::nil(), version)).map(|request| request.api());
-    assert_eq!(apis.collect::<SortedSet<_>>().iter().copied().collect::<Vec<_>>(), ApiKey::ALL);
+    assert_eq!(apis.collect::<BTreeSet<_>>().iter().copied().collect::<Vec<_>>(), ApiKey::ALL);
 }
 
 #[test]

@@ -12,13 +12,13 @@ use crate::engine::io::Ctx;
 use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, TopicId};
-use crate::sorted::LargeSet;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use kafka_protocol::messages::{BrokerId as WireBrokerId, MetadataRequest, MetadataResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeSet;
 
 impl BrokerApi for MetadataRequest {
     /// Responds, and requests the creation of missing topics where that is allowed.
@@ -51,7 +51,7 @@ fn build_response(view: &MetadataView, header: &RequestHeader, request: &Metadat
         // Version 0 has no null: an empty list means all.
         Some(requested) if !(header.version == 0 && requested.is_empty()) => {
             // Each topic once, as in Kafka: a response may be thousands of times as large as the request.
-            let mut unique = LargeSet::new();
+            let mut unique = BTreeSet::new();
             let new = requested.iter().filter(|requested| unique.insert(describer.topic_key(requested)));
             new.map(|requested| describer.describe_requested(requested)).collect()
         }

@@ -11,7 +11,6 @@ use crate::engine::controller::record::MetadataRecord;
 use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::sasl::{ITERATIONS_MIN, SaslMechanism};
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use kafka_protocol::messages::create_acls_request::AclCreation;
@@ -22,6 +21,7 @@ use kafka_protocol::messages::{
     DeleteAclsRequest, DeleteAclsResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(in crate::engine) mod tokens;
 
@@ -51,7 +51,7 @@ impl ControllerApi for CreateAclsRequest {
             return create_acls_response(self.creations.iter().map(|_| disabled()));
         }
         // An ACL that exists or is repeated in the request counts as created.
-        let mut new = SortedSet::new();
+        let mut new = BTreeSet::new();
         create_acls_response(self.creations.iter().map(|creation| {
             let acl = parse_acl(creation)?;
             if !context.draft.image.access.acls.contains(&acl) && new.insert(acl.clone()) {
@@ -115,7 +115,7 @@ impl ControllerApi for DeleteAclsRequest {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
             return delete_acls_response(self.filters.iter().map(|_| disabled()));
         }
-        let mut removed = SortedSet::new();
+        let mut removed = BTreeSet::new();
         let results = self.filters.iter().map(|requested| {
             let Some(filter) = AclFilter::from_delete_filter(requested) else {
                 return invalid_request("Unknown patternFilter.");
@@ -161,7 +161,7 @@ impl AdminApi for AlterUserScramCredentialsRequest {
             .iter()
             .map(|one| one.name.as_str())
             .chain(self.upsertions.iter().map(|one| one.name.as_str()));
-        let users: SortedSet<&str> = users.collect();
+        let users: BTreeSet<&str> = users.collect();
         alter_credentials_response(users.into_iter().map(|user| (user, Err((error, error.name().to_owned())))))
     }
 }
@@ -169,7 +169,7 @@ impl AdminApi for AlterUserScramCredentialsRequest {
 impl ControllerApi for AlterUserScramCredentialsRequest {
     /// A request can change a user only once, whatever the mechanism.
     fn decide(&self, context: &mut AdminContext) -> Response {
-        let mut results: SortedMap<&str, Result<MetadataRecord, ApiError>> = SortedMap::new();
+        let mut results: BTreeMap<&str, Result<MetadataRecord, ApiError>> = BTreeMap::new();
         let deletions = self
             .deletions
             .iter()

@@ -16,12 +16,12 @@ use crate::engine::controller::{features, topics};
 use crate::engine::telemetry::subscriptions;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{LargeSet, SortedMap};
 use kafka_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     alter_configs_response, incremental_alter_configs_response,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A refusal: the error code and the message.
 pub(super) type ApiError = (ErrorCode, String);
@@ -39,7 +39,7 @@ pub(super) fn alter_incremental(
         .map(|requested| ((requested.resource_type, requested.resource_name.clone()), requested));
     let results = alter_resources(draft, requested.collect(), request.validate_only, |requested, resource, before| {
         let mut after = before.clone();
-        let mut names = LargeSet::new();
+        let mut names = BTreeSet::new();
         for config in &requested.configs {
             let name = config.name.as_str();
             if !names.insert(name) {
@@ -67,7 +67,7 @@ pub(super) fn alter_legacy(draft: &mut DecisionBuilder, request: &AlterConfigsRe
         .iter()
         .map(|requested| ((requested.resource_type, requested.resource_name.clone()), requested));
     let results = alter_resources(draft, requested.collect(), request.validate_only, |requested, _, _| {
-        let mut after = SortedMap::new();
+        let mut after = BTreeMap::new();
         for config in &requested.configs {
             let name = config.name.as_str();
             let Some(value) = &config.value else {
@@ -90,7 +90,7 @@ pub(super) fn alter_legacy(draft: &mut DecisionBuilder, request: &AlterConfigsRe
 }
 
 type ResourceKey = (i8, StrBytes);
-type ConfigValues = SortedMap<String, String>;
+type ConfigValues = BTreeMap<String, String>;
 /// The result for one resource. A successful change has no message.
 type ResourceResult = (ResourceKey, ErrorCode, Option<StrBytes>);
 
@@ -122,8 +122,8 @@ fn alter_resources<T>(
 }
 
 /// The resources that a request names more than once: it changes none of them.
-fn duplicate_resources(named: impl Iterator<Item = ResourceKey>) -> LargeSet<ResourceKey> {
-    let mut seen = LargeSet::new();
+fn duplicate_resources(named: impl Iterator<Item = ResourceKey>) -> BTreeSet<ResourceKey> {
+    let mut seen = BTreeSet::new();
     named.filter(|key| !seen.insert(key.clone())).collect()
 }
 
@@ -131,7 +131,7 @@ fn duplicate_resources(named: impl Iterator<Item = ResourceKey>) -> LargeSet<Res
 fn resolve_resource(
     draft: &DecisionBuilder,
     key: &ResourceKey,
-    duplicates: &LargeSet<ResourceKey>,
+    duplicates: &BTreeSet<ResourceKey>,
 ) -> Result<ConfigResource, ApiError> {
     let (kind, name) = (key.0, key.1.as_str());
     if duplicates.contains(key) {
@@ -171,7 +171,7 @@ fn resolve_resource(
 
 /// One operation of IncrementalAlterConfigs: SET 0, DELETE 1, APPEND 2, SUBTRACT 3.
 fn apply_operation(
-    values: &mut SortedMap<String, String>,
+    values: &mut BTreeMap<String, String>,
     resource: &ConfigResource,
     name: &str,
     operation: i8,
@@ -230,7 +230,7 @@ fn scope_of(resource: &ConfigResource) -> ConfigScope {
 /// INVALID_CONFIG with Kafka's message.
 pub(super) fn validate_topic_configs(
     draft: &DecisionBuilder,
-    values: &SortedMap<String, String>,
+    values: &BTreeMap<String, String>,
 ) -> Result<(), ApiError> {
     for (name, value) in values {
         let Some(def) = config_table::find(ConfigScope::Topic, name) else {
@@ -245,8 +245,8 @@ pub(super) fn validate_topic_configs(
 fn validate_configs(
     draft: &DecisionBuilder,
     resource: &ConfigResource,
-    before: &SortedMap<String, String>,
-    after: &SortedMap<String, String>,
+    before: &BTreeMap<String, String>,
+    after: &BTreeMap<String, String>,
 ) -> Result<(), ApiError> {
     match resource {
         ConfigResource::Topic(_) => return validate_topic_configs(draft, after),
@@ -283,7 +283,7 @@ fn validate_configs(
 #[derive(Default)]
 struct PendingConfigChanges {
     records: Vec<MetadataRecord>,
-    after: SortedMap<ConfigResource, SortedMap<String, String>>,
+    after: BTreeMap<ConfigResource, BTreeMap<String, String>>,
 }
 
 impl PendingConfigChanges {
@@ -291,8 +291,8 @@ impl PendingConfigChanges {
         &mut self,
         draft: &DecisionBuilder,
         resource: ConfigResource,
-        before: &SortedMap<String, String>,
-        after: SortedMap<String, String>,
+        before: &BTreeMap<String, String>,
+        after: BTreeMap<String, String>,
     ) -> Result<(), ApiError> {
         validate_configs(draft, &resource, before, &after)?;
         let set = after.iter().filter(|(name, value)| before.get(*name) != Some(*value));

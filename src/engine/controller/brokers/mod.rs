@@ -22,9 +22,9 @@ use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, RegisterBrokerRequest, RegisterBrokerResponse,
 };
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 
 /// A broker that returns is fenced after this part of a session timeout, or as soon as all others have returned. Brokers that return together are fenced
 /// together, so that each partition changes once and not once per broker.
@@ -53,7 +53,7 @@ struct BrokerRestart {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct BrokerSessions {
     timeout_ms: u64,
-    by_broker: SortedMap<BrokerId, BrokerSession>,
+    by_broker: BTreeMap<BrokerId, BrokerSession>,
     /// When the old sessions of returned brokers end.
     restart_grace_until: Instant,
 }
@@ -61,7 +61,7 @@ pub(super) struct BrokerSessions {
 impl BrokerSessions {
     /// A new session for every registered broker.
     pub fn from_image(image: &MetadataImage, now: Instant, timeout_ms: u64) -> BrokerSessions {
-        let mut sessions = BrokerSessions { timeout_ms, by_broker: SortedMap::new(), restart_grace_until: now };
+        let mut sessions = BrokerSessions { timeout_ms, by_broker: BTreeMap::new(), restart_grace_until: now };
         for (broker, registration) in &image.brokers {
             sessions.touch(*broker, now, -1).is_fenced = registration.fenced;
         }

@@ -10,8 +10,8 @@ use crate::protocol::codec::Response;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, DirectoryId};
 use crate::protocol::peer::{BrokerHeartbeatRequest, DamagedReplicas, PeerResponse, RegisterBrokerRequest};
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::UnregisterBrokerRequest;
+use std::collections::BTreeMap;
 use uuid::Uuid;
 
 #[test]
@@ -255,7 +255,7 @@ fn requests_under_an_old_broker_epoch_are_stale() {
         current_metadata_offset: cluster.end_offset(),
         want_fence: false,
         want_shut_down: false,
-        damaged: SortedMap::new(),
+        damaged: BTreeMap::new(),
     };
     let PeerResponse::BrokerHeartbeat(response) = cluster.broker_request(&BrokerRequest::Heartbeat(request)) else {
         panic!("a heartbeat is answered");

@@ -13,8 +13,8 @@ use crate::engine::mutant::Mutant;
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
 use crate::protocol::peer::DamagedReplicas;
-use crate::sorted::{LargeMap, SortedMap, SortedSet};
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A broker registers and reports all that its store has lost. It already counts as absent.
 pub(super) fn on_broker_registered(draft: &mut DecisionBuilder, broker: BrokerId, damage: &DamagedReplicas) {
@@ -37,7 +37,7 @@ pub(super) fn on_broker_registered(draft: &mut DecisionBuilder, broker: BrokerId
 }
 
 /// A running broker has found damaged replicas. They restart in a new leader epoch, so that their fetches in this one no longer count.
-pub(super) fn on_damage_reported(draft: &mut DecisionBuilder, broker: BrokerId, found: &SortedMap<PartitionId, i64>) {
+pub(super) fn on_damage_reported(draft: &mut DecisionBuilder, broker: BrokerId, found: &BTreeMap<PartitionId, i64>) {
     if draft.config.has_mutant(Mutant::DamagedReplicaKeepsPlace) {
         return;
     }
@@ -118,11 +118,11 @@ pub(in crate::engine) struct OrphanLog {
 /// Recreates the topics that the metadata log has lost, if their names are free: otherwise their logs would be deleted. The broker that has the logs leads them
 /// as soon as it is unfenced.
 pub(super) fn restore_topics(draft: &mut DecisionBuilder, broker: BrokerId, found: &[OrphanLog]) {
-    let mut topics: LargeMap<TopicId, Vec<&OrphanLog>> = LargeMap::new();
+    let mut topics: BTreeMap<TopicId, Vec<&OrphanLog>> = BTreeMap::new();
     for log in found.iter().filter(|log| !draft.image.topic_ids.contains_key(&log.topic)) {
         topics.entry(log.partition.topic).or_default().push(log);
     }
-    let mut names = SortedSet::new();
+    let mut names = BTreeSet::new();
     for (id, logs) in topics {
         let name = logs[0].topic.clone();
         if draft.image.topics.contains_key(&id) || !names.insert(name.clone()) {

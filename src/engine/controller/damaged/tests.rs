@@ -4,15 +4,15 @@ use super::*;
 use crate::engine::controller::harness::{ControllerHarness, directory, ids};
 use crate::engine::prng::Prng;
 use crate::protocol::api::ApiKey;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 
 const ORDERS: [[i32; 3]; 6] = [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]];
 
 fn damage(id: PartitionId, end_offset: i64) -> DamagedReplicas {
-    DamagedReplicas { partitions: SortedMap::from([(id, end_offset)]), everything: false }
+    DamagedReplicas { partitions: BTreeMap::from([(id, end_offset)]), everything: false }
 }
 
 /// The topic's `min.insync.replicas`, and whether all killed brokers are fenced before the first one returns.
@@ -115,15 +115,15 @@ fn the_only_replica_leads_even_without_records() {
 #[test]
 fn a_damaged_replica_leaves_the_isr_and_restarts_in_a_new_leader_epoch() {
     let (mut cluster, id) = cluster("2");
-    cluster.report_damage(3, SortedMap::from([(id, 40)]));
+    cluster.report_damage(3, BTreeMap::from([(id, 40)]));
     let state = cluster.state(id).clone();
     assert_eq!((state.leader, state.leader_epoch, &state.isr), (Some(BrokerId(1)), 1, &ids(&[1, 2])));
     let end = cluster.end_offset();
-    cluster.report_damage(3, SortedMap::from([(id, 40)]));
+    cluster.report_damage(3, BTreeMap::from([(id, 40)]));
     assert_eq!(cluster.end_offset(), end, "told again, it is known");
     cluster.request_isr(id, &[1, 2, 3]);
     assert!(cluster.state(id).damaged.is_empty());
-    cluster.report_damage(1, SortedMap::from([(id, 40)]));
+    cluster.report_damage(1, BTreeMap::from([(id, 40)]));
     assert_eq!(cluster.state(id).leader, Some(BrokerId(2)), "another leads");
 }
 
@@ -149,7 +149,7 @@ fn a_replica_that_left_a_working_isr_is_not_complete() {
     cluster.expire_broker(1);
     cluster.expire_broker(3);
     assert_eq!((cluster.state(id).isr.clone(), cluster.state(id).last_in_sync.clone()), (ids(&[2]), vec![]));
-    cluster.report_damage(2, SortedMap::from([(id, 40)]));
+    cluster.report_damage(2, BTreeMap::from([(id, 40)]));
     let state = cluster.state(id);
     assert_eq!((state.leader, state.is_damaged(BrokerId(2))), (Some(BrokerId(2)), true), "the others lack all since");
 }

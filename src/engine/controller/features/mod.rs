@@ -5,10 +5,10 @@
 use crate::engine::controller::decision_builder::DecisionBuilder;
 use crate::engine::controller::record::{ConfigResource, MetadataRecord};
 use crate::protocol::error::ErrorCode;
-use crate::sorted::LargeSet;
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeSet;
 
 /// A feature and the levels that are supported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +75,7 @@ pub(super) fn update_features(
     let mut records = Vec::new();
     let mut failure = None;
     let mut results = Vec::new();
-    let mut names = LargeSet::new();
+    let mut names = BTreeSet::new();
     for requested in &request.feature_updates {
         let name = requested.feature.as_str();
         let is_repeated = !names.insert(name);

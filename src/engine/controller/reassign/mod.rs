@@ -10,7 +10,6 @@ use crate::engine::controller::record::PartitionState;
 use crate::engine::controller::topics::validate_assignment;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::Sorting;
 use kafka_protocol::messages::alter_partition_reassignments_request::ReassignablePartition;
 use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
@@ -79,7 +78,7 @@ fn reassign_partition(
     draft.change_partition(id, rules, |change| {
         change.adding = target.iter().copied().filter(|replica| !original.contains(replica)).collect();
         change.removing = before.replicas.iter().copied().filter(|replica| !target.contains(replica)).collect();
-        change.removing.order();
+        change.removing.sort();
         change.replicas = target.iter().chain(&change.removing).copied().collect();
     });
     Ok(())

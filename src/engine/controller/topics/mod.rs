@@ -17,7 +17,6 @@ use crate::engine::observe::{ElectionReason, EventKind};
 use crate::engine::prng::Prng;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -28,6 +27,7 @@ use kafka_protocol::messages::{
     DeleteTopicsResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Partitions that one request may create (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).
 const MAX_PARTITIONS: usize = 10_000;
@@ -76,12 +76,12 @@ pub fn is_internal(name: &str) -> bool {
 /// CreateTopics (key 19).
 pub(super) fn create_topics(context: &mut AdminContext, request: &CreateTopicsRequest) -> CreateTopicsResponse {
     let AdminContext { draft, rng, permits, version, .. } = context;
-    let mut seen = SortedSet::new();
-    let repeated: SortedSet<&TopicName> =
+    let mut seen = BTreeSet::new();
+    let repeated: BTreeSet<&TopicName> =
         request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
     let mut used = UsedNames::new(draft);
     let mut partitions_left = MAX_PARTITIONS;
-    let mut reported = SortedSet::new();
+    let mut reported = BTreeSet::new();
     let mut results = Vec::with_capacity(request.topics.len());
     for requested in &request.topics {
         let result = CreatableTopicResult::default().with_name(requested.name.clone()).with_error_message(None);
@@ -116,14 +116,14 @@ pub(super) fn create_topics(context: &mut AdminContext, request: &CreateTopicsRe
 
 /// The existing names, including those of this request.
 struct UsedNames<'a> {
-    names: SortedSet<&'a str>,
+    names: BTreeSet<&'a str>,
     /// By the name with '_' for '.': metrics cannot distinguish these.
-    normalized: SortedMap<String, String>,
+    normalized: BTreeMap<String, String>,
 }
 
 impl<'a> UsedNames<'a> {
     fn new(draft: &DecisionBuilder<'a>) -> UsedNames<'a> {
-        let names: SortedSet<&str> = draft.image.topic_ids.keys().map(String::as_str).collect();
+        let names: BTreeSet<&str> = draft.image.topic_ids.keys().map(String::as_str).collect();
         let normalized = names.iter().map(|name| (normalize_name(name), (*name).to_owned())).collect();
         UsedNames { names, normalized }
     }
@@ -153,7 +153,7 @@ fn normalize_name(name: &str) -> String {
 struct TopicPlan {
     id: TopicId,
     name: String,
-    configs: SortedMap<String, String>,
+    configs: BTreeMap<String, String>,
     partitions: Vec<PartitionState>,
 }
 
@@ -213,7 +213,7 @@ fn plan_topic<'a>(
 ) -> Result<TopicPlan, ApiError> {
     let name = requested.name.0.as_str();
     used.validate_new_name(name)?;
-    let mut configs = SortedMap::new();
+    let mut configs = BTreeMap::new();
     for config in &requested.configs {
         let key = config.name.as_str();
         let Some(value) = &config.value else {
@@ -304,7 +304,7 @@ fn assign_topic(
     if requested.assignments.len() > partitions_left {
         return Err(too_many_partitions_error());
     }
-    let mut by_number = SortedMap::new();
+    let mut by_number = BTreeMap::new();
     let mut factor = None;
     for assignment in &requested.assignments {
         let number = assignment.partition_index;
@@ -349,7 +349,7 @@ pub(super) fn validate_assignment(
     if replicas.is_empty() {
         return refused("The manual partition assignment includes an empty replica list.".to_owned());
     }
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     for replica in replicas {
         if !draft.image.brokers.contains_key(replica) {
             return refused(format!(
@@ -376,10 +376,10 @@ pub(super) fn create_partitions(
     request: &CreatePartitionsRequest,
 ) -> CreatePartitionsResponse {
     let AdminContext { draft, rng, permits, version, .. } = context;
-    let mut seen = SortedSet::new();
-    let repeated: SortedSet<&TopicName> =
+    let mut seen = BTreeSet::new();
+    let repeated: BTreeSet<&TopicName> =
         request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
-    let mut reported = SortedSet::new();
+    let mut reported = BTreeSet::new();
     let mut partitions_left = MAX_PARTITIONS;
     let mut results = Vec::with_capacity(request.topics.len());
     for requested in &request.topics {
@@ -480,9 +480,9 @@ pub(super) fn delete_topics(context: &mut AdminContext, request: &DeleteTopicsRe
     };
     let requested: Vec<_> = by_name.chain(by_either).map(resolve).collect();
     // If a request names a topic twice, it may mean another one: the topic stays.
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     let found = requested.iter().filter_map(|(_, _, found)| found.as_ref().ok());
-    let repeated: SortedSet<TopicId> = found.map(|topic| topic.id).filter(|id| !seen.insert(*id)).collect();
+    let repeated: BTreeSet<TopicId> = found.map(|topic| topic.id).filter(|id| !seen.insert(*id)).collect();
     let refused = |name: Option<TopicName>, id: TopicId, (error, message): ApiError| {
         DeletableTopicResult::default()
             .with_name(name)
@@ -490,7 +490,7 @@ pub(super) fn delete_topics(context: &mut AdminContext, request: &DeleteTopicsRe
             .with_error_code(error.code())
             .with_error_message(Some(StrBytes::from_string(message)))
     };
-    let mut reported = SortedSet::new();
+    let mut reported = BTreeSet::new();
     let mut responses = Vec::with_capacity(requested.len());
     for (name, id, found) in requested {
         let topic = match found {

@@ -15,7 +15,7 @@ use crate::engine::group::consumer::record::{
 };
 use crate::engine::group::consumer::update::{ConsumerGroupUpdate, GroupError};
 use crate::protocol::error::ErrorCode;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The epoch of a member that leaves for good.
@@ -33,7 +33,7 @@ pub struct ConsumerHeartbeat {
     /// The rebalance timeout: how long it may take to revoke partitions, in milliseconds.
     pub rebalance_timeout_ms: Option<i32>,
     /// Names of topics.
-    pub topics: Option<SortedSet<Arc<str>>>,
+    pub topics: Option<BTreeSet<Arc<str>>>,
     /// A regular expression for names of topics; empty to remove it.
     pub regex: Option<Arc<str>>,
     /// The requested assignor.

@@ -10,8 +10,8 @@ use crate::engine::group::consumer::record::{
 };
 use crate::engine::group::image::apply_entry;
 use crate::protocol::ids::TopicId;
-use crate::sorted::{LargeMap, SortedMap};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The epoch of a static member that has left temporarily.
@@ -48,11 +48,11 @@ impl ConsumerGroupState {
 pub struct ConsumerGroupImage {
     epoch: Option<GroupEpoch>,
     target_epoch: Option<i32>,
-    members: SortedMap<Arc<str>, Arc<ConsumerMember>>,
-    targets: SortedMap<Arc<str>, Arc<Partitions>>,
-    currents: SortedMap<Arc<str>, Arc<CurrentAssignment>>,
-    regexes: SortedMap<Arc<str>, Arc<ResolvedRegex>>,
-    owners: LargeMap<(TopicId, i32), Arc<str>>,
+    members: BTreeMap<Arc<str>, Arc<ConsumerMember>>,
+    targets: BTreeMap<Arc<str>, Arc<Partitions>>,
+    currents: BTreeMap<Arc<str>, Arc<CurrentAssignment>>,
+    regexes: BTreeMap<Arc<str>, Arc<ResolvedRegex>>,
+    owners: BTreeMap<(TopicId, i32), Arc<str>>,
 }
 
 impl ConsumerGroupImage {
@@ -220,13 +220,13 @@ fn held_partitions(current: &CurrentAssignment) -> impl Iterator<Item = (TopicId
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sorted::SortedSet;
+    use std::collections::BTreeSet;
     use uuid::Uuid;
 
     const TOPIC: TopicId = TopicId(Uuid::from_u128(1));
 
     fn assignment_record(member: &str, numbers: &[i32]) -> ConsumerRecord {
-        let assigned = Partitions::from([(TOPIC, numbers.iter().copied().collect::<SortedSet<i32>>())]);
+        let assigned = Partitions::from([(TOPIC, numbers.iter().copied().collect::<BTreeSet<i32>>())]);
         ConsumerRecord::Current(
             Arc::from(member),
             Some(CurrentAssignment { epoch: 1, assigned, ..CurrentAssignment::default() }),

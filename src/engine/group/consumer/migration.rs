@@ -17,8 +17,8 @@ use crate::engine::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
 use crate::protocol::consumer_protocol::{decode_subscription, has_user_data};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::TopicId;
-use crate::sorted::LargeSet;
 use bytes::Bytes;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The assignors of Kafka's clients.
@@ -59,7 +59,7 @@ pub fn upgrade(update: &mut ConsumerGroupUpdate, group: &ClassicGroup) -> Result
     let epoch = group.generation();
     update.push(ConsumerRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash: 0 })));
     let assignments = group.members().map(|member| read_assignment(&member.assignment, update.env().metadata));
-    let mut taken: LargeSet<(TopicId, i32)> =
+    let mut taken: BTreeSet<(TopicId, i32)> =
         assignments.flat_map(|assignments| iter_partitions(&assignments).collect::<Vec<_>>()).collect();
     for member in group.members() {
         let metadata =

@@ -8,7 +8,7 @@ use crate::engine::group::consumer::record::{
     AssignmentEpochs, CurrentAssignment, MemberState, Partitions, iter_partitions,
 };
 use crate::protocol::ids::TopicId;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 
 /// The input of a step.
 pub struct ReconcileStep<'a> {
@@ -89,7 +89,7 @@ impl ReconcileStep<'_> {
         let mut is_waiting = false;
         for (topic, numbers) in missing {
             let is_revoked = |number| revoked.get(topic).is_some_and(|numbers| numbers.contains(number));
-            let (held, found): (SortedSet<i32>, SortedSet<i32>) =
+            let (held, found): (BTreeSet<i32>, BTreeSet<i32>) =
                 numbers.iter().partition(|number| (self.is_held)(*topic, **number) && !is_revoked(number));
             is_waiting |= !held.is_empty();
             if !found.is_empty() {
@@ -101,8 +101,8 @@ impl ReconcileStep<'_> {
 }
 
 fn intersection(a: &Partitions, b: &Partitions) -> Partitions {
-    let keep = |(topic, numbers): (&TopicId, &SortedSet<i32>)| {
-        let both: SortedSet<i32> = numbers.intersection(b.get(topic)?).copied().collect();
+    let keep = |(topic, numbers): (&TopicId, &BTreeSet<i32>)| {
+        let both: BTreeSet<i32> = numbers.intersection(b.get(topic)?).copied().collect();
         (!both.is_empty()).then_some((*topic, both))
     };
     a.iter().filter_map(keep).collect()
@@ -110,8 +110,8 @@ fn intersection(a: &Partitions, b: &Partitions) -> Partitions {
 
 /// The partitions in the first set that are not in the second.
 pub fn difference(a: &Partitions, b: &Partitions) -> Partitions {
-    let keep = |(topic, numbers): (&TopicId, &SortedSet<i32>)| {
-        let left: SortedSet<i32> = match b.get(topic) {
+    let keep = |(topic, numbers): (&TopicId, &BTreeSet<i32>)| {
+        let left: BTreeSet<i32> = match b.get(topic) {
             Some(others) => numbers.difference(others).copied().collect(),
             None => numbers.clone(),
         };
@@ -128,7 +128,7 @@ mod tests {
     const TOPIC: TopicId = TopicId(Uuid::from_u128(1));
 
     fn partition_set(numbers: &[i32]) -> Partitions {
-        let numbers: SortedSet<i32> = numbers.iter().copied().collect();
+        let numbers: BTreeSet<i32> = numbers.iter().copied().collect();
         if numbers.is_empty() { Partitions::new() } else { Partitions::from([(TOPIC, numbers)]) }
     }
 

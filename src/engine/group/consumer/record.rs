@@ -7,9 +7,9 @@
 use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
 use crate::engine::group::record::encode_key;
 use crate::protocol::ids::TopicId;
-use crate::sorted::{LargeMap, SortedMap, SortedSet};
 use bytes::{BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use uuid::Uuid;
 
@@ -24,7 +24,7 @@ const REGEX_KEY: i16 = 16;
 const VALUE_VERSION: i16 = 0;
 
 /// Partitions by topic. Each topic has at least one.
-pub type Partitions = SortedMap<TopicId, SortedSet<i32>>;
+pub type Partitions = BTreeMap<TopicId, BTreeSet<i32>>;
 
 /// The group epoch, with a hash of its topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub struct ConsumerMember {
     pub client_id: Arc<str>,
     pub client_host: Arc<str>,
     /// Names of topics, sorted.
-    pub topics: SortedSet<Arc<str>>,
+    pub topics: BTreeSet<Arc<str>>,
     /// A regular expression for names of topics.
     pub regex: Option<Arc<str>>,
     /// The rebalance timeout: how long it may take to revoke partitions, in milliseconds.
@@ -116,7 +116,7 @@ pub struct CurrentAssignment {
 }
 
 /// The epoch in which a member got each of its partitions.
-pub type AssignmentEpochs = LargeMap<(TopicId, i32), i32>;
+pub type AssignmentEpochs = BTreeMap<(TopicId, i32), i32>;
 
 /// Partitions one by one.
 pub fn iter_partitions(partitions: &Partitions) -> impl Iterator<Item = (TopicId, i32)> {
@@ -127,7 +127,7 @@ pub fn iter_partitions(partitions: &Partitions) -> impl Iterator<Item = (TopicId
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResolvedRegex {
     /// Their names.
-    pub topics: SortedSet<Arc<str>>,
+    pub topics: BTreeSet<Arc<str>>,
     /// The metadata offset at which they were resolved.
     pub version: i64,
     /// When, in milliseconds of wall time.
@@ -230,7 +230,7 @@ pub(in crate::engine::group) fn put_nullable(to: &mut BytesMut, text: Option<&Ar
     }
 }
 
-pub(in crate::engine::group) fn write_names(to: &mut BytesMut, names: &SortedSet<Arc<str>>) {
+pub(in crate::engine::group) fn write_names(to: &mut BytesMut, names: &BTreeSet<Arc<str>>) {
     put_length(to, names.len());
     for name in names {
         put_string(to, name);
@@ -321,9 +321,7 @@ fn read_epoch(from: &mut FieldReader) -> Result<GroupEpoch, MalformedRecordError
     Ok(GroupEpoch { epoch, metadata_hash })
 }
 
-pub(in crate::engine::group) fn read_names(
-    from: &mut FieldReader,
-) -> Result<SortedSet<Arc<str>>, MalformedRecordError> {
+pub(in crate::engine::group) fn read_names(from: &mut FieldReader) -> Result<BTreeSet<Arc<str>>, MalformedRecordError> {
     (0..from.array_length()?.ok_or(MalformedRecordError)?).map(|_| from.string()).collect()
 }
 
@@ -431,7 +429,7 @@ mod tests {
     use crate::engine::group::record::GroupRecord;
 
     fn partitions() -> Partitions {
-        Partitions::from([(TopicId(Uuid::from_u128(7)), SortedSet::from([1, 300]))])
+        Partitions::from([(TopicId(Uuid::from_u128(7)), BTreeSet::from([1, 300]))])
     }
 
     fn member(classic: Option<ClassicMember>) -> ConsumerMember {
@@ -440,7 +438,7 @@ mod tests {
             rack: None,
             client_id: Arc::from("c"),
             client_host: Arc::from("/h"),
-            topics: SortedSet::from([Arc::from("a"), Arc::from("b")]),
+            topics: BTreeSet::from([Arc::from("a"), Arc::from("b")]),
             regex: Some(Arc::from("x.*")),
             rebalance_timeout_ms: 300_000,
             assignor: None,
@@ -464,7 +462,7 @@ mod tests {
                 ((TopicId(Uuid::from_u128(7)), 300), 5),
             ]),
         };
-        let regex = ResolvedRegex { topics: SortedSet::from([Arc::from("t")]), version: 12, at_ms: 99 };
+        let regex = ResolvedRegex { topics: BTreeSet::from([Arc::from("t")]), version: 12, at_ms: 99 };
         let name = || Arc::from("m-1");
         vec![
             ConsumerRecord::Epoch(Some(GroupEpoch { epoch: 10, metadata_hash: 0 })),
@@ -525,7 +523,7 @@ mod tests {
         let topic = TopicId(Uuid::from_u128(7));
         let with_epochs = CurrentAssignment {
             epoch: 5,
-            assigned: Partitions::from([(topic, SortedSet::from([2]))]),
+            assigned: Partitions::from([(topic, BTreeSet::from([2]))]),
             assignment_epochs: AssignmentEpochs::from([((topic, 2), 3)]),
             ..CurrentAssignment::default()
         };

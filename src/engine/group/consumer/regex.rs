@@ -5,14 +5,14 @@
 use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::topics::is_internal;
 use crate::engine::pattern;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The names of all topics that an expression matches.
 ///
 /// # Errors
 /// The error message.
-pub fn resolve(expression: &str, metadata: &MetadataImage) -> Result<SortedSet<Arc<str>>, String> {
+pub fn resolve(expression: &str, metadata: &MetadataImage) -> Result<BTreeSet<Arc<str>>, String> {
     let compiled = pattern::compile(expression)?;
     let is_match = |name: &&String| !is_internal(name) && compiled.is_match(name);
     Ok(metadata.topic_ids.keys().filter(is_match).map(|name| Arc::from(name.as_str())).collect())

@@ -5,8 +5,7 @@ use crate::engine::group::classic::Rebalance;
 use crate::engine::group::consumer::image::ConsumerGroupImage;
 use crate::engine::group::consumer::record::MemberState;
 use crate::engine::time::Instant;
-use crate::sorted::{LargeMap, LargeSet, SortedSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// How many rebalances are remembered, with their causes.
@@ -40,13 +39,13 @@ impl MemberTimer {
 /// its latest rebalances.
 #[derive(Debug, Clone, Default)]
 pub struct GroupTimers {
-    timers: LargeMap<(Arc<str>, MemberTimer), Instant>,
-    due: LargeSet<(Instant, Arc<str>, MemberTimer)>,
+    timers: BTreeMap<(Arc<str>, MemberTimer), Instant>,
+    due: BTreeSet<(Instant, Arc<str>, MemberTimer)>,
     /// The end offset of the metadata at the last check of the topics.
     checked_metadata_end: Option<i64>,
     rebalances: VecDeque<Rebalance>,
     /// Members that had not taken over their assignment at their last heartbeat.
-    acquiring: SortedSet<Arc<str>>,
+    acquiring: BTreeSet<Arc<str>>,
 }
 
 impl GroupTimers {

@@ -21,8 +21,8 @@ use crate::engine::group::record::GroupRecord;
 use crate::engine::mutant::Mutant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::TopicId;
-use crate::sorted::{SortedMap, SortedSet};
 use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// An error for a client.
@@ -145,7 +145,7 @@ impl<'a> ConsumerGroupUpdate<'a> {
 
     /// Resolves expressions in use, and removes others.
     fn resolve_regexes(&mut self, heartbeat: Option<&ConsumerHeartbeat>) -> Result<(), GroupError> {
-        let used: SortedSet<Arc<str>> =
+        let used: BTreeSet<Arc<str>> =
             self.image.members().filter_map(|(_, member)| member.regex.as_ref()).map(Arc::clone).collect();
         let unused: Vec<Arc<str>> =
             self.image.regexes().map(|(regex, _)| regex).filter(|regex| !used.contains(*regex)).cloned().collect();
@@ -180,8 +180,8 @@ impl<'a> ConsumerGroupUpdate<'a> {
     }
 
     /// The existing topics that members subscribe to, with their numbers of partitions.
-    fn partition_counts(&self) -> SortedMap<TopicId, i32> {
-        let names: SortedSet<&Arc<str>> =
+    fn partition_counts(&self) -> BTreeMap<TopicId, i32> {
+        let names: BTreeSet<&Arc<str>> =
             self.image.members().flat_map(|(_, member)| self.image.subscribed_topics(member)).collect();
         let topics = names.into_iter().filter_map(|name| self.env.metadata.topic_by_name(name));
         topics.map(|topic| (topic.id, i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))).collect()
@@ -215,7 +215,7 @@ impl<'a> ConsumerGroupUpdate<'a> {
         };
         let candidates: Vec<MemberSpec> = self.image.members().map(candidate).collect();
         let targets = select_assignor(&self.image, self.env.config).assign(&candidates, &self.partition_counts());
-        let before: SortedMap<Arc<str>, Partitions> =
+        let before: BTreeMap<Arc<str>, Partitions> =
             self.image.targets().map(|(id, target)| (Arc::clone(id), target.clone())).collect();
         for (id, target) in targets {
             if before.get(&id) != Some(&target) {
@@ -243,7 +243,7 @@ impl<'a> ConsumerGroupUpdate<'a> {
 /// The supported assignor that most members request, or the first supported one (`group.consumer.assignors`).
 pub fn select_assignor(image: &ConsumerGroupImage, config: &ClusterConfig) -> Assignor {
     let supported = &config.group_consumer_assignors;
-    let mut votes: SortedMap<Assignor, usize> = SortedMap::new();
+    let mut votes: BTreeMap<Assignor, usize> = BTreeMap::new();
     for (_, member) in image.members() {
         let requested = member.assignor.as_deref().and_then(Assignor::from_name);
         if let Some(requested) = requested.filter(|requested| supported.contains(requested)) {

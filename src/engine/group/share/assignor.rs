@@ -6,7 +6,7 @@
 
 use crate::engine::group::consumer::record::{Partitions, iter_partitions};
 use crate::protocol::ids::TopicId;
-use crate::sorted::{LargeMap, LargeSet, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub const ASSIGNOR_NAME: &str = "simple";
@@ -16,7 +16,7 @@ pub const ASSIGNOR_NAME: &str = "simple";
 pub struct ShareMemberSpec {
     pub member: Arc<str>,
     /// The existing topics that it subscribes to.
-    pub topics: SortedSet<TopicId>,
+    pub topics: BTreeSet<TopicId>,
     /// Its previous target.
     pub target: Partitions,
 }
@@ -24,8 +24,8 @@ pub struct ShareMemberSpec {
 type TopicIdPartition = (TopicId, i32);
 
 /// Computes each member's target from the partitions that can be assigned.
-pub fn assign(members: &[ShareMemberSpec], partitions: &Partitions) -> SortedMap<Arc<str>, Partitions> {
-    let mut assigned: Vec<LargeSet<TopicIdPartition>> = vec![LargeSet::new(); members.len()];
+pub fn assign(members: &[ShareMemberSpec], partitions: &Partitions) -> BTreeMap<Arc<str>, Partitions> {
+    let mut assigned: Vec<BTreeSet<TopicIdPartition>> = vec![BTreeSet::new(); members.len()];
     let is_uniform = members.windows(2).all(|pair| pair[0].topics == pair[1].topics);
     // With different subscriptions, each topic is shared separately.
     let sets: Vec<Vec<TopicIdPartition>> = match is_uniform {
@@ -45,7 +45,7 @@ pub fn assign(members: &[ShareMemberSpec], partitions: &Partitions) -> SortedMap
         let readers: Vec<usize> = (0..members.len()).filter(|index| is_uniform || reads(&members[*index])).collect();
         distribute(members, &readers, &subscribed, &mut assigned);
     }
-    let gather = |ids: LargeSet<TopicIdPartition>| {
+    let gather = |ids: BTreeSet<TopicIdPartition>| {
         let mut partitions = Partitions::new();
         for (topic, number) in ids {
             partitions.entry(topic).or_default().insert(number);
@@ -60,7 +60,7 @@ fn distribute(
     members: &[ShareMemberSpec],
     readers: &[usize],
     ids: &[TopicIdPartition],
-    assigned: &mut [LargeSet<TopicIdPartition>],
+    assigned: &mut [BTreeSet<TopicIdPartition>],
 ) {
     if readers.is_empty() || ids.is_empty() {
         return;
@@ -68,8 +68,8 @@ fn distribute(
     let sharing = readers.len().div_ceil(ids.len());
     let total = sharing * ids.len();
     let quota = |rank: usize| (total * (rank + 1)).div_ceil(readers.len()) - (total * rank).div_ceil(readers.len());
-    let mut holders: LargeMap<TopicIdPartition, LargeSet<usize>> =
-        ids.iter().map(|partition| (*partition, LargeSet::new())).collect();
+    let mut holders: BTreeMap<TopicIdPartition, BTreeSet<usize>> =
+        ids.iter().map(|partition| (*partition, BTreeSet::new())).collect();
     let mut loads = vec![0_usize; readers.len()];
     for (rank, index) in readers.iter().enumerate() {
         for partition in iter_partitions(&members[*index].target) {
@@ -119,7 +119,7 @@ mod tests {
         of.iter().map(|(number, count)| (topic(*number), (0..*count).collect())).collect()
     }
 
-    fn loads(assigned: &SortedMap<Arc<str>, Partitions>) -> Vec<usize> {
+    fn loads(assigned: &BTreeMap<Arc<str>, Partitions>) -> Vec<usize> {
         assigned.values().map(|of| iter_partitions(of).count()).collect()
     }
 
@@ -137,7 +137,7 @@ mod tests {
                 (0..members).map(|number| candidate(&number.to_string(), &[1], &none)).collect();
             let assigned = assign(&all, &partitions(&[(1, count)]));
             assert_eq!(loads(&assigned), expected, "{members} members, {count} partitions");
-            let read: LargeSet<TopicIdPartition> = assigned.values().flat_map(iter_partitions).collect();
+            let read: BTreeSet<TopicIdPartition> = assigned.values().flat_map(iter_partitions).collect();
             assert_eq!(i32::try_from(read.len()), Ok(count));
         }
     }

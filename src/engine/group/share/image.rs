@@ -5,7 +5,7 @@ use crate::engine::group::consumer::record::{GroupEpoch, Partitions};
 use crate::engine::group::image::apply_entry;
 use crate::engine::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, StatePartitionMetadata};
 use crate::protocol::ids::PartitionId;
-use crate::sorted::{SortedMap, Sorting};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The durable state of a share group, built from its records: its epochs, members, assignments, and the partitions
@@ -14,9 +14,9 @@ use std::sync::Arc;
 pub struct ShareGroupImage {
     epoch: Option<GroupEpoch>,
     target_epoch: Option<i32>,
-    members: SortedMap<Arc<str>, Arc<ShareMember>>,
-    targets: SortedMap<Arc<str>, Arc<Partitions>>,
-    currents: SortedMap<Arc<str>, Arc<ShareAssignment>>,
+    members: BTreeMap<Arc<str>, Arc<ShareMember>>,
+    targets: BTreeMap<Arc<str>, Arc<Partitions>>,
+    currents: BTreeMap<Arc<str>, Arc<ShareAssignment>>,
     states: Option<Arc<StatePartitionMetadata>>,
 }
 
@@ -75,7 +75,7 @@ impl ShareGroupImage {
         let topics = states.initialized.iter().chain(&states.initializing);
         let mut all: Vec<PartitionId> =
             topics.flat_map(|(id, of)| of.partitions.iter().map(|number| PartitionId::new(*id, *number))).collect();
-        all.order();
+        all.sort();
         all.dedup();
         all
     }

@@ -8,8 +8,8 @@ use crate::engine::group::consumer::record::{
 };
 use crate::engine::group::record::encode_key;
 use crate::protocol::ids::TopicId;
-use crate::sorted::{SortedMap, SortedSet};
 use bytes::{BufMut, Bytes, BytesMut};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use uuid::Uuid;
 
@@ -31,7 +31,7 @@ pub struct ShareMember {
     pub client_id: Arc<str>,
     pub client_host: Arc<str>,
     /// Names of topics, sorted.
-    pub topics: SortedSet<Arc<str>>,
+    pub topics: BTreeSet<Arc<str>>,
 }
 
 /// A member's current assignment.
@@ -49,11 +49,11 @@ pub struct ShareAssignment {
 pub struct StateTopic {
     /// The topic's name.
     pub name: Arc<str>,
-    pub partitions: SortedSet<i32>,
+    pub partitions: BTreeSet<i32>,
 }
 
 /// Topics with some of their partitions.
-pub type StateTopics = SortedMap<TopicId, StateTopic>;
+pub type StateTopics = BTreeMap<TopicId, StateTopic>;
 
 /// The partitions that have a state.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -63,7 +63,7 @@ pub struct StatePartitionMetadata {
     /// States that exist: their partitions can be assigned.
     pub initialized: StateTopics,
     /// Topics whose states are being deleted.
-    pub deleting: SortedMap<TopicId, Arc<str>>,
+    pub deleting: BTreeMap<TopicId, Arc<str>>,
 }
 
 /// A record of a share group. `None` as value is a tombstone.
@@ -223,7 +223,7 @@ fn read_topics(from: &mut FieldReader) -> Result<StateTopics, MalformedRecordErr
 
 fn read_states(from: &mut FieldReader) -> Result<StatePartitionMetadata, MalformedRecordError> {
     let (initializing, initialized) = (read_topics(from)?, read_topics(from)?);
-    let mut deleting = SortedMap::new();
+    let mut deleting = BTreeMap::new();
     for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
         let (id, name) = (read_id(from)?, from.string()?);
         from.skip_tagged_fields()?;
@@ -243,14 +243,14 @@ mod tests {
             rack: None,
             client_id: Arc::from("c"),
             client_host: Arc::from("/h"),
-            topics: SortedSet::from([Arc::from("t")]),
+            topics: BTreeSet::from([Arc::from("t")]),
         };
-        let assigned = Partitions::from([(id, SortedSet::from([0, 2]))]);
-        let topics = StateTopics::from([(id, StateTopic { name: Arc::from("t"), partitions: SortedSet::from([1]) })]);
+        let assigned = Partitions::from([(id, BTreeSet::from([0, 2]))]);
+        let topics = StateTopics::from([(id, StateTopic { name: Arc::from("t"), partitions: BTreeSet::from([1]) })]);
         let states = StatePartitionMetadata {
             initializing: topics.clone(),
             initialized: topics,
-            deleting: SortedMap::from([(id, Arc::from("t"))]),
+            deleting: BTreeMap::from([(id, Arc::from("t"))]),
         };
         let current = ShareAssignment { epoch: 3, previous_epoch: 2, assigned: assigned.clone() };
         vec![

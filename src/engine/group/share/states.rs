@@ -13,7 +13,7 @@ use crate::engine::share::state_operations::{ShareOperation, ShareOperationKind}
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{PartitionId, TopicId};
 use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest};
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl GroupShard {
@@ -76,7 +76,7 @@ impl GroupShard {
             if let Some(of) = states.initializing.get_mut(&id.topic) {
                 of.partitions.remove(&id.partition);
             }
-            let name = || StateTopic { name: Arc::from(topic.name.as_str()), partitions: SortedSet::new() };
+            let name = || StateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
             states.initialized.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
         update.set_states(states);
@@ -89,7 +89,7 @@ impl GroupShard {
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         id: &Arc<str>,
-        deleted: &SortedSet<TopicId>,
+        deleted: &BTreeSet<TopicId>,
     ) {
         if self.share_group(id).is_none() {
             return;
@@ -142,7 +142,7 @@ impl GroupShard {
         let mut states = update.image().states();
         for (id, _) in offsets {
             let Some(topic) = context.env.image.topics.get(&id.topic) else { continue };
-            let name = || StateTopic { name: Arc::from(topic.name.as_str()), partitions: SortedSet::new() };
+            let name = || StateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
             states.initializing.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
         update.set_states(states);
@@ -210,7 +210,7 @@ impl GroupShard {
             let states = image.states();
             let all = |topics: &StateTopics| topics.keys().copied().collect::<Vec<TopicId>>();
             let known = all(&states.initialized).into_iter().chain(all(&states.initializing));
-            let deleted: SortedSet<TopicId> =
+            let deleted: BTreeSet<TopicId> =
                 known.filter(|topic| !context.env.image.topics.contains_key(topic)).collect();
             if !deleted.is_empty() {
                 self.on_states_deleted(cx, context, &id, &deleted);

@@ -13,7 +13,7 @@ use crate::engine::group::share::record::{
 };
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{PartitionId, TopicId};
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A ShareGroupHeartbeat request. `None` means unchanged.
@@ -24,7 +24,7 @@ pub struct ShareHeartbeat {
     pub epoch: i32,
     pub rack: Option<Arc<str>>,
     /// Names of topics.
-    pub topics: Option<SortedSet<Arc<str>>>,
+    pub topics: Option<BTreeSet<Arc<str>>>,
     pub client_id: Arc<str>,
     pub client_host: Arc<str>,
 }
@@ -142,14 +142,14 @@ impl<'a> ShareGroupUpdate<'a> {
         let subscribed = self.subscribed_topics();
         let topics = states.initialized.iter().filter(|(id, _)| subscribed.contains(*id));
         let of = |(id, topic): (&TopicId, &StateTopic)| {
-            (*id, topic.partitions.iter().copied().filter(|number| exists(id, number)).collect::<SortedSet<i32>>())
+            (*id, topic.partitions.iter().copied().filter(|number| exists(id, number)).collect::<BTreeSet<i32>>())
         };
         topics.map(of).filter(|(_, partitions)| !partitions.is_empty()).collect()
     }
 
     /// The existing topics that members subscribe to.
-    fn subscribed_topics(&self) -> SortedSet<TopicId> {
-        let names: SortedSet<&Arc<str>> = self.image.members().flat_map(|(_, member)| &member.topics).collect();
+    fn subscribed_topics(&self) -> BTreeSet<TopicId> {
+        let names: BTreeSet<&Arc<str>> = self.image.members().flat_map(|(_, member)| &member.topics).collect();
         names.into_iter().filter_map(|name| self.metadata.topic_by_name(name)).map(|topic| topic.id).collect()
     }
 
@@ -190,7 +190,7 @@ impl<'a> ShareGroupUpdate<'a> {
             for number in topic.partitions.keys() {
                 let is_there = states.initialized.get(&id).is_some_and(|of| of.partitions.contains(number));
                 if !is_there && !states.deleting.contains_key(&id) {
-                    let name = || StateTopic { name: Arc::from(topic.name.as_str()), partitions: SortedSet::new() };
+                    let name = || StateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
                     states.initializing.entry(id).or_insert_with(name).partitions.insert(*number);
                     missing.push(PartitionId::new(id, *number));
                 }

@@ -8,7 +8,7 @@
 
 use crate::engine::group::streams::record::{TaskSet, Tasks};
 use crate::engine::group::streams::topics::ConfiguredTopology;
-use crate::sorted::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A task: its subtopology and its number.
@@ -50,12 +50,12 @@ struct AssignmentState<'a> {
     /// How many tasks each member has.
     counts: Vec<usize>,
     /// How many members each process has, how many tasks, and which.
-    processes: SortedMap<&'a str, (usize, usize, SortedSet<TaskId>)>,
+    processes: BTreeMap<&'a str, (usize, usize, BTreeSet<TaskId>)>,
 }
 
 impl<'a> AssignmentState<'a> {
     fn new(candidates: &'a [StreamsMemberSpec]) -> AssignmentState<'a> {
-        let mut processes: SortedMap<&str, (usize, usize, SortedSet<TaskId>)> = SortedMap::new();
+        let mut processes: BTreeMap<&str, (usize, usize, BTreeSet<TaskId>)> = BTreeMap::new();
         for candidate in candidates {
             processes.entry(&candidate.process).or_default().0 += 1;
         }
@@ -99,7 +99,7 @@ pub fn assign(
     candidates: &[StreamsMemberSpec],
     topology: &ConfiguredTopology,
     standbys: usize,
-) -> SortedMap<Arc<str>, TaskSet> {
+) -> BTreeMap<Arc<str>, TaskSet> {
     let mut state = AssignmentState::new(candidates);
     let tasks_of = |is_stateful: bool| -> Vec<TaskId> {
         let matching = topology.tasks.iter().filter(|(id, _)| topology.stateful.contains(*id) == is_stateful);
@@ -189,7 +189,7 @@ mod tests {
     }
 
     fn count(set: &TaskSet) -> (usize, usize) {
-        let count = |tasks: &Tasks| tasks.values().map(SortedSet::len).sum();
+        let count = |tasks: &Tasks| tasks.values().map(BTreeSet::len).sum();
         (count(&set.active), count(&set.standby))
     }
 

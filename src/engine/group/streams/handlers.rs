@@ -21,9 +21,9 @@ use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::StreamsGroupHeartbeatResponse;
 use crate::protocol::messages::streams::{Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition};
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The epoch of a member that leaves.
@@ -359,7 +359,7 @@ fn settings(context: &CoordinatorContext, id: &str) -> StreamsGroupSettings {
 
 /// Tasks in the form of the protocol.
 pub fn task_ids(tasks: &Tasks) -> Vec<TaskIds> {
-    let ids = |(id, numbers): (&Arc<str>, &SortedSet<i32>)| TaskIds {
+    let ids = |(id, numbers): (&Arc<str>, &BTreeSet<i32>)| TaskIds {
         subtopology_id: text(id),
         partitions: numbers.iter().copied().collect(),
     };
@@ -371,8 +371,8 @@ pub fn task_partitions<'a>(
     image: &StreamsGroupImage,
     partitions_in: impl Fn(&str) -> Option<i32>,
     sets: impl IntoIterator<Item = &'a Tasks>,
-) -> SortedMap<Arc<str>, SortedSet<i32>> {
-    let mut partitions: SortedMap<Arc<str>, SortedSet<i32>> = SortedMap::new();
+) -> BTreeMap<Arc<str>, BTreeSet<i32>> {
+    let mut partitions: BTreeMap<Arc<str>, BTreeSet<i32>> = BTreeMap::new();
     let subtopologies = image.topology().map(|topology| topology.subtopologies.as_slice()).unwrap_or_default();
     for (id, numbers) in sets.into_iter().flat_map(|tasks| tasks.iter()) {
         let Some(one) = subtopologies.iter().find(|one| one.subtopology_id.as_str() == &**id) else { continue };
@@ -390,7 +390,7 @@ pub fn task_partitions<'a>(
 fn endpoints(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<EndpointToPartitions> {
     let to_wire = |sets: &[&Tasks]| {
         let found = task_partitions(image, |topic| topology.partitions.get(topic).copied(), sets.iter().copied());
-        let one = |(topic, numbers): (Arc<str>, SortedSet<i32>)| TopicPartition {
+        let one = |(topic, numbers): (Arc<str>, BTreeSet<i32>)| TopicPartition {
             topic: text(&topic),
             partitions: numbers.iter().copied().collect(),
         };

@@ -7,7 +7,7 @@ use crate::engine::group::streams::record::{
     NOT_VALIDATED, StreamsAssignment, StreamsEpoch, StreamsMember, StreamsRecord, TaskSet,
 };
 use crate::protocol::messages::streams::Topology;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The state of a Streams group (`StreamsGroupState`).
@@ -45,9 +45,9 @@ pub struct StreamsGroupImage {
     epoch: Option<Arc<StreamsEpoch>>,
     target_epoch: Option<i32>,
     topology: Option<Arc<Topology>>,
-    members: SortedMap<Arc<str>, Arc<StreamsMember>>,
-    targets: SortedMap<Arc<str>, Arc<TaskSet>>,
-    current_assignments: SortedMap<Arc<str>, Arc<StreamsAssignment>>,
+    members: BTreeMap<Arc<str>, Arc<StreamsMember>>,
+    targets: BTreeMap<Arc<str>, Arc<TaskSet>>,
+    current_assignments: BTreeMap<Arc<str>, Arc<StreamsAssignment>>,
 }
 
 impl StreamsGroupImage {

@@ -7,16 +7,16 @@
 use crate::engine::group::consumer::record::MemberState;
 use crate::engine::group::streams::image::StreamsGroupImage;
 use crate::engine::group::streams::record::{StreamsAssignment, TaskRole, TaskSet, Tasks};
-use crate::sorted::{LargeMap, LargeSet, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The tasks that other members run or have to revoke.
 #[derive(Debug, Default)]
 pub struct OtherMembersTasks {
     /// Active tasks, wherever they run.
-    active: LargeSet<(Arc<str>, i32)>,
+    active: BTreeSet<(Arc<str>, i32)>,
     /// Tasks of any role in the member's own process.
-    same_process: LargeSet<(Arc<str>, i32)>,
+    same_process: BTreeSet<(Arc<str>, i32)>,
 }
 
 impl OtherMembersTasks {
@@ -47,7 +47,7 @@ pub fn iter_tasks(tasks: &Tasks) -> impl Iterator<Item = (Arc<str>, i32)> {
 
 fn filter_tasks(tasks: &Tasks, keep: impl Fn(&Arc<str>, i32) -> bool) -> Tasks {
     let some = tasks.iter().map(|(id, numbers)| {
-        let retained: SortedSet<i32> = numbers.iter().copied().filter(|number| keep(id, *number)).collect();
+        let retained: BTreeSet<i32> = numbers.iter().copied().filter(|number| keep(id, *number)).collect();
         (Arc::clone(id), retained)
     });
     some.filter(|(_, numbers)| !numbers.is_empty()).collect()
@@ -84,7 +84,7 @@ pub fn reconcile_step(
     let to_revoke = TaskSet::from_fn(|role| {
         filter_tasks(current.assigned.by_role(role), |id, number| !contains_task(target.by_role(role), id, number))
     });
-    let assignment_epochs = |set: &[&TaskSet]| -> LargeMap<(Arc<str>, i32), i32> {
+    let assignment_epochs = |set: &[&TaskSet]| -> BTreeMap<(Arc<str>, i32), i32> {
         let task_ids = set.iter().flat_map(|set| iter_tasks(&set.active));
         let had = |task: &(Arc<str>, i32)| {
             current

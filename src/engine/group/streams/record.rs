@@ -8,8 +8,8 @@ use crate::engine::group::consumer::record::{MemberState, put_nullable, read_num
 use crate::engine::group::record::encode_key;
 use crate::protocol::messages::WireField;
 use crate::protocol::messages::streams::Topology;
-use crate::sorted::{LargeMap, SortedMap, SortedSet};
 use bytes::{BufMut, Bytes, BytesMut};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 const EPOCH_KEY: i16 = 17;
@@ -24,7 +24,7 @@ const VALUE_VERSION: i16 = 0;
 pub const NOT_VALIDATED: i32 = -1;
 
 /// Tasks by subtopology. Each subtopology has at least one.
-pub type Tasks = SortedMap<Arc<str>, SortedSet<i32>>;
+pub type Tasks = BTreeMap<Arc<str>, BTreeSet<i32>>;
 
 /// What a member does with a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,7 +83,7 @@ pub struct StreamsEpoch {
     /// The epoch of the topology whose topics all exist; [`NOT_VALIDATED`] if some are missing.
     pub validated_topology_epoch: i32,
     /// The settings of the assignment.
-    pub configs: SortedMap<Arc<str>, Arc<str>>,
+    pub configs: BTreeMap<Arc<str>, Arc<str>>,
 }
 
 /// A member, as its heartbeats describe it.
@@ -102,7 +102,7 @@ pub struct StreamsMember {
     /// The host and port at which the process answers interactive queries.
     pub endpoint: Option<(Arc<str>, u16)>,
     /// Its client tags.
-    pub tags: SortedMap<Arc<str>, Arc<str>>,
+    pub tags: BTreeMap<Arc<str>, Arc<str>>,
 }
 
 /// A member's current tasks.
@@ -118,7 +118,7 @@ pub struct StreamsAssignment {
     /// Tasks that it has to revoke and may still run.
     pub pending_revocation: TaskSet,
     /// The epoch in which it got each active task: from then on it may commit for it (KIP-1251).
-    pub assignment_epochs: LargeMap<(Arc<str>, i32), i32>,
+    pub assignment_epochs: BTreeMap<(Arc<str>, i32), i32>,
 }
 
 /// A record of a Streams group. `None` as value is a tombstone.
@@ -199,7 +199,7 @@ impl StreamsRecord {
             MEMBER_KEY => StreamsRecord::Member(key.string()?, from.map(read_member).transpose()?),
             TARGET_EPOCH_KEY => StreamsRecord::TargetEpoch(from.map(FieldReader::int32).transpose()?),
             TARGET_KEY => {
-                let read = |from: &mut FieldReader| read_tasks(from, &mut LargeMap::new());
+                let read = |from: &mut FieldReader| read_tasks(from, &mut BTreeMap::new());
                 StreamsRecord::Target(key.string()?, from.map(read).transpose()?)
             }
             CURRENT_KEY => StreamsRecord::Current(key.string()?, from.map(read_current).transpose()?),
@@ -208,7 +208,7 @@ impl StreamsRecord {
     }
 }
 
-fn write_pairs(to: &mut BytesMut, pairs: &SortedMap<Arc<str>, Arc<str>>) {
+fn write_pairs(to: &mut BytesMut, pairs: &BTreeMap<Arc<str>, Arc<str>>) {
     put_length(to, pairs.len());
     for (key, value) in pairs {
         put_string(to, key);
@@ -217,8 +217,8 @@ fn write_pairs(to: &mut BytesMut, pairs: &SortedMap<Arc<str>, Arc<str>>) {
     }
 }
 
-fn read_pairs(from: &mut FieldReader) -> Result<SortedMap<Arc<str>, Arc<str>>, MalformedRecordError> {
-    let mut pairs = SortedMap::new();
+fn read_pairs(from: &mut FieldReader) -> Result<BTreeMap<Arc<str>, Arc<str>>, MalformedRecordError> {
+    let mut pairs = BTreeMap::new();
     for _ in 0..from.array_length()?.unwrap_or(0) {
         pairs.insert(from.string()?, from.string()?);
         from.skip_tagged_fields()?;
@@ -244,7 +244,7 @@ fn write_epoch(to: &mut BytesMut, value: &StreamsEpoch) {
 
 fn read_epoch(from: &mut FieldReader) -> Result<StreamsEpoch, MalformedRecordError> {
     let (epoch, metadata_hash) = (from.int32()?, from.int64()?);
-    let (mut validated_topology_epoch, mut configs) = (NOT_VALIDATED, SortedMap::new());
+    let (mut validated_topology_epoch, mut configs) = (NOT_VALIDATED, BTreeMap::new());
     for (tag, bytes) in from.tagged_fields()? {
         match tag {
             0 => validated_topology_epoch = FieldReader::flexible(bytes).int32()?,
@@ -297,7 +297,7 @@ fn read_member(from: &mut FieldReader) -> Result<StreamsMember, MalformedRecordE
 }
 
 /// Writes the tasks of each role. Active ones have their assignment epochs if the record has them.
-fn write_tasks(to: &mut BytesMut, tasks: &TaskSet, assignment_epochs: Option<&LargeMap<(Arc<str>, i32), i32>>) {
+fn write_tasks(to: &mut BytesMut, tasks: &TaskSet, assignment_epochs: Option<&BTreeMap<(Arc<str>, i32), i32>>) {
     for role in TaskRole::ALL {
         put_length(to, tasks.by_role(role).len());
         for (subtopology, numbers) in tasks.by_role(role) {
@@ -322,7 +322,7 @@ fn write_tasks(to: &mut BytesMut, tasks: &TaskSet, assignment_epochs: Option<&La
 
 fn read_tasks(
     from: &mut FieldReader,
-    assignment_epochs: &mut LargeMap<(Arc<str>, i32), i32>,
+    assignment_epochs: &mut BTreeMap<(Arc<str>, i32), i32>,
 ) -> Result<TaskSet, MalformedRecordError> {
     let mut read = || {
         let mut tasks = Tasks::new();
@@ -354,7 +354,7 @@ fn write_current(to: &mut BytesMut, value: &StreamsAssignment) {
 }
 
 fn read_current(from: &mut FieldReader) -> Result<StreamsAssignment, MalformedRecordError> {
-    let mut assignment_epochs = LargeMap::new();
+    let mut assignment_epochs = BTreeMap::new();
     let current = StreamsAssignment {
         epoch: from.int32()?,
         previous_epoch: from.int32()?,
@@ -392,7 +392,7 @@ pub(in crate::engine::group) mod tests {
             rack: Some(Arc::from("b")),
             process: Arc::from("p"),
             endpoint: Some((Arc::from("localhost"), 65_535)),
-            tags: SortedMap::from([pair()]),
+            tags: BTreeMap::from([pair()]),
             ..StreamsMember::default()
         };
         let current = StreamsAssignment {
@@ -401,12 +401,8 @@ pub(in crate::engine::group) mod tests {
             assignment_epochs: assignment_epochs.into(),
             ..StreamsAssignment::default()
         };
-        let epoch = StreamsEpoch {
-            epoch: 4,
-            metadata_hash: 9,
-            validated_topology_epoch: 0,
-            configs: SortedMap::from([pair()]),
-        };
+        let epoch =
+            StreamsEpoch { epoch: 4, metadata_hash: 9, validated_topology_epoch: 0, configs: BTreeMap::from([pair()]) };
         let records = [
             (StreamsRecord::Epoch(Some(epoch.clone())), StreamsRecord::Epoch(None)),
             (

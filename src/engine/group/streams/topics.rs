@@ -15,9 +15,9 @@ use crate::engine::group::consumer::update::GroupError;
 use crate::engine::group::image::metadata_hash;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::streams::{Subtopology, TopicInfo, Topology};
-use crate::sorted::{LargeSet, SortedMap, SortedSet, Sorting};
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The reason why a topology cannot run (`StreamsGroupHeartbeatResponse.Status`).
@@ -46,11 +46,11 @@ impl TopologyStatus {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct ConfiguredTopology {
     /// The number of tasks of each subtopology; empty while it is unknown.
-    pub tasks: SortedMap<Arc<str>, i32>,
+    pub tasks: BTreeMap<Arc<str>, i32>,
     /// Subtopologies whose tasks have state.
-    pub stateful: SortedSet<Arc<str>>,
+    pub stateful: BTreeSet<Arc<str>>,
     /// How many partitions each of its topics has, or is to have.
-    pub partitions: SortedMap<Arc<str>, i32>,
+    pub partitions: BTreeMap<Arc<str>, i32>,
     /// Topics that are still to be created.
     pub missing: Vec<CreatableTopic>,
     /// Why it cannot run yet.
@@ -81,7 +81,7 @@ pub fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
 /// `STREAMS_INVALID_TOPOLOGY` for one of Kafka's own topics, or for a name that no topic may have.
 pub fn check_topic_names(topology: &Topology) -> Result<(), GroupError> {
     let list = |is_listed: fn(&str) -> bool| {
-        let mut seen = LargeSet::new();
+        let mut seen = BTreeSet::new();
         let names: Vec<&str> = topic_names(topology).filter(|name| is_listed(name) && seen.insert(*name)).collect();
         (!names.is_empty()).then(|| names.join(","))
     };
@@ -104,7 +104,7 @@ pub fn configure_topics(topology: &Topology, metadata: &MetadataImage) -> Result
     };
     let metadata_hash = hash_topics(topology, &existing);
     let all = &topology.subtopologies;
-    let absent: SortedSet<&str> = all
+    let absent: BTreeSet<&str> = all
         .iter()
         .flat_map(|one| &one.source_topics)
         .map(|name| name.as_str())
@@ -157,7 +157,7 @@ pub fn configure_topics(topology: &Topology, metadata: &MetadataImage) -> Result
     }
     if !configured.missing.is_empty() {
         let mut names: Vec<&str> = configured.missing.iter().map(|topic| topic.name.as_str()).collect();
-        names.order();
+        names.sort();
         let detail = format!("Internal topics are missing: [{}]", names.join(", "));
         configured.status = Some(TopologyStatus::MissingInternal(detail));
     }
@@ -182,10 +182,10 @@ fn creatable_topic(info: &TopicInfo, partitions: i32) -> CreatableTopic {
 fn repartition_counts(
     all: &[Subtopology],
     existing: &impl Fn(&str) -> Option<i32>,
-) -> Result<SortedMap<Arc<str>, i32>, String> {
+) -> Result<BTreeMap<Arc<str>, i32>, String> {
     let infos = || all.iter().flat_map(|one| &one.repartition_source_topics);
     let explicit = infos().filter(|info| info.partitions != 0);
-    let mut counts: SortedMap<Arc<str>, i32> =
+    let mut counts: BTreeMap<Arc<str>, i32> =
         explicit.map(|info| (Arc::from(info.name.as_str()), info.partitions)).collect();
     loop {
         let (mut has_moved, mut is_waiting) = (false, false);
@@ -224,7 +224,7 @@ fn repartition_counts(
 fn enforce_copartitioning(
     all: &[Subtopology],
     existing: &impl Fn(&str) -> Option<i32>,
-    decided: &mut SortedMap<Arc<str>, i32>,
+    decided: &mut BTreeMap<Arc<str>, i32>,
 ) -> Result<(), String> {
     let at = |index: &i16| usize::try_from(*index).unwrap_or(usize::MAX);
     for one in all {
@@ -261,7 +261,7 @@ fn hash_topics(topology: &Topology, existing: &impl Fn(&str) -> Option<i32>) -> 
         let internal = one.repartition_source_topics.iter().chain(&one.state_changelog_topics);
         one.source_topics.iter().chain(internal.map(|info| &info.name))
     });
-    let names: SortedSet<&str> = names.map(|name| name.as_str()).collect();
+    let names: BTreeSet<&str> = names.map(|name| name.as_str()).collect();
     let counts = names.into_iter().filter_map(|name| Some((name, existing(name)?)));
     metadata_hash(counts.flat_map(|(name, count)| name.bytes().chain([0]).chain(count.to_be_bytes())))
 }

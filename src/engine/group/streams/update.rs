@@ -16,8 +16,8 @@ use crate::engine::group::streams::record::{
 use crate::engine::group::streams::topics::{ConfiguredTopology, configure_topics, topic_names};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::messages::streams::Topology;
-use crate::sorted::SortedMap;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The only setting of an assignment (`AssignmentConfigs`).
@@ -35,7 +35,7 @@ pub struct StreamsHeartbeat {
     pub owned: Option<TaskSet>,
     pub process: Option<Arc<str>>,
     pub endpoint: Option<(Arc<str>, u16)>,
-    pub tags: Option<SortedMap<Arc<str>, Arc<str>>>,
+    pub tags: Option<BTreeMap<Arc<str>, Arc<str>>>,
     /// Whether it requests a shutdown of all members.
     pub shuts_down: bool,
     /// The endpoint epoch that it last received.
@@ -260,7 +260,7 @@ impl<'a> StreamsGroupUpdate<'a> {
             epoch: self.image.epoch(),
             metadata_hash: topology.metadata_hash,
             validated_topology_epoch: if topology.is_ready() { newest } else { NOT_VALIDATED },
-            configs: SortedMap::from([(Arc::from(NUM_STANDBY_REPLICAS), Arc::from(self.standbys.to_string()))]),
+            configs: BTreeMap::from([(Arc::from(NUM_STANDBY_REPLICAS), Arc::from(self.standbys.to_string()))]),
         };
         if has_changed || self.image.epoch_metadata() != Some(&epoch_metadata) {
             self.push(StreamsRecord::Epoch(Some(StreamsEpoch { epoch: epoch_metadata.epoch + 1, ..epoch_metadata })));
@@ -281,7 +281,7 @@ impl<'a> StreamsGroupUpdate<'a> {
         let candidates: Vec<StreamsMemberSpec> = self.image.members().map(candidate).collect();
         let mut targets = match topology.is_ready() {
             true => assign(&candidates, topology, self.standbys),
-            false => SortedMap::new(),
+            false => BTreeMap::new(),
         };
         for StreamsMemberSpec { member, target, .. } in candidates {
             let new_target = targets.remove(&member).unwrap_or_default();

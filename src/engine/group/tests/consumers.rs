@@ -7,13 +7,13 @@ use crate::engine::group::snapshot::GroupSnapshot;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::TopicId;
-use crate::sorted::{SortedMap, SortedSet};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A client's partitions by topic.
-pub(super) type OwnedPartitions = SortedMap<TopicId, SortedSet<i32>>;
+pub(super) type OwnedPartitions = BTreeMap<TopicId, BTreeSet<i32>>;
 
 /// A client with the consumer protocol. It revokes partitions at once, and reports that with its next heartbeat.
 #[derive(Debug, Clone)]

@@ -11,8 +11,8 @@ use crate::protocol::codec::Request;
 use crate::protocol::consumer_protocol::decode_assignment;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::TopicId;
-use crate::sorted::{LargeMap, SortedSet};
 use kafka_protocol::messages as m;
+use std::collections::{BTreeMap, BTreeSet};
 
 fn image(cluster: &Cluster) -> Option<ConsumerGroupImage> {
     cluster.shards().find_map(|shard| shard.appended().group(GROUP)).map(|group| group.consumer.clone())
@@ -21,7 +21,7 @@ fn image(cluster: &Cluster) -> Option<ConsumerGroupImage> {
 /// Checks the coordinator's state against the partitions of clients with valid epochs.
 fn check_invariants(cluster: &Cluster, consumers: &[Consumer], eager: &EagerConsumer) {
     let Some(image) = image(cluster) else { return };
-    let mut held: LargeMap<(TopicId, i32), &str> = LargeMap::new();
+    let mut held: BTreeMap<(TopicId, i32), &str> = BTreeMap::new();
     for (id, _) in image.members() {
         let current = image.current(id);
         for (topic, numbers) in current.assigned.iter().chain(&current.pending_revocation) {
@@ -31,7 +31,7 @@ fn check_invariants(cluster: &Cluster, consumers: &[Consumer], eager: &EagerCons
         }
         assert!(current.epoch <= image.target_epoch() && image.target_epoch() <= image.epoch());
     }
-    let mut used: LargeMap<(TopicId, i32), &str> = LargeMap::new();
+    let mut used: BTreeMap<(TopicId, i32), &str> = BTreeMap::new();
     if !eager.id.is_empty() && image.member_epoch(&eager.id) == eager.generation {
         let topic = cluster.broker.image().topic_ids[TOPIC];
         used.extend(eager.owned.iter().map(|number| ((topic, *number), &*eager.id)));
@@ -204,7 +204,7 @@ fn no_partition_has_two_members_and_replay_equals_live() {
                 check_invariants(&run.cluster, &run.consumers, &run.eager);
             }
         }
-        let all: SortedSet<i32> = run.consumers.iter().flat_map(Consumer::partitions).collect();
+        let all: BTreeSet<i32> = run.consumers.iter().flat_map(Consumer::partitions).collect();
         assert_eq!(all, (0..run.partitions).collect(), "seed {seed}");
     }
 }

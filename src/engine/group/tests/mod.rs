@@ -20,13 +20,12 @@ use crate::engine::time::Instant;
 use crate::protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, ConnectionId, DirectoryId};
-use crate::sorted::{LargeMap, SortedMap};
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::protocol::StrBytes;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 const ME: BrokerId = BrokerId(1);
 const GROUP: &str = "billing";
@@ -48,8 +47,8 @@ pub(in crate::engine) struct Cluster {
     unpersisted_writes: VecDeque<u64>,
     /// The disk does not respond, so nothing is committed.
     pub is_disk_slow: bool,
-    pub responses: LargeMap<u64, Response>,
-    headers: LargeMap<u64, RequestHeader>,
+    pub responses: BTreeMap<u64, Response>,
+    headers: BTreeMap<u64, RequestHeader>,
     last_token: u64,
     /// The connection of the requests.
     pub connection: ConnectionId,
@@ -80,7 +79,7 @@ impl Cluster {
             host: "127.0.0.1".to_owned(),
             port: 9092,
             rack: None,
-            initial_voters: SortedMap::from([(ME, directory)]),
+            initial_voters: BTreeMap::from([(ME, directory)]),
             cluster,
         };
         let harness = Harness::new(ME.0);
@@ -122,8 +121,8 @@ impl Cluster {
             config,
             unpersisted_writes: VecDeque::new(),
             is_disk_slow: false,
-            responses: LargeMap::new(),
-            headers: LargeMap::new(),
+            responses: BTreeMap::new(),
+            headers: BTreeMap::new(),
             last_token: 0,
             connection: ConnectionId(1),
             closed: Vec::new(),

@@ -22,8 +22,8 @@ use crate::engine::time::WallTime;
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::LogId;
 use crate::protocol::records::{self, FilterResult};
-use crate::sorted::{LargeMap, LargeSet};
 use bytes::{Buf, Bytes};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How much of a log one step reads, in bytes: about a millisecond's work.
 const SLICE_BYTES: usize = 128 * 1024;
@@ -80,21 +80,21 @@ pub struct CleaningPass {
     position: i64,
     is_rewriting: bool,
     /// The last offset of each key in the dirty part.
-    offset_map: LargeMap<Box<[u8]>, i64>,
+    offset_map: BTreeMap<Box<[u8]>, i64>,
     offset_map_bytes: usize,
     aborted: Vec<AbortedTransaction>,
     /// Producers with batches of a transaction whose marker was not reached yet.
-    in_transaction: LargeSet<i64>,
+    in_transaction: BTreeSet<i64>,
     /// The offsets of markers without any records of their transaction. This pass drops their aborted transactions, and a later one removes
     /// the markers: a consumer that still gets the aborted transaction needs the marker to stop skipping.
-    empty_markers: LargeSet<i64>,
+    empty_markers: BTreeSet<i64>,
     /// The remaining size of each segment in bytes, by its base offset.
-    segments: LargeMap<i64, u64>,
+    segments: BTreeMap<i64, u64>,
     stats: CleanerStats,
     /// For a planted bug: keys with the same last byte are treated as equal.
     keys_collide: bool,
     /// For a planted bug: the last marker of each producer.
-    last_markers: Option<LargeMap<i64, i64>>,
+    last_markers: Option<BTreeMap<i64, i64>>,
 }
 
 /// What the pass does with a batch.
@@ -176,7 +176,7 @@ impl PartitionLog {
         let end = self.cleanable_end(cx.wall, stable_end, config);
         CleaningPass {
             keys_collide: cx.has_mutant(Mutant::CompactionKeysCollide),
-            last_markers: cx.has_mutant(Mutant::MarkersCompacted).then(LargeMap::new),
+            last_markers: cx.has_mutant(Mutant::MarkersCompacted).then(BTreeMap::new),
             log: self.id,
             truncations: self.truncations,
             first_dirty: self.clean_end(),
@@ -184,12 +184,12 @@ impl PartitionLog {
             high_watermark: high_watermark,
             position: self.clean_end(),
             is_rewriting: false,
-            offset_map: LargeMap::new(),
+            offset_map: BTreeMap::new(),
             offset_map_bytes: 0,
             aborted: self.aborted_transactions(self.start_offset, end),
-            in_transaction: LargeSet::new(),
-            empty_markers: LargeSet::new(),
-            segments: LargeMap::new(),
+            in_transaction: BTreeSet::new(),
+            empty_markers: BTreeSet::new(),
+            segments: BTreeMap::new(),
             stats: CleanerStats::default(),
         }
     }

@@ -6,8 +6,8 @@ use crate::engine::log::ProducerSummary;
 use crate::engine::log::testing::{LOG, NOW_MS, TestLog, marker};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::records::{BatchBuilder, Compression, Record};
-use crate::sorted::LargeMap;
 use proptest::prelude::*;
+use std::collections::BTreeMap;
 
 /// A topic in which every batch has its own segment.
 fn compacted_config() -> TopicConfig {
@@ -360,7 +360,7 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
 }
 
 /// The last value of each key after a read of the complete log.
-fn latest_values(records: &[Record]) -> LargeMap<Bytes, (i64, Option<Bytes>)> {
+fn latest_values(records: &[Record]) -> BTreeMap<Bytes, (i64, Option<Bytes>)> {
     let entry = |record: &Record| (record.key.clone().expect("a key"), (record.offset, record.value.clone()));
     records.iter().map(entry).collect()
 }

@@ -14,8 +14,8 @@ use crate::engine::log::producer_state::{EndTxnMarker, ProducerState, Unresolved
 use crate::engine::log::segments::Segments;
 use crate::engine::log::time_index::TimeIndex;
 use crate::protocol::batch::BatchHeader;
-use crate::sorted::LargeSet;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 const VERSION: u8 = 1;
@@ -133,7 +133,7 @@ impl PartitionLog {
 
     /// Drops aborted transactions whose markers compaction has removed since the checkpoint: consumers would skip records until a missing marker.
     fn drop_aborted_without_marker(&mut self, read: &dyn LogRead, checkpoint: i64) -> Result<(), ReadError> {
-        let mut removed = LargeSet::new();
+        let mut removed = BTreeSet::new();
         for aborted in self.producers.transactions.aborted_between(self.start_offset, checkpoint) {
             let marker = aborted.last_offset;
             let mut is_there = marker >= checkpoint;

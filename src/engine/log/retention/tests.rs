@@ -56,7 +56,7 @@ fn the_active_segment_goes_only_if_it_is_due_and_leaves_a_new_one() {
 #[test]
 fn a_segment_that_compaction_has_emptied_does_not_keep_what_follows_it() {
     let mut one = one_batch_per_segment(TopicConfig { retention_ms: Some(10_000), ..TopicConfig::default() }, 3);
-    one.log.segments.apply_compaction(&crate::sorted::LargeMap::new(), 1);
+    one.log.segments.apply_compaction(&std::collections::BTreeMap::new(), 1);
     assert_eq!(one.log.segments.list()[0].size_bytes, 0);
     one.harness.advance(11_500);
     assert_eq!(apply_retention(&mut one, 3), Some(2));

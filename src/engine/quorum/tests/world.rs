@@ -18,7 +18,7 @@ use crate::engine::testing::{Harness, MemoryStore};
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, DirectoryId, LogId};
 use crate::protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
-use crate::sorted::{LargeMap, LargeSet, SortedMap};
+use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 /// A running broker.
@@ -47,15 +47,15 @@ enum Event {
 }
 
 pub(super) struct World {
-    pub(super) nodes: SortedMap<BrokerId, Node>,
+    pub(super) nodes: BTreeMap<BrokerId, Node>,
     pub(super) now: Instant,
     pub(super) rng: Prng,
-    queue: LargeMap<(Instant, u64), Event>,
+    queue: BTreeMap<(Instant, u64), Event>,
     queued: u64,
     initial_voters: VoterSet,
     pub(super) cluster: ClusterConfig,
     /// Links that are cut, each way for itself.
-    pub(super) cut_links: LargeSet<(BrokerId, BrokerId)>,
+    pub(super) cut_links: BTreeSet<(BrokerId, BrokerId)>,
     /// Messages lost, in percent.
     pub(super) loss_percent: u64,
     /// The longest delay of a message and of a persist, in microseconds.
@@ -63,11 +63,11 @@ pub(super) struct World {
     pub(super) persist_us: u64,
     /// The most of the log in one response, in bytes.
     pub(super) fetch_max_bytes: usize,
-    leaders: LargeMap<i32, BrokerId>,
+    leaders: BTreeMap<i32, BrokerId>,
     /// What some broker knows to be committed: the epoch and the record at each offset.
-    pub(super) committed: LargeMap<i64, (i32, MetadataRecord)>,
+    pub(super) committed: BTreeMap<i64, (i32, MetadataRecord)>,
     /// In which epoch that was known first, by offset.
-    committed_in: LargeMap<i64, i32>,
+    committed_in: BTreeMap<i64, i32>,
     pub(super) steps: u64,
     writes: u64,
 }
@@ -102,18 +102,18 @@ impl World {
         World {
             nodes: nodes.collect(),
             now: Instant::ZERO,
-            queue: LargeMap::new(),
+            queue: BTreeMap::new(),
             queued: 0,
             initial_voters: (1..=voters).map(|n| (id(n), directory(n, 0))).collect(),
             cluster: ClusterConfig::preset(Timing::Lab, "world", 3),
-            cut_links: LargeSet::new(),
+            cut_links: BTreeSet::new(),
             loss_percent: 0,
             delay_us: 1_000,
             persist_us: 3_000,
             fetch_max_bytes: 1_000_000,
-            leaders: LargeMap::new(),
-            committed: LargeMap::new(),
-            committed_in: LargeMap::new(),
+            leaders: BTreeMap::new(),
+            committed: BTreeMap::new(),
+            committed_in: BTreeMap::new(),
             steps: 0,
             writes: 0,
             rng,
@@ -459,12 +459,12 @@ impl World {
         let is_owed = |(_, epoch): &(&i64, &i32)| **epoch < quorum.epoch();
         let last = self.committed_in.iter().rev().find(is_owed).map_or(0, |(last, _)| last + 1);
         assert!(quorum.log_end() >= last, "LeaderCompleteness: {id} leads without what is committed below {last}");
-        let mut epochs = LargeMap::new();
+        let mut epochs = BTreeMap::new();
         for batch in self.nodes[&id].harness.store.batches(LogId::METADATA) {
             epochs
                 .extend((batch.header.base_offset..batch.header.next_offset()).map(|o| (o, batch.header.leader_epoch)));
         }
-        for (offset, (epoch, _)) in self.committed.range(quorum.snapshot().log_start..last) {
+        for (offset, (epoch, _)) in self.committed.range(quorum.snapshot().log_start.min(last)..last) {
             assert_eq!(epochs.get(offset), Some(epoch), "LeaderCompleteness: of {id} at {offset}");
         }
     }
@@ -475,7 +475,7 @@ impl World {
         for (n, a) in logs.iter().enumerate() {
             for b in &logs[n + 1..] {
                 let (a, b) = (a.harness.store.batches(LogId::METADATA), b.harness.store.batches(LogId::METADATA));
-                let theirs: LargeMap<i64, _> = b.iter().map(|batch| (batch.header.base_offset, batch)).collect();
+                let theirs: BTreeMap<i64, _> = b.iter().map(|batch| (batch.header.base_offset, batch)).collect();
                 let shared = a.iter().filter_map(|batch| Some((batch, *theirs.get(&batch.header.base_offset)?)));
                 let mut must_match = false;
                 for (ours, theirs) in shared.rev() {
@@ -487,7 +487,7 @@ impl World {
     }
 }
 
-fn apply_committed(process: &mut Process, cx: &mut Ctx<'_>, known: &mut LargeMap<i64, (i32, MetadataRecord)>) {
+fn apply_committed(process: &mut Process, cx: &mut Ctx<'_>, known: &mut BTreeMap<i64, (i32, MetadataRecord)>) {
     for committed in process.quorum.take_committed(cx.log(), usize::MAX).expect("readable") {
         match committed {
             CommittedMetadata::Snapshot(image) => process.image = image,

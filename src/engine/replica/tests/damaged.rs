@@ -4,7 +4,7 @@ use super::*;
 use crate::engine::controller::record::DamagedReplica;
 use crate::engine::data_loss::LogLoss;
 use crate::engine::io::{LogRead, LogStore};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// Three batches of one record, and the second of a broker's replica is damaged.
 fn with_damage(brokers: &[i32], broker: i32) -> World {
@@ -96,7 +96,7 @@ fn a_partly_unreadable_log_is_marked_and_does_not_stop_the_broker() {
     store.are_headers_damaged = true;
     world.start(2);
     assert_eq!(stored_loss(&world, 2).map(|loss| loss.from), Some(1));
-    assert_eq!(world.nodes[&BrokerId(2)].replicas.damages.all().partitions, SortedMap::from([(P0, 1)]));
+    assert_eq!(world.nodes[&BrokerId(2)].replicas.damages.all().partitions, BTreeMap::from([(P0, 1)]));
     assert!(!has_failed(&world, 2));
     assert_eq!(world.fetch_one(2, 1).error, ErrorCode::KafkaStorageError, "a reader would skip what is missing");
 }

@@ -30,12 +30,11 @@ use crate::protocol::peer::{
     AlterPartitionItem, AlterPartitionResponse, AlterPartitionResult, PeerBody, PeerMessage, PeerRequest, PeerResponse,
 };
 use crate::protocol::records::BatchBuilder;
-use crate::sorted::{LargeMap, LargeSet, SortedMap, SortedSet};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::protocol::StrBytes;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// The controller is not one of the brokers.
@@ -58,24 +57,24 @@ struct Node {
     /// Writes that are not reported as safe yet: sequence number and number of operations.
     unpersisted_writes: VecDeque<(u64, usize)>,
     persisted_ops: usize,
-    responses: LargeMap<u64, Response>,
-    done_without_response: LargeSet<u64>,
+    responses: BTreeMap<u64, Response>,
+    done_without_response: BTreeSet<u64>,
     events: Vec<Event>,
 }
 
 #[derive(Debug, Clone)]
 struct World {
     config: ClusterConfig,
-    nodes: SortedMap<BrokerId, Node>,
+    nodes: BTreeMap<BrokerId, Node>,
     /// The controller's metadata.
     image: MetadataImage,
     messages: VecDeque<(BrokerId, BrokerId, PeerMessage)>,
     /// Links that drop messages, by sender and receiver.
-    cut: LargeSet<(BrokerId, BrokerId)>,
+    cut: BTreeSet<(BrokerId, BrokerId)>,
     /// Brokers that receive no metadata.
-    without_metadata: SortedSet<BrokerId>,
+    without_metadata: BTreeSet<BrokerId>,
     /// Brokers whose disks do not respond.
-    slow_disks: SortedSet<BrokerId>,
+    slow_disks: BTreeSet<BrokerId>,
     /// The controller's error for AlterPartition, instead of a decision.
     isr_error: Option<ErrorCode>,
     last_token: u64,
@@ -101,12 +100,12 @@ impl World {
     fn new(brokers: i32) -> World {
         let mut world = World {
             config: ClusterConfig::preset(Timing::Lab, "test", usize::try_from(brokers).expect("a few")),
-            nodes: SortedMap::new(),
+            nodes: BTreeMap::new(),
             image: MetadataImage::default(),
             messages: VecDeque::new(),
-            cut: LargeSet::new(),
-            without_metadata: SortedSet::new(),
-            slow_disks: SortedSet::new(),
+            cut: BTreeSet::new(),
+            without_metadata: BTreeSet::new(),
+            slow_disks: BTreeSet::new(),
             isr_error: None,
             last_token: 0,
             now: Instant::from_millis(10_000),
@@ -126,8 +125,8 @@ impl World {
                     is_up: false,
                     unpersisted_writes: VecDeque::new(),
                     persisted_ops: 0,
-                    responses: LargeMap::new(),
-                    done_without_response: LargeSet::new(),
+                    responses: BTreeMap::new(),
+                    done_without_response: BTreeSet::new(),
                     events: Vec::new(),
                 },
             );
@@ -146,7 +145,7 @@ impl World {
 
     fn create_partition(&mut self, id: PartitionId, replicas: &[i32]) {
         let topic = self.image.topics.entry(id.topic).or_insert_with(|| {
-            Arc::new(TopicImage { name: TOPIC_NAME.to_owned(), id: id.topic, partitions: SortedMap::new() })
+            Arc::new(TopicImage { name: TOPIC_NAME.to_owned(), id: id.topic, partitions: BTreeMap::new() })
         });
         self.image.topic_ids.insert(TOPIC_NAME.to_owned(), id.topic);
         let replicas = ids(replicas);
@@ -546,7 +545,7 @@ impl World {
         self.cut.extend([(BrokerId(a), BrokerId(b)), (BrokerId(b), BrokerId(a))]);
     }
 
-    fn isr(&self) -> SortedSet<i32> {
+    fn isr(&self) -> BTreeSet<i32> {
         self.state(P0).isr.iter().map(|id| id.0).collect()
     }
 }

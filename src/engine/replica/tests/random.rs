@@ -5,7 +5,7 @@ use super::*;
 use crate::engine::io::LogRead;
 use crate::engine::prng::Prng;
 use crate::protocol::records;
-use crate::sorted::{LargeMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A random run.
 struct RandomRun {
@@ -14,9 +14,9 @@ struct RandomRun {
     /// Requests that wait, with their value.
     waiting: Vec<(i32, u64, String)>,
     /// The acknowledged values, by offset.
-    acknowledged: LargeMap<i64, String>,
+    acknowledged: BTreeMap<i64, String>,
     /// The last high watermark seen, by broker and broker epoch.
-    high_watermarks: LargeMap<(i32, i64), i64>,
+    high_watermarks: BTreeMap<(i32, i64), i64>,
     written: u32,
     /// With several log directories: the randomness of the moves between them.
     moves: Option<Prng>,
@@ -32,8 +32,8 @@ impl RandomRun {
             world,
             prng: Prng::new(seed),
             waiting: Vec::new(),
-            acknowledged: LargeMap::new(),
-            high_watermarks: LargeMap::new(),
+            acknowledged: BTreeMap::new(),
+            high_watermarks: BTreeMap::new(),
             written: 0,
             moves: None,
         }
@@ -176,7 +176,7 @@ impl RandomRun {
     fn fence(&mut self, broker: i32) {
         self.world.set_fenced(broker, true);
         let dead = BrokerId(broker);
-        let is_up: SortedSet<BrokerId> =
+        let is_up: BTreeSet<BrokerId> =
             self.world.nodes.iter().filter(|(_, node)| node.is_up).map(|(id, _)| *id).collect();
         self.world.change_partition(P0, |state| {
             if state.isr.len() > 1 {
@@ -216,8 +216,8 @@ impl RandomRun {
         }
     }
 
-    fn values(&self, broker: i32) -> LargeMap<i64, (i32, String)> {
-        let mut values = LargeMap::new();
+    fn values(&self, broker: i32) -> BTreeMap<i64, (i32, String)> {
+        let mut values = BTreeMap::new();
         for batch in self.world.log(broker) {
             for record in records::decode(&batch).expect("records") {
                 let value = String::from_utf8(record.value.expect("a value").to_vec()).expect("text");

@@ -5,7 +5,7 @@
 //! transaction raises the producer epoch.
 
 use crate::protocol::error::ErrorCode;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Means: no producer id.
@@ -91,7 +91,7 @@ pub struct TransactionMetadata {
     /// Its state.
     pub status: TransactionStatus,
     /// The partitions of the transaction.
-    pub partitions: SortedSet<TopicPartition>,
+    pub partitions: BTreeSet<TopicPartition>,
     /// When the transaction started, in milliseconds of wall time; −1 if there was none.
     pub started_at_ms: i64,
     /// When the state last changed.
@@ -162,7 +162,7 @@ impl TransactionMetadata {
             last_producer_epoch: NO_EPOCH,
             timeout_ms,
             status: TransactionStatus::Empty,
-            partitions: SortedSet::new(),
+            partitions: BTreeSet::new(),
             started_at_ms: -1,
             updated_at_ms: now_ms,
             client_version: 0,
@@ -205,7 +205,7 @@ impl TransactionMetadata {
                 let ready = TransactionMetadata {
                     timeout_ms: init.timeout_ms,
                     status: TransactionStatus::Empty,
-                    partitions: SortedSet::new(),
+                    partitions: BTreeSet::new(),
                     started_at_ms: -1,
                     updated_at_ms: now_ms,
                     next_producer_id: NO_PRODUCER,
@@ -272,7 +272,7 @@ impl TransactionMetadata {
     pub fn add_partitions(
         &self,
         (producer_id, producer_epoch): (i64, i16),
-        partitions: &SortedSet<TopicPartition>,
+        partitions: &BTreeSet<TopicPartition>,
         client_version: i16,
         now_ms: i64,
     ) -> Result<Option<TransactionMetadata>, ErrorCode> {
@@ -282,7 +282,7 @@ impl TransactionMetadata {
         if is_open && partitions.is_subset(&self.partitions) {
             return Ok(None);
         }
-        let mut all = if is_open { self.partitions.clone() } else { SortedSet::new() };
+        let mut all = if is_open { self.partitions.clone() } else { BTreeSet::new() };
         all.extend(partitions.iter().cloned());
         Ok(Some(TransactionMetadata {
             status: TransactionStatus::Ongoing,
@@ -415,7 +415,7 @@ impl TransactionMetadata {
             previous_producer_id: if is_rotated { self.producer_id } else { self.previous_producer_id },
             next_producer_id: NO_PRODUCER,
             status,
-            partitions: SortedSet::new(),
+            partitions: BTreeSet::new(),
             updated_at_ms: now_ms,
             ..self.clone()
         }

@@ -1,7 +1,7 @@
 //! Tests the allowed requests in each state.
 
 use super::*;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 
 const NOW: i64 = 1_000;
 
@@ -19,7 +19,7 @@ fn ready(epoch: i16) -> TransactionMetadata {
 
 fn open(epoch: i16) -> TransactionMetadata {
     ready(epoch)
-        .add_partitions((7, epoch), &SortedSet::from([partition(0)]), 0, NOW)
+        .add_partitions((7, epoch), &BTreeSet::from([partition(0)]), 0, NOW)
         .expect("it may")
         .expect("a beginning")
 }
@@ -40,7 +40,7 @@ fn each_incarnation_of_a_producer_has_its_own_epoch() {
     assert_eq!((first.producer_epoch, first.status), (0, TransactionStatus::Empty));
     let Ok(InitOutcome::Ready(second)) = first.init(init(None), NOW, &mut no_id) else { panic!("ready") };
     assert_eq!(second.producer_epoch, 1);
-    let refused = second.add_partitions((7, 0), &SortedSet::from([partition(0)]), 0, NOW);
+    let refused = second.add_partitions((7, 0), &BTreeSet::from([partition(0)]), 0, NOW);
     assert_eq!(refused, Err(ErrorCode::ProducerFenced), "the life before");
     assert_eq!(second.end(end(0, true, 0), NOW, &mut no_id), Err(ErrorCode::ProducerFenced));
 }
@@ -59,7 +59,7 @@ fn a_producer_that_sends_its_epoch_may_retry_and_a_zombie_may_not() {
 fn an_open_transaction_is_aborted_before_its_id_is_initialized_again() {
     let Ok(InitOutcome::AbortFirst(fenced)) = open(2).init(init(None), NOW, &mut no_id) else { panic!("fenced") };
     assert_eq!((fenced.status, fenced.producer_epoch), (TransactionStatus::PrepareAbort, 3));
-    assert_eq!(fenced.partitions, SortedSet::from([partition(0)]), "where markers go");
+    assert_eq!(fenced.partitions, BTreeSet::from([partition(0)]), "where markers go");
     assert_eq!(fenced.init(init(None), NOW, &mut no_id), Err(ErrorCode::ConcurrentTransactions));
     let Ok(InitOutcome::Ready(next)) = fenced.complete(NOW).init(init(None), NOW, &mut no_id) else { panic!("ready") };
     assert_eq!(next.producer_epoch, 4);
@@ -76,7 +76,7 @@ fn used_up_epochs_lead_to_another_producer_id() {
     };
     assert_eq!((prepared.producer_id, prepared.producer_epoch), (7, i16::MAX), "markers are the old producer's");
     assert_eq!(prepared.next_id_and_epoch(), (9, 0));
-    let next = prepared.add_partitions((9, 0), &SortedSet::from([partition(1)]), 2, NOW);
+    let next = prepared.add_partitions((9, 0), &BTreeSet::from([partition(1)]), 2, NOW);
     assert_eq!(next, Err(ErrorCode::ConcurrentTransactions), "it is the new producer's, but not yet");
     assert_eq!(prepared.init(init(Some((9, 0))), NOW, &mut no_id), Err(ErrorCode::ConcurrentTransactions));
     let complete = prepared.complete(NOW);
@@ -94,7 +94,7 @@ fn version_one_ends_once_and_only_as_it_was_decided() {
     assert_eq!((prepared.status, prepared.producer_epoch), (TransactionStatus::PrepareCommit, 0));
     assert_eq!(prepared.end(end(0, true, 0), NOW, &mut no_id), Err(ErrorCode::ConcurrentTransactions));
     assert_eq!(prepared.end(end(0, false, 0), NOW, &mut no_id), Err(ErrorCode::InvalidTxnState));
-    let more = prepared.add_partitions((7, 0), &SortedSet::from([partition(1)]), 0, NOW);
+    let more = prepared.add_partitions((7, 0), &BTreeSet::from([partition(1)]), 0, NOW);
     assert_eq!(more, Err(ErrorCode::ConcurrentTransactions));
     let complete = prepared.complete(NOW);
     assert_eq!(complete.end(end(0, true, 0), NOW, &mut no_id), Ok(EndTxnOutcome::AlreadyEnded));
@@ -110,7 +110,7 @@ fn version_two_bumps_at_each_end_and_knows_a_repetition() {
     assert_eq!(prepared.end(end(0, true, 2), NOW, &mut no_id), Err(ErrorCode::ConcurrentTransactions));
     // It already has its next epoch, and ends a transaction that it has not started.
     assert_eq!(prepared.end(end(1, false, 2), NOW, &mut no_id), Err(ErrorCode::ConcurrentTransactions));
-    let more = prepared.add_partitions((7, 1), &SortedSet::from([partition(1)]), 2, NOW);
+    let more = prepared.add_partitions((7, 1), &BTreeSet::from([partition(1)]), 2, NOW);
     assert_eq!(more, Err(ErrorCode::ConcurrentTransactions));
     let committed = prepared.complete(NOW);
     let aborted = TransactionMetadata { status: TransactionStatus::CompleteAbort, ..committed.clone() };
@@ -136,9 +136,9 @@ fn version_two_bumps_at_each_end_and_knows_a_repetition() {
 fn partitions_are_added_once_and_verified_one_by_one() {
     let state = open(0);
     assert_eq!((state.started_at_ms, state.status), (NOW, TransactionStatus::Ongoing));
-    assert_eq!(state.add_partitions((7, 0), &SortedSet::from([partition(0)]), 0, NOW + 5), Ok(None));
+    assert_eq!(state.add_partitions((7, 0), &BTreeSet::from([partition(0)]), 0, NOW + 5), Ok(None));
     let more =
-        state.add_partitions((7, 0), &SortedSet::from([partition(1)]), 0, NOW + 5).expect("it may").expect("one more");
+        state.add_partitions((7, 0), &BTreeSet::from([partition(1)]), 0, NOW + 5).expect("it may").expect("one more");
     assert_eq!((more.started_at_ms, more.partitions.len()), (NOW, 2));
     assert_eq!(state.verify((7, 0), &partition(0)), Ok(()));
     assert_eq!(state.verify((7, 0), &partition(1)), Err(ErrorCode::TransactionAbortable));

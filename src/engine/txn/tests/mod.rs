@@ -173,7 +173,7 @@ impl World {
         assert!(part.error.is_none(), "{:?}", part.error);
         let mut aborted = part.aborted.clone().unwrap_or_default();
         aborted.sort_by_key(|transaction| transaction.first_offset);
-        let mut skipped = crate::sorted::LargeSet::new();
+        let mut skipped = std::collections::BTreeSet::new();
         let mut values = Vec::new();
         let batches: Vec<Batch> = part.records.clone();
         for batch in batches {

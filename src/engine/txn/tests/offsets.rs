@@ -140,7 +140,7 @@ fn offsets_join_a_transaction_of_version_two_by_themselves_and_survive_their_coo
 
 #[test]
 fn a_stable_offset_fetch_never_returns_an_old_offset_while_a_transaction_ends() {
-    let mut outcomes = crate::sorted::LargeSet::new();
+    let mut outcomes = std::collections::BTreeSet::new();
     for writes in 0..8 {
         let mut world = World::new(1);
         world.group_coordinator();

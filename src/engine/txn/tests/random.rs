@@ -4,7 +4,7 @@
 
 use super::*;
 use crate::engine::prng::Prng;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 
 /// The outcome of a transfer, according to its producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -183,7 +183,7 @@ fn a_transfer_is_atomic_whichever_broker_crashes() {
         let mut accounts = Vec::new();
         for partition in [0, 1] {
             let (_, values) = bank.world.read_committed(partition);
-            let found: SortedSet<String> = values.iter().cloned().collect();
+            let found: BTreeSet<String> = values.iter().cloned().collect();
             assert_eq!(found.len(), values.len(), "seed {seed}: a half is there twice: {values:?}");
             accounts.push(found);
         }

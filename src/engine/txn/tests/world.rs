@@ -8,10 +8,9 @@ use crate::engine::testing::Harness;
 use crate::protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
 use crate::protocol::ids::{BrokerId, ConnectionId, DirectoryId, PartitionId};
 use crate::protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
-use crate::sorted::{LargeMap, SortedMap};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 pub(in crate::engine) const TOPIC: &str = "orders";
 
@@ -32,10 +31,10 @@ struct Node {
 
 /// A cluster of simulated brokers, with their stores and the messages between them.
 pub(in crate::engine) struct World {
-    nodes: LargeMap<i32, Node>,
+    nodes: BTreeMap<i32, Node>,
     messages: VecDeque<(i32, BrokerId, PeerMessage)>,
-    pub(in crate::engine) responses: LargeMap<u64, Response>,
-    headers: LargeMap<u64, RequestHeader>,
+    pub(in crate::engine) responses: BTreeMap<u64, Response>,
+    headers: BTreeMap<u64, RequestHeader>,
     last_token: u64,
     /// The connection of the clients' requests.
     pub(in crate::engine) connection: u64,
@@ -67,12 +66,12 @@ impl World {
         cluster.transaction_topic_num_partitions = 2;
         change(&mut cluster);
         let directory = |id: i32| DirectoryId(uuid::Uuid::from_u128(u128::try_from(id).expect("an id")));
-        let initial_voters: SortedMap<_, _> = (1..=brokers).map(|id| (BrokerId(id), directory(id))).collect();
+        let initial_voters: BTreeMap<_, _> = (1..=brokers).map(|id| (BrokerId(id), directory(id))).collect();
         let mut world = World {
-            nodes: LargeMap::new(),
+            nodes: BTreeMap::new(),
             messages: VecDeque::new(),
-            responses: LargeMap::new(),
-            headers: LargeMap::new(),
+            responses: BTreeMap::new(),
+            headers: BTreeMap::new(),
             last_token: 0,
             connection: 1,
             lose_markers: false,

@@ -6,7 +6,6 @@
 use super::synonyms::{SYNONYMS, SynonymTarget};
 use crate::common::language::{CommandDoc, Completion, CompletionValue};
 use crate::common::lessons::lessons;
-use crate::sorted::Sorting;
 use crate::tui::keymap;
 use crate::tui::screens::Screen;
 use nucleo_matcher::pattern::{CaseMatching, Normalization, Pattern};
@@ -146,7 +145,7 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMat
     for doc in commands {
         let mut letters = Vec::new();
         let score = pattern.indices(Utf32Str::new(&doc.name, &mut characters), &mut matcher, &mut letters);
-        letters.order();
+        letters.sort();
         match (rank(&doc.name, &lower, is_ended), score) {
             (Some(rank), _) => found.push((score.unwrap_or(0), command_match(doc, letters, rank))),
             (None, Some(score)) => found.push((score + 1_000, command_match(doc, letters, MatchRank::Fuzzy))),
@@ -163,7 +162,7 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMat
             found.push((0, synonym_match(word, *synonym, MatchRank::WordPrefix)));
         }
     }
-    found.order_by(|(a, left), (b, right)| {
+    found.sort_by(|(a, left), (b, right)| {
         let order = left.rank.cmp(&right.rank);
         let order =
             if left.rank == MatchRank::Fuzzy { order } else { order.then(right.is_read_only.cmp(&left.is_read_only)) };

@@ -97,11 +97,11 @@ mod tests {
     use super::*;
     use crate::common::language::{command_docs, parse_line};
     use crate::common::lessons::lessons;
-    use crate::sorted::SortedSet;
+    use std::collections::BTreeSet;
 
     #[test]
     fn every_synonym_has_a_target_and_is_no_command() {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         for (word, target) in SYNONYMS {
             assert!(seen.insert(*word), "{word} stands there twice");
             assert!(parse_line(word).is_err(), "{word} is a command");

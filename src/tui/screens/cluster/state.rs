@@ -1,8 +1,8 @@
 //! The state of the Cluster screen.
 
 use crate::common::picture::view::{BrokerId, PartitionName, RowSort};
-use crate::sorted::SortedSet;
 use crate::tui::list::ListState;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The length of the timeline at the start, in milliseconds.
@@ -25,7 +25,7 @@ pub struct ClusterScreen {
     /// The user has selected the partition.
     pub is_chosen: bool,
     /// Kafka's own topics with a row for each partition.
-    pub opened: SortedSet<Arc<str>>,
+    pub opened: BTreeSet<Arc<str>>,
     /// The broker of the selected column.
     pub broker: Option<BrokerId>,
     pub sort: RowSort,
@@ -44,7 +44,7 @@ impl Default for ClusterScreen {
         ClusterScreen {
             list: ListState::default(),
             is_chosen: false,
-            opened: SortedSet::new(),
+            opened: BTreeSet::new(),
             broker: None,
             sort: RowSort::default(),
             dense: false,

@@ -6,7 +6,6 @@
 use super::FaultsPane;
 use super::view::{fault_mark, forecast_command};
 use crate::common::picture::view::{ActiveFault, BrokerState, ClusterView, ImpactKind, ImpactPoint, Severity};
-use crate::sorted::Sorting;
 use crate::tui::glyphs;
 use crate::tui::keymap::key_for_command;
 use crate::tui::list::first_visible;
@@ -156,7 +155,7 @@ fn allocate_rows(points: &[&ImpactPoint], width: u16, available: usize) -> Vec<u
         points.iter().map(|point| u16::try_from(wrap_point(point, width).len()).unwrap_or(1).max(1)).collect();
     let mut rows = vec![1; points.len()];
     let mut order: Vec<usize> = (0..points.len()).collect();
-    order.order_by_key(|at| std::cmp::Reverse(point_priority(points[*at].kind)));
+    order.sort_by_key(|at| std::cmp::Reverse(point_priority(points[*at].kind)));
     let mut left = available.saturating_sub(points.len());
     while let Some(at) = order.iter().copied().filter(|at| rows[*at] < wanted[*at]).min_by_key(|at| rows[*at])
         && left > 0

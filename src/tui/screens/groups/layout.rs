@@ -5,7 +5,6 @@
 use super::view::{ACTIVITY_CELLS, LIST_CELLS, has_side_list, list_rows, visible_groups};
 use super::{GroupsPane, GroupsScreen, share_group};
 use crate::common::picture::view::{GroupDetail, GroupPartition, GroupsView, PartitionName};
-use crate::sorted::Sorting;
 use crate::tui::layout::{FrameLayout, HeightClass};
 use crate::tui::pen::width;
 use ratatui::layout::{Position, Rect};
@@ -184,7 +183,7 @@ impl AssignmentGrid {
 /// The rows of the lag table, the largest lag first.
 pub(super) fn partitions_by_lag(group: &GroupDetail) -> Vec<&GroupPartition> {
     let mut rows: Vec<_> = group.partitions.iter().collect();
-    rows.order_by_key(|one| std::cmp::Reverse(one.lag()));
+    rows.sort_by_key(|one| std::cmp::Reverse(one.lag()));
     rows
 }
 

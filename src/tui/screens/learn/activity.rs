@@ -5,13 +5,13 @@
 
 use crate::common::language::timeouts::{format_with_kafka_default, kafka_defaults};
 use crate::common::picture::view::{BrokerCard, ClusterView, WireEnd, WireMessage, WireState, short_client};
-use crate::sorted::{SortedMap, Sorting};
 use crate::tui::glyphs;
 use crate::tui::numbers::format_span;
 use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::tui::theme::ColorRole;
 use crate::tui::widgets::mark;
 use ratatui::layout::Rect;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The width of names: those of the program's own clients fit if there is room.
@@ -126,7 +126,7 @@ fn is_lesson_client(client: &str) -> bool {
 
 /// The clients by name, those with errors first.
 fn client_progress(view: &ClusterView) -> Vec<(Arc<str>, ClientProgress)> {
-    let mut clients: SortedMap<Arc<str>, ClientProgress> = SortedMap::new();
+    let mut clients: BTreeMap<Arc<str>, ClientProgress> = BTreeMap::new();
     for message in view.wire.iter().flat_map(|wire| &wire.messages) {
         let (name, broker) = match (&message.from, &message.to) {
             (WireEnd::Client(name), broker) | (broker, WireEnd::Client(name)) if is_lesson_client(name) => {
@@ -149,7 +149,7 @@ fn client_progress(view: &ClusterView) -> Vec<(Arc<str>, ClientProgress)> {
         }
     }
     let mut clients: Vec<(Arc<str>, ClientProgress)> = clients.into_iter().collect();
-    clients.order_by_key(|(_, progress)| (progress.failures == 0, progress.in_flight.is_none()));
+    clients.sort_by_key(|(_, progress)| (progress.failures == 0, progress.in_flight.is_none()));
     clients
 }
 

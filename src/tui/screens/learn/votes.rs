@@ -4,12 +4,12 @@
 //! Invariant: while hands are counted, digits do not open other screens.
 
 use crate::common::picture::view::{LessonAction, LessonView};
-use crate::sorted::SortedMap;
 use crate::tui::msg::Cmd;
 use crate::tui::pen::{Pen, width};
 use crate::tui::theme::ColorRole;
 use crossterm::event::KeyCode;
 use ratatui::layout::Rect;
+use std::collections::BTreeMap;
 
 /// More hands than in any hall.
 const VOTES_MAX: u32 = 99_999;
@@ -29,7 +29,7 @@ struct VoteEntry {
 /// The votes of a class for the answers of each question, and the count that the presenter is typing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Votes {
-    counts: SortedMap<QuestionKey, Vec<u32>>,
+    counts: BTreeMap<QuestionKey, Vec<u32>>,
     counting: Option<VoteEntry>,
 }
 

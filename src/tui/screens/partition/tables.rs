@@ -4,7 +4,6 @@
 
 use super::view::join_brokers;
 use crate::common::picture::view::{BrokerId, PartitionDetailView, ProducerDetailView, ReplicaRole};
-use crate::sorted::Sorting;
 use crate::tui::glyphs;
 use crate::tui::layout::{FrameLayout, WidthClass};
 use crate::tui::numbers::{UNKNOWN, format_offset, plural};
@@ -50,7 +49,7 @@ fn draw_epochs(pen: &mut Pen<'_>, xray: &PartitionDetailView, area: Rect) {
     let Some(of_leader) = xray.leader_replica().or(xray.replicas.first()) else { return };
     let mut all: Vec<i32> =
         xray.replicas.iter().flat_map(|replica| replica.epochs.iter().map(|(epoch, _)| *epoch)).collect();
-    all.order();
+    all.sort();
     all.dedup();
     if all.is_empty() {
         let reason = if xray.is_attached { "only brokers exchange them" } else { "no broker has reported yet" };
@@ -139,7 +138,7 @@ fn draw_replica_sets(pen: &mut Pen<'_>, xray: &PartitionDetailView, area: Rect) 
     let ids = |brokers: &[BrokerId]| if brokers.is_empty() { UNKNOWN.to_owned() } else { join_brokers(brokers) };
     let elr_note = if xray.elr.is_empty() { "none needed" } else { "complete, may lead (KIP-966)" };
     let mut near: Vec<BrokerId> = xray.follower_readers.iter().map(|reader| reader.broker).collect();
-    near.order();
+    near.sort();
     near.dedup();
     let mut names: Vec<&str> = xray.follower_readers.iter().map(|reader| &*reader.client).collect();
     names.dedup();

@@ -8,7 +8,6 @@ use super::view::{PartitionLayout, ReplicaTrack, name_width, selected_replica};
 use crate::common::picture::view::{
     BrokerState, ClusterView, PartitionDetailView, ReplicaDetail, ReplicaRole, TruncationStage,
 };
-use crate::sorted::SortedSet;
 use crate::tui::glyphs;
 use crate::tui::layout::{FrameLayout, WidthClass};
 use crate::tui::model::Model;
@@ -20,6 +19,7 @@ use crate::tui::widgets::mark;
 use crate::tui::widgets::offset_axis::OffsetAxis;
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// Last stable offset.
@@ -41,7 +41,7 @@ const BORDER: &str = "▏";
 
 /// The visible leader epochs, in order.
 pub(super) fn epochs_in_view(xray: &PartitionDetailView, axis: &OffsetAxis) -> Vec<i32> {
-    let mut epochs = SortedSet::new();
+    let mut epochs = BTreeSet::new();
     for replica in &xray.replicas {
         epochs.extend(epoch_spans(replica, axis).into_iter().map(|(epoch, ..)| epoch));
     }

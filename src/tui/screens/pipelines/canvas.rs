@@ -8,11 +8,11 @@
 use super::PipelineNode;
 use super::layout::{EdgeSegment, GraphLayout, NodeSlot};
 use crate::common::picture::view::{PipelineEdge, Pipelines};
-use crate::sorted::{SortedMap, SortedSet};
 use crate::tui::numbers::{format_count, format_lag};
 use crate::tui::pen::{Pen, width};
 use crate::tui::theme::ColorRole;
 use ratatui::layout::{Position, Rect};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The least and greatest width of a box.
 const BOX: (u16, u16) = (16, 24);
@@ -88,7 +88,7 @@ impl BoxGrid {
 /// The lines, cell by cell.
 #[derive(Debug, Default)]
 struct EdgeCanvas {
-    cells: SortedMap<(u16, u16), (u8, bool)>,
+    cells: BTreeMap<(u16, u16), (u8, bool)>,
 }
 
 impl EdgeCanvas {
@@ -199,7 +199,7 @@ pub(super) fn draw_edges(pen: &mut Pen<'_>, pipelines: &Pipelines, plan: &GraphL
 fn visible_segments<'a>(plan: &'a GraphLayout, grid: &BoxGrid) -> Vec<VisibleSegment<'a>> {
     let mut drawn = Vec::new();
     // Lines from different places turn at different columns, so that users can follow them.
-    let mut turns: SortedMap<usize, SortedSet<usize>> = SortedMap::new();
+    let mut turns: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
     for segment in &plan.segments {
         if plan.slots[segment.from].row != plan.slots[segment.to].row {
             turns.entry(plan.slots[segment.from].column).or_default().insert(segment.from);

@@ -11,7 +11,7 @@
 
 use super::PipelineNode;
 use crate::common::picture::view::Pipelines;
-use crate::sorted::{SortedMap, Sorting};
+use std::collections::BTreeMap;
 
 /// How often the rows are aligned, in each direction.
 const SWEEPS: usize = 3;
@@ -84,12 +84,12 @@ fn build_graph(pipelines: &Pipelines) -> (Graph, usize) {
             let waits = edges.clone().filter_map(|edge| edge.waits).max();
             std::cmp::Reverse((waits, edges.filter_map(|edge| edge.records_per_s).sum::<u64>()))
         };
-        applications.order_by_key(busy);
+        applications.sort_by_key(busy);
         left_out = applications.len().saturating_sub(NODES_MAX / 2);
         applications.truncate(NODES_MAX / 2);
-        applications.order();
+        applications.sort();
     }
-    let mut numbers: SortedMap<PipelineNode, usize> = SortedMap::new();
+    let mut numbers: BTreeMap<PipelineNode, usize> = BTreeMap::new();
     let mut graph = Graph { nodes: Vec::new(), edges: Vec::new() };
     let mut number_of = |node: PipelineNode, nodes: &mut Vec<PipelineNode>| {
         *numbers.entry(node.clone()).or_insert_with(|| {
@@ -266,7 +266,7 @@ impl GraphLayout {
         };
         let mut preferred_rows: Vec<(usize, usize)> =
             column.iter().map(|number| (preferred(*number), *number)).collect();
-        preferred_rows.order_by_key(|(preferred, _)| *preferred);
+        preferred_rows.sort_by_key(|(preferred, _)| *preferred);
         let mut free = 0;
         for (at, (preferred, number)) in preferred_rows.into_iter().enumerate() {
             let row = (preferred / 2).max(free);

@@ -13,7 +13,6 @@ use super::layout::{GraphLayout, NodeSlot};
 use super::view::active_tap;
 use super::{details, records};
 use crate::common::picture::view::{ClusterView, PipelineEdge, Pipelines};
-use crate::sorted::{SortedSet, Sorting};
 use crate::tui::glyphs;
 use crate::tui::layout::FrameLayout;
 use crate::tui::list::{VisibleRange, visible_range};
@@ -22,6 +21,7 @@ use crate::tui::numbers::{LOADING, format_count, format_lag};
 use crate::tui::pen::{Pen, styled, truncate_middle};
 use crate::tui::theme::{Background, ColorRole};
 use ratatui::layout::Rect;
+use std::collections::BTreeSet;
 
 /// Cells of an indented name, of a rate, and of the number of waiting records.
 const NAME_CELLS: u16 = 30;
@@ -42,7 +42,7 @@ pub(super) struct TreeRow {
 pub(super) fn neighbours(plan: &GraphLayout, node: &PipelineNode, forward: bool) -> Vec<PipelineNode> {
     let is_it = |place: &NodeSlot| place.node.as_ref() == Some(node);
     let mut open: Vec<usize> = plan.slots.iter().position(is_it).into_iter().collect();
-    let mut found: SortedSet<usize> = SortedSet::new();
+    let mut found: BTreeSet<usize> = BTreeSet::new();
     while let Some(at) = open.pop() {
         for piece in &plan.segments {
             let (here, there) = if forward { (piece.from, piece.to) } else { (piece.to, piece.from) };
@@ -55,14 +55,14 @@ pub(super) fn neighbours(plan: &GraphLayout, node: &PipelineNode, forward: bool)
         }
     }
     let mut places: Vec<&NodeSlot> = found.iter().map(|place| &plan.slots[*place]).collect();
-    places.order_by_key(|place| place.row);
+    places.sort_by_key(|place| place.row);
     places.into_iter().filter_map(|place| place.node.clone()).collect()
 }
 
 /// All items with a place, in the direction of the data.
 pub(super) fn rows(plan: &GraphLayout) -> Vec<TreeRow> {
     let mut begins: Vec<&NodeSlot> = plan.slots.iter().filter(|place| place.node.is_some()).collect();
-    begins.order_by_key(|place| (place.column, place.row));
+    begins.sort_by_key(|place| (place.column, place.row));
     let mut rows: Vec<TreeRow> = Vec::new();
     for node in begins.into_iter().filter_map(|place| place.node.clone()) {
         let mut open = vec![TreeRow { node, from: None, depth: 0 }];

@@ -6,7 +6,6 @@ use super::canvas::BoxGrid;
 use super::layout::{GraphLayout, NodeSlot};
 use super::{PipelineNode, TapRequest, TapState, list, view};
 use crate::common::language::{self as wish, Command, Reply};
-use crate::sorted::Sorting;
 use crate::tui::layout::FrameLayout;
 use crate::tui::list::ListMove;
 use crate::tui::model::Model;
@@ -53,7 +52,7 @@ fn next_node(plan: &GraphLayout, selected: &PipelineNode, to: ListMove) -> Optio
         }
         _ => {
             let mut column: Vec<&NodeSlot> = nodes().filter(|place| place.column == here.column).collect();
-            column.order_by_key(|place| place.row);
+            column.sort_by_key(|place| place.row);
             let at = column.iter().position(|place| place.row == here.row)?;
             column.get(to.apply(at, column.len(), 5)).copied()
         }

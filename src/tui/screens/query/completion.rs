@@ -4,8 +4,8 @@
 
 use crate::common::files::saved_queries::CLUSTER_TABLES;
 use crate::common::language::DisplayRecord;
-use crate::sorted::{SortedMap, SortedSet};
 use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The columns of every topic.
@@ -60,7 +60,7 @@ const DEPTH_MAX: usize = 8;
 /// The known names of fields, by the path of their object.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct KnownFields {
-    by_path: SortedMap<Vec<String>, SortedSet<String>>,
+    by_path: BTreeMap<Vec<String>, BTreeSet<String>>,
     count: usize,
 }
 

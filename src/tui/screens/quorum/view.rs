@@ -17,7 +17,6 @@ use super::{keys, lanes, lists};
 use crate::common::picture::view::{
     Ballot, BrokerId, ClockMode, ClusterView, QuorumReach, QuorumReplica, QuorumState, QuorumView, VoteState,
 };
-use crate::sorted::Sorting;
 use crate::tui::draw::draw_confirm_hint;
 use crate::tui::glyphs;
 use crate::tui::keymap::KeyTable;
@@ -408,7 +407,7 @@ fn draw_ballot_bar(pen: &mut Pen<'_>, ballot: &Ballot, area: Rect, each: u16, ne
     };
     pen.styled_text(area.x, area.y, TALLY_CELLS - 1, &tally);
     let mut votes: Vec<&(BrokerId, VoteState)> = ballot.votes.iter().collect();
-    votes.order_by_key(|(voter, vote)| (vote_rank(vote), *voter != ballot.candidate, *voter));
+    votes.sort_by_key(|(voter, vote)| (vote_rank(vote), *voter != ballot.candidate, *voter));
     for (at, (voter, vote)) in (0u16..).zip(votes) {
         let after_mark = u16::from(at >= needed.0);
         let x = area.x + TALLY_CELLS + at * each + after_mark;

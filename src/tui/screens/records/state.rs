@@ -10,10 +10,10 @@ use crate::common::language::record_filter as query;
 use crate::common::language::record_filter::RecordFilter;
 use crate::common::language::values::parse_duration;
 use crate::common::picture::view::{ClusterView, PartitionName, ReadRequest, TailBatch, TailStart};
-use crate::sorted::{LargeMap, large};
 use crate::tui::list::ListState;
 use crate::tui::numbers::{format_clock, format_offset, format_span};
 use crate::tui::widgets::json::JsonLine;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tui_input::Input;
 
@@ -66,7 +66,7 @@ pub struct RecordsScreen {
     /// The field that the user edits.
     pub prompt: Option<QueryPrompt>,
     /// The records so far.
-    pub records: LargeMap<RecordPosition, DisplayRecord>,
+    pub records: BTreeMap<RecordPosition, DisplayRecord>,
     /// The list of the records; without a selection the newest is shown in follow mode, else the first.
     pub list: ListState<RecordPosition>,
     /// The number of records that were read.
@@ -106,7 +106,7 @@ impl RecordsScreen {
             condition: String::new(),
             start_label: default_start_label(),
             prompt: None,
-            records: LargeMap::new(),
+            records: BTreeMap::new(),
             list: ListState::default(),
             read: 0,
             matched: 0,
@@ -181,7 +181,7 @@ impl RecordsScreen {
     }
 
     /// The visible records, in the order of time. In the past these are the older ones of those that were read.
-    fn visible(&self) -> large::Iter<'_, RecordPosition, DisplayRecord> {
+    fn visible(&self) -> std::collections::btree_map::Range<'_, RecordPosition, DisplayRecord> {
         match self.until_ms {
             Some(until_ms) => self.records.range(..=(until_ms, i32::MAX, i64::MAX)),
             None => self.records.range(..),

@@ -11,7 +11,6 @@ use crate::common::picture::messages::CAPACITY;
 use crate::common::picture::view::{
     BrokerId, ClusterView, QuorumRole, TimelineEvent, WireEnd, WireMessage, WireState, WireView, short_client,
 };
-use crate::sorted::Sorting;
 use crate::tui::glyphs;
 use crate::tui::model::Model;
 use crate::tui::numbers::format_span;
@@ -63,17 +62,17 @@ impl Lifelines {
                 clients.push(end.clone());
             }
         }
-        clients.order_by_key(|end| (usize::MAX - uses(end), end.clone()));
+        clients.sort_by_key(|end| (usize::MAX - uses(end), end.clone()));
         let mut brokers: Vec<WireEnd> = view.brokers.iter().map(|card| WireEnd::Broker(card.id)).collect();
-        brokers.order_by_key(|end| (usize::MAX - uses(end), end.clone()));
+        brokers.sort_by_key(|end| (usize::MAX - uses(end), end.clone()));
         brokers.truncate(most - usize::from(!clients.is_empty()));
         let client_lanes = most - brokers.len();
         if clients.len() > client_lanes {
             clients.truncate(client_lanes.saturating_sub(1));
             clients.push(WireEnd::Client(OTHERS.into()));
         }
-        clients.order();
-        brokers.order();
+        clients.sort();
+        brokers.sort();
         let ends: Vec<WireEnd> = clients.into_iter().chain(brokers).collect();
         let step = available / u16::try_from(ends.len().max(1)).unwrap_or(1);
         let shift_us = match view.host.world {

@@ -13,7 +13,6 @@
 
 use super::{detail, keys, sequence_diagram};
 use crate::common::picture::view::{ClockMode, ClusterView, WireMessage, WireState, WireView};
-use crate::sorted::Sorting;
 use crate::tui::keymap::KeyTable;
 use crate::tui::layout::{FrameLayout, HeightClass, WidthClass};
 use crate::tui::model::Model;
@@ -147,7 +146,7 @@ pub(super) fn in_flight(wire: &WireView) -> Vec<&WireMessage> {
         WireState::InFlight(Some(at_us)) => at_us,
         _ => u64::MAX,
     };
-    messages.order_by_key(|message| (arrives(message), message.id));
+    messages.sort_by_key(|message| (arrives(message), message.id));
     messages
 }
 

@@ -20,8 +20,8 @@ use crate::common::picture::view::DataKind;
 use crate::engine::controller::record::PartitionState;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{SortedMap, SortedSet, Sorting};
 use poll_kind::PollKind;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// After this long without an answer a broker counts as silent, in milliseconds: several times as long as answers take, within these bounds.
@@ -112,21 +112,21 @@ pub(super) struct Poller {
     scope: PollScope,
     budget: RequestBudget,
     /// When each was asked last.
-    last_sent_ms: SortedMap<PollKind, u64>,
-    in_flight: SortedMap<u64, InFlightPoll>,
+    last_sent_ms: BTreeMap<PollKind, u64>,
+    in_flight: BTreeMap<u64, InFlightPoll>,
     last_request_id: u64,
     /// Requests that this cluster does not support.
-    unsupported: SortedSet<&'static str>,
+    unsupported: BTreeSet<&'static str>,
     /// How many groups of each broker were described so far.
-    group_cursors: SortedMap<BrokerId, usize>,
+    group_cursors: BTreeMap<BrokerId, usize>,
     /// Clusters before 3.0 are asked for the offsets of one group at a time.
     one_group_at_a_time: bool,
     /// Brokers that failed once since they answered last.
-    suspect: SortedSet<BrokerId>,
+    suspect: BTreeSet<BrokerId>,
     /// Brokers that do not answer.
-    pub(super) silent: SortedMap<BrokerId, BrokerSilence>,
+    pub(super) silent: BTreeMap<BrokerId, BrokerSilence>,
     /// Brokers that answer, and when they did last.
-    pub(super) responding: SortedMap<BrokerId, u64>,
+    pub(super) responding: BTreeMap<BrokerId, u64>,
     /// Why no broker answers at the configured addresses.
     pub(super) bootstrap_error: Option<String>,
     /// How many requests were sent.
@@ -144,15 +144,15 @@ impl Poller {
             remote: RemoteState::default(),
             scope: PollScope::default(),
             budget: RequestBudget::new(per_second),
-            last_sent_ms: SortedMap::new(),
-            in_flight: SortedMap::new(),
+            last_sent_ms: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             last_request_id: 0,
-            unsupported: SortedSet::new(),
-            group_cursors: SortedMap::new(),
+            unsupported: BTreeSet::new(),
+            group_cursors: BTreeMap::new(),
             one_group_at_a_time: false,
-            suspect: SortedSet::new(),
-            silent: SortedMap::new(),
-            responding: SortedMap::new(),
+            suspect: BTreeSet::new(),
+            silent: BTreeMap::new(),
+            responding: BTreeMap::new(),
             bootstrap_error: None,
             sent: 0,
             slowest_ms: TIMEOUT_MS.1 / TIMEOUT_FACTOR,
@@ -199,7 +199,7 @@ impl Poller {
         }
         // Leaders of partitions that a group reads, and whose end was not requested.
         let new = now.ends.iter().filter(|id| before.ends.binary_search(id).is_err());
-        let leaders: SortedSet<BrokerId> = new.filter_map(|id| self.remote.image.partition(*id)?.leader).collect();
+        let leaders: BTreeSet<BrokerId> = new.filter_map(|id| self.remote.image.partition(*id)?.leader).collect();
         let known = before.predicates.iter().map(|watched| watched.id).max();
         let predicates: Vec<&WatchedPredicate> =
             now.predicates.iter().filter(|watched| Some(watched.id) > known).collect();
@@ -314,7 +314,7 @@ impl Poller {
 
     /// How often the data in view is requested, in milliseconds: more often while something happens, less often if it takes many requests.
     fn view_period_ms(&self, now_ms: u64) -> u64 {
-        let (mut leaders, mut hosts) = (SortedSet::new(), SortedSet::new());
+        let (mut leaders, mut hosts) = (BTreeSet::new(), BTreeSet::new());
         for state in self.scope.partitions.iter().filter_map(|id| self.remote.image.partition(*id)) {
             leaders.extend(state.leader);
             hosts.extend(state.replicas.iter().copied());
@@ -406,7 +406,7 @@ impl Poller {
             (self.last_sent_ms.get(&kind).map_or(0, |at_ms| at_ms + self.period_ms(kind, view_ms)), kind)
         };
         let mut due_polls: Vec<(u64, PollKind)> = kinds.into_iter().filter(is_free).map(due).collect();
-        due_polls.order();
+        due_polls.sort();
         due_polls
     }
 
@@ -551,7 +551,7 @@ impl Poller {
                 // One of them is `min.insync.replicas`, which decides whether a partition accepts writes.
                 let known = self.scope.topics.iter().filter(|name| self.remote.image.topic_ids.contains_key(*name));
                 let mut topics: Vec<String> = known.cloned().chain(self.topics_in_view()).collect();
-                let mut unique = SortedSet::new();
+                let mut unique = BTreeSet::new();
                 topics.retain(|name| unique.insert(name.clone()));
                 topics.truncate(DETAILS_MAX);
                 (!topics.is_empty()).then(|| (self.any_broker(), requests::describe_topic_configs(&topics), Vec::new()))
@@ -616,7 +616,7 @@ impl Poller {
     }
 
     fn topics_in_view(&self) -> Vec<String> {
-        let ids: SortedSet<_> = self.scope.partitions.iter().map(|id| id.topic).collect();
+        let ids: BTreeSet<_> = self.scope.partitions.iter().map(|id| id.topic).collect();
         let names = ids.iter().filter_map(|id| self.remote.image.topics.get(id)).map(|topic| topic.name.clone());
         names.take(DETAILS_MAX).collect()
     }
@@ -626,7 +626,7 @@ impl Poller {
             let state = self.remote.image.partition(**id);
             state.is_some_and(|state| state.isr.len() < state.replicas.len() || !state.elr.is_empty())
         };
-        let ids: SortedSet<_> = self.scope.partitions.iter().filter(is_short).map(|id| id.topic).collect();
+        let ids: BTreeSet<_> = self.scope.partitions.iter().filter(is_short).map(|id| id.topic).collect();
         let names = ids.iter().filter_map(|id| self.remote.image.topics.get(id)).map(|topic| topic.name.clone());
         names.take(DETAILS_MAX).collect()
     }

@@ -6,9 +6,9 @@ use crate::common::admin::rights::{AccessRight, Resource};
 use crate::common::picture::view::{DataKind, SettingSource, TopicSetting};
 use crate::engine::controller::config_table::{self, ConfigScope};
 use crate::engine::controller::record::ConfigResource;
-use crate::sorted::{SortedMap, SortedSet, Sorting};
 use kafka_protocol::messages::DescribeConfigsResponse;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 /// Kafka's `DescribeConfigsResponse.ConfigSource`.
@@ -24,7 +24,7 @@ pub(in super::super) const MIN_ISR: &str = "min.insync.replicas";
 
 /// A name that is not in our table, for as long as the program runs.
 fn intern_name(name: &str) -> Option<&'static str> {
-    static NAMES: Mutex<SortedSet<&'static str>> = Mutex::new(SortedSet::new());
+    static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(known) = names.get(name) {
         return Some(known);
@@ -84,7 +84,7 @@ impl RemoteState {
     fn update_topic_configs(&mut self, result: &DescribeConfigsResult) {
         let name = result.resource_name.to_string();
         let mut settings: Vec<TopicSetting> = result.configs.iter().filter_map(topic_setting).collect();
-        settings.order_by_key(|setting| (setting.set_by, setting.name));
+        settings.sort_by_key(|setting| (setting.set_by, setting.name));
         let before = self.settings.insert(name.clone(), settings.as_slice().into());
         for setting in before.iter().flat_map(|_| &settings) {
             let old = before.iter().flat_map(|before| before.iter()).find(|old| old.name == setting.name);
@@ -117,7 +117,7 @@ impl RemoteState {
         self.set_configs(ConfigResource::Cluster, result.configs.iter().filter(is_set).filter_map(value).collect());
     }
 
-    fn set_configs(&mut self, resource: ConfigResource, values: SortedMap<String, String>) {
+    fn set_configs(&mut self, resource: ConfigResource, values: BTreeMap<String, String>) {
         let known = self.image.configs.get(&resource);
         if known.map_or(values.is_empty(), |known| *known == values) {
             return;

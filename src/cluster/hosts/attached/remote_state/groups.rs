@@ -17,11 +17,11 @@ use crate::engine::time::Instant;
 use crate::protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, TopicId};
-use crate::sorted::{SortedMap, Sorting};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeResponse, DescribeGroupsResponse, ListGroupsResponse, OffsetFetchResponse,
     consumer_group_describe_response as newer, describe_groups_response as classic,
 };
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// An unknown generation.
@@ -89,7 +89,7 @@ fn new_group(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
         generation: UNKNOWN_GENERATION,
         leader: None,
         members: Vec::new(),
-        offsets: SortedMap::new(),
+        offsets: BTreeMap::new(),
         rebalances: Vec::new(),
     }
 }
@@ -98,7 +98,7 @@ fn classic_member(reported: &classic::DescribedGroupMember, is_consumers: bool) 
     let subscribes = decode_subscription(reported.member_metadata.clone()).filter(|_| is_consumers);
     let mut subscribes: Vec<Arc<str>> =
         subscribes.into_iter().flat_map(|reported| reported.topics).map(|topic| Arc::from(topic.as_str())).collect();
-    subscribes.order();
+    subscribes.sort();
     MemberSnapshot {
         member: Arc::from(reported.member_id.as_str()),
         instance: reported.group_instance_id.as_ref().map(|id| Arc::from(id.as_str())),
@@ -198,7 +198,7 @@ impl RemoteState {
         }
         self.mark_available(DataKind::Groups);
         self.updated_brokers.insert(broker);
-        let mut reported = SortedMap::new();
+        let mut reported = BTreeMap::new();
         for listed in &response.groups {
             let name: Arc<str> = Arc::from(listed.group_id.as_str());
             let kind = match listed.group_type.as_str() {
@@ -299,7 +299,7 @@ impl RemoteState {
     }
 
     /// Takes in generations of classic groups, which only members receive.
-    pub(in super::super) fn set_generations(&mut self, reported: &SortedMap<String, i32>) {
+    pub(in super::super) fn set_generations(&mut self, reported: &BTreeMap<String, i32>) {
         for (broker, groups) in &mut self.groups {
             for (name, group) in groups.iter_mut().filter(|(_, group)| group.snapshot.consumer.is_none()) {
                 let generation = reported.get(&**name).copied().unwrap_or(UNKNOWN_GENERATION);
@@ -361,11 +361,11 @@ impl RemoteState {
                 let reported = reported.map(|reported| {
                     (reported.partition_index, committed(reported.committed_offset, reported.committed_leader_epoch))
                 });
-                (Arc::from(topic.name.0.as_str()), reported.collect::<SortedMap<_, _>>())
+                (Arc::from(topic.name.0.as_str()), reported.collect::<BTreeMap<_, _>>())
             };
             all.push((
                 Arc::from(group.group_id.0.as_str()),
-                group.topics.iter().map(topic).collect::<SortedMap<_, _>>(),
+                group.topics.iter().map(topic).collect::<BTreeMap<_, _>>(),
             ));
         }
         if let ([name], true) = (requested, response.groups.is_empty())
@@ -376,7 +376,7 @@ impl RemoteState {
                 let reported = reported.map(|reported| {
                     (reported.partition_index, committed(reported.committed_offset, reported.committed_leader_epoch))
                 });
-                (Arc::from(topic.name.0.as_str()), reported.collect::<SortedMap<_, _>>())
+                (Arc::from(topic.name.0.as_str()), reported.collect::<BTreeMap<_, _>>())
             };
             all.push((Arc::clone(name), response.topics.iter().map(topic).collect()));
         }

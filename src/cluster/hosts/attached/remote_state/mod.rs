@@ -25,10 +25,10 @@ use crate::engine::time::Instant;
 use crate::engine::txn::snapshot::TransactionSnapshot;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
-use crate::sorted::{LargeMap, SortedMap, SortedSet};
 use groups::RemoteGroup;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{self as m, MetadataResponse};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use uuid::Uuid;
 
@@ -66,34 +66,34 @@ struct HighWatermark {
 /// The state of an attached cluster, collected from the responses of its brokers.
 #[derive(Debug, Default)]
 pub(super) struct RemoteState {
-    pub(super) nodes: SortedMap<BrokerId, RemoteBroker>,
+    pub(super) nodes: BTreeMap<BrokerId, RemoteBroker>,
     pub(super) image: Arc<MetadataImage>,
     /// When metadata was last received.
     pub(super) metadata_ms: Option<u64>,
     /// The controller that the metadata names. With KRaft it is any broker (KIP-590).
     controller: Option<BrokerId>,
-    replica_logs: SortedMap<BrokerId, LargeMap<PartitionId, ReplicaLogInfo>>,
-    high_watermarks: LargeMap<PartitionId, HighWatermark>,
+    replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, ReplicaLogInfo>>,
+    high_watermarks: BTreeMap<PartitionId, HighWatermark>,
     pub(super) quorum: Option<RemoteQuorum>,
     /// How many requests for the quorum failed in a row.
     quorum_failures: u32,
-    pub(super) groups: SortedMap<BrokerId, SortedMap<Arc<str>, RemoteGroup>>,
-    pub(super) transactions: SortedMap<BrokerId, SortedMap<Arc<str>, TransactionSnapshot>>,
-    pub(super) disks: SortedMap<BrokerId, DiskUsage>,
+    pub(super) groups: BTreeMap<BrokerId, BTreeMap<Arc<str>, RemoteGroup>>,
+    pub(super) transactions: BTreeMap<BrokerId, BTreeMap<Arc<str>, TransactionSnapshot>>,
+    pub(super) disks: BTreeMap<BrokerId, DiskUsage>,
     /// Of the partition that is looked into.
     pub(super) producers: Option<(PartitionId, Vec<ProducerDetail>)>,
     /// Settings of the topics that were in view.
-    pub(super) settings: SortedMap<String, Arc<[TopicSetting]>>,
+    pub(super) settings: BTreeMap<String, Arc<[TopicSetting]>>,
     /// Changes of settings since they were taken out last, in words.
     pub(super) config_changes: Vec<String>,
     /// How many partitions move, once it is known.
     pub(super) reassignment_count: Option<usize>,
     /// What is missing, and why.
-    pub(super) unavailable: SortedMap<DataKind, MissingData>,
+    pub(super) unavailable: BTreeMap<DataKind, MissingData>,
     /// The right that would show it, where it is one: of several the first.
-    pub(super) missing_rights: SortedMap<DataKind, AccessRight>,
+    pub(super) missing_rights: BTreeMap<DataKind, AccessRight>,
     /// Brokers that have answered since this set was last taken.
-    pub(super) updated_brokers: SortedSet<BrokerId>,
+    pub(super) updated_brokers: BTreeSet<BrokerId>,
 }
 
 fn broker_id(broker: m::BrokerId) -> Option<BrokerId> {
@@ -198,9 +198,9 @@ impl RemoteState {
         self.controller = broker_id(response.controller_id);
         self.update_nodes(response);
         let mut topics: Vec<TopicImage> = Vec::new();
-        let mut removed: SortedSet<String> = match is_full {
+        let mut removed: BTreeSet<String> = match is_full {
             true => self.image.topic_ids.keys().cloned().collect(),
-            false => SortedSet::new(),
+            false => BTreeSet::new(),
         };
         for topic in &response.topics {
             let Some(name) = topic.name.as_ref().map(|name| name.0.to_string()) else { continue };
@@ -271,8 +271,7 @@ impl RemoteState {
             in_controlled_shutdown: false,
             is_controller: false,
         };
-        let brokers: SortedMap<BrokerId, BrokerImage> =
-            self.nodes.iter().map(|(id, node)| (*id, image(node))).collect();
+        let brokers: BTreeMap<BrokerId, BrokerImage> = self.nodes.iter().map(|(id, node)| (*id, image(node))).collect();
         if brokers != self.image.brokers {
             self.update_image(|image| image.brokers = brokers);
         }
@@ -421,7 +420,7 @@ impl RemoteState {
             return;
         }
         self.mark_available(DataKind::Reassignments);
-        let mut moves: SortedMap<PartitionId, (Vec<BrokerId>, Vec<BrokerId>)> = SortedMap::new();
+        let mut moves: BTreeMap<PartitionId, (Vec<BrokerId>, Vec<BrokerId>)> = BTreeMap::new();
         for topic in &response.topics {
             for reported in &topic.partitions {
                 if let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index) {

@@ -6,9 +6,9 @@ use crate::engine::observe::{QuorumRole, QuorumSnapshot};
 use crate::engine::time::Instant;
 use crate::protocol::error::ErrorCode;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_quorum_response::ReplicaState;
+use std::collections::BTreeMap;
 
 /// A member that has fetched nothing for this long does not take part, in milliseconds (Kafka's `controller.quorum.fetch.timeout.ms` is 2 s).
 const ABSENT_MS: i64 = 6_000;
@@ -35,7 +35,7 @@ pub(in super::super) struct RemoteQuorum {
     pub(in super::super) epoch: i32,
     high_watermark: i64,
     /// Voters and observers.
-    pub(in super::super) members: SortedMap<BrokerId, QuorumMember>,
+    pub(in super::super) members: BTreeMap<BrokerId, QuorumMember>,
 }
 
 /// A quorum of which nothing is known.

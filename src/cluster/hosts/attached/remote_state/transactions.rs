@@ -7,9 +7,9 @@ use crate::engine::observe::ProducerDetail;
 use crate::engine::txn::metadata::{TransactionMetadata, TransactionStatus};
 use crate::engine::txn::snapshot::TransactionSnapshot;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::describe_producers_response::ProducerState;
 use kafka_protocol::messages::{DescribeTransactionsResponse, ListTransactionsResponse};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Kafka's names of the states (`TransactionState`).
@@ -52,7 +52,7 @@ impl RemoteState {
         self.mark_available(DataKind::Transactions);
         self.updated_brokers.insert(broker);
         let mut known = self.transactions.remove(&broker).unwrap_or_default();
-        let mut reported = SortedMap::new();
+        let mut reported = BTreeMap::new();
         for state in &response.transaction_states {
             let id: Arc<str> = Arc::from(state.transactional_id.as_str());
             let status = parse_status(state.transaction_state.as_str());

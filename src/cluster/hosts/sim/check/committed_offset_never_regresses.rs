@@ -13,7 +13,7 @@ use crate::engine::group::record::GroupRecord;
 use crate::engine::log::is_commit_marker;
 use crate::protocol::batch::Batch;
 use crate::protocol::records;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 const RULE: &str = "CommittedOffsetNeverRegresses";
 
@@ -27,13 +27,13 @@ type LoggedOffset = (i64, i64);
 #[derive(Debug, Clone, Default)]
 pub struct CommittedOffsetNeverRegresses {
     /// The log's state.
-    committed: LargeMap<GroupPartition, LoggedOffset>,
+    committed: BTreeMap<GroupPartition, LoggedOffset>,
     /// By producer id: what counts once its transaction commits.
-    pending: LargeMap<i64, LargeMap<GroupPartition, LoggedOffset>>,
+    pending: BTreeMap<i64, BTreeMap<GroupPartition, LoggedOffset>>,
     /// How many of each member's offsets were checked.
-    checked: LargeMap<SimClientId, usize>,
+    checked: BTreeMap<SimClientId, usize>,
     /// The largest offset that was acknowledged, and the generation in which it was.
-    acknowledged: LargeMap<GroupPartition, (i32, i64)>,
+    acknowledged: BTreeMap<GroupPartition, (i32, i64)>,
 }
 
 impl CommittedOffsetNeverRegresses {

@@ -13,8 +13,8 @@ use crate::engine::controller::record::ConfigResource;
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::{BrokerId, PartitionId};
 use crate::protocol::records;
-use crate::sorted::{LargeMap, LargeSet};
 use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
 
 const RULE: &str = "CompactionKeepsLast";
 
@@ -25,15 +25,15 @@ type KeyValue = (Option<Bytes>, Option<Bytes>);
 #[derive(Debug, Clone, Default)]
 struct CommittedRecords {
     end: i64,
-    records: LargeMap<i64, KeyValue>,
+    records: BTreeMap<i64, KeyValue>,
     /// Those of transactions.
-    transactional: LargeSet<i64>,
+    transactional: BTreeSet<i64>,
 }
 
 /// Checks that compaction keeps the last committed record of every key.
 #[derive(Debug, Clone, Default)]
 pub struct CompactionKeepsLast {
-    partitions: LargeMap<PartitionId, CommittedRecords>,
+    partitions: BTreeMap<PartitionId, CommittedRecords>,
 }
 
 impl CompactionKeepsLast {
@@ -93,7 +93,7 @@ impl CompactionKeepsLast {
     ) -> Result<(), Violation> {
         let Some(contents) = self.partitions.get(&partition) else { return Ok(()) };
         let Some(log) = world.nodes[&id].disk.log_of(partition) else { return Ok(()) };
-        let mut found: LargeMap<i64, KeyValue> = LargeMap::new();
+        let mut found: BTreeMap<i64, KeyValue> = BTreeMap::new();
         for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
             let decoded = records::decode(batch)
                 .map_err(|error| violation(partition, id, &format!("offset {}: {error}", batch.header.base_offset)))?;
@@ -124,8 +124,8 @@ impl CompactionKeepsLast {
 
 impl CommittedRecords {
     /// The offset of each key's last record within a range, if it has to remain.
-    fn last_offsets_by_key(&self, from: i64, to: i64) -> LargeMap<&Bytes, i64> {
-        let mut last = LargeMap::new();
+    fn last_offsets_by_key(&self, from: i64, to: i64) -> BTreeMap<&Bytes, i64> {
+        let mut last = BTreeMap::new();
         for (offset, (key, value)) in self.records.range(from..to.max(from)) {
             let Some(key) = key else { continue };
             match value {

@@ -13,8 +13,8 @@ use crate::engine::time::Instant;
 use crate::engine::txn::record::TransactionRecord;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::records;
-use crate::sorted::SortedMap;
 use bytes::Bytes;
+use std::collections::BTreeMap;
 
 const RULE: &str = "ReplayEqualsLive";
 /// Milliseconds between two checks of running coordinators, and what each batch of the longest log adds to them.
@@ -69,7 +69,7 @@ fn check_broker(id: BrokerId, node: &SimNode) -> Result<u64, Violation> {
     }
     for shard in broker.transactions().shards().filter(|shard| shard.is_active()) {
         let Some(log) = node.disk.log_of(shard.id()) else { continue };
-        let live: SortedMap<String, Bytes> = shard
+        let live: BTreeMap<String, Bytes> = shard
             .appended()
             .filter_map(|(id, state)| {
                 let record = TransactionRecord { id: id.clone(), value: Some(state.clone()) };
@@ -115,8 +115,8 @@ fn replay_groups(log: &DiskLog) -> GroupShardImage {
 }
 
 /// The last state of each transactional id in a log of `__transaction_state`.
-fn replay_transactions(log: &DiskLog) -> SortedMap<String, Bytes> {
-    let mut states = SortedMap::new();
+fn replay_transactions(log: &DiskLog) -> BTreeMap<String, Bytes> {
+    let mut states = BTreeMap::new();
     for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
         for record in records::decode(batch).unwrap_or_default() {
             let Some(key) = record.key else { continue };

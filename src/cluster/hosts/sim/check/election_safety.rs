@@ -8,16 +8,16 @@ use crate::cluster::hosts::sim::world::{StepOutcome, World};
 use crate::common::picture::rules::election_safety::{EpochLeaders, RULE};
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::{BrokerId, DirectoryId};
-use crate::sorted::{LargeMap, SortedMap};
+use std::collections::BTreeMap;
 
 /// Leaders and votes.
 #[derive(Debug, Clone, Default)]
 pub struct ElectionSafety {
     leaders: EpochLeaders,
     /// The candidate of each directory in each epoch.
-    votes: LargeMap<(DirectoryId, i32), BrokerId>,
+    votes: BTreeMap<(DirectoryId, i32), BrokerId>,
     /// Unsynced votes, by voter.
-    unsynced_votes: SortedMap<BrokerId, Vec<UnsyncedVote>>,
+    unsynced_votes: BTreeMap<BrokerId, Vec<UnsyncedVote>>,
 }
 
 #[derive(Debug, Clone, Copy)]

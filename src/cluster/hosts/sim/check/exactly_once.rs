@@ -4,15 +4,15 @@
 use crate::cluster::hosts::sim::check::{CommitHistory, Violation};
 use crate::cluster::hosts::sim::clients::{CheckedRecord, ClientRole, SimClient, SimClientId};
 use crate::cluster::hosts::sim::world::World;
-use crate::sorted::{LargeMap, LargeSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 const RULE: &str = "ExactlyOnce";
 
 /// Checks that each input record has exactly one committed result.
 #[derive(Debug, Clone, Default)]
 pub struct ExactlyOnce {
-    checked: LargeMap<SimClientId, usize>,
-    processed: LargeMap<SimClientId, LargeSet<(i32, i64)>>,
+    checked: BTreeMap<SimClientId, usize>,
+    processed: BTreeMap<SimClientId, BTreeSet<(i32, i64)>>,
 }
 
 impl ExactlyOnce {

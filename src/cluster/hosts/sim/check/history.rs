@@ -14,7 +14,7 @@ use crate::engine::controller::configs::min_insync_replicas;
 use crate::engine::observe::{ElectionReason, EventKind};
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
-use crate::sorted::{LargeMap, LargeSet, SortedMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// A committed batch.
@@ -47,20 +47,20 @@ pub struct NewCommits {
 /// Every batch that was ever committed, by partition: the reference for all rules about records.
 #[derive(Debug, Clone, Default)]
 pub struct CommitHistory {
-    partitions: LargeMap<PartitionId, ChunkedList<CommittedBatch>>,
+    partitions: BTreeMap<PartitionId, ChunkedList<CommittedBatch>>,
     /// The highest high watermark of each partition.
-    ends: LargeMap<PartitionId, i64>,
+    ends: BTreeMap<PartitionId, i64>,
     /// Offsets that retention or a topic's deletion removed in the step that committed them: their batches are unknown.
     skipped: Vec<(PartitionId, Range<i64>)>,
     empty: ChunkedList<CommittedBatch>,
     /// All topics that ever had a name and committed records.
-    topics: SortedMap<String, LargeSet<TopicId>>,
+    topics: BTreeMap<String, BTreeSet<TopicId>>,
     /// The leader epoch in which a partition's history restarted.
-    reset_epochs: LargeMap<PartitionId, i32>,
+    reset_epochs: BTreeMap<PartitionId, i32>,
     /// Partitions that some replica has compacted.
-    compacted: LargeSet<PartitionId>,
+    compacted: BTreeSet<PartitionId>,
     /// The replicas that have started after an unclean stop since their partition's last commit.
-    unclean: LargeMap<PartitionId, LargeSet<BrokerId>>,
+    unclean: BTreeMap<PartitionId, BTreeSet<BrokerId>>,
 }
 
 impl CommitHistory {

@@ -9,13 +9,13 @@ use crate::cluster::hosts::sim::check::{CommitHistory, Violation};
 use crate::cluster::hosts::sim::world::World;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::PartitionId;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 /// Checks that each sequence number of an idempotent producer is committed once and in order.
 #[derive(Debug, Clone, Default)]
 pub struct IdempotentAppend {
     /// The last batch of each producer and epoch in each partition.
-    last: LargeMap<(PartitionId, i64, i16), BatchHeader>,
+    last: BTreeMap<(PartitionId, i64, i16), BatchHeader>,
 }
 
 impl IdempotentAppend {

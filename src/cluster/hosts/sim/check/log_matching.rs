@@ -10,8 +10,8 @@ use crate::engine::io::LogRead;
 use crate::engine::observe::EventKind;
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::LargeSet;
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
 /// One rise in so many of a high watermark compares the logs' ends. Each new leader compares whole logs.
 const COMPARE_ONE_IN: u64 = 64;
@@ -49,7 +49,7 @@ impl LogMatching {
 
 /// All logs of all replicas.
 pub(super) fn check_all(history: &CommitHistory, world: &World) -> Result<(), Violation> {
-    let partitions: LargeSet<PartitionId> =
+    let partitions: BTreeSet<PartitionId> =
         world.nodes.values().flat_map(|node| node.disk.logs()).map(|log| log.partition).collect();
     partitions.into_iter().try_for_each(|partition| compare_replicas(history, world, partition, usize::MAX))
 }

@@ -4,15 +4,15 @@
 use crate::cluster::hosts::sim::check::Violation;
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
 use crate::protocol::ids::{BrokerId, LogId};
-use crate::sorted::{LargeMap, SortedMap};
+use std::collections::BTreeMap;
 
 /// The committed metadata log, and up to where each broker's copy was compared with it.
 #[derive(Debug, Clone, Default)]
 pub struct MetadataPrefix {
-    committed: LargeMap<i64, (i32, u32, BrokerId)>,
+    committed: BTreeMap<i64, (i32, u32, BrokerId)>,
     /// The quorum's epoch in which each became known.
-    committed_in: LargeMap<i64, i32>,
-    compared: SortedMap<BrokerId, (u32, i64)>,
+    committed_in: BTreeMap<i64, i32>,
+    compared: BTreeMap<BrokerId, (u32, i64)>,
 }
 
 impl MetadataPrefix {

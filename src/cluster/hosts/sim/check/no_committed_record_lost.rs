@@ -6,14 +6,14 @@ use crate::cluster::hosts::sim::check::{CommitHistory, CommittedBatch, Violation
 use crate::cluster::hosts::sim::clients::{SimClient, SimClientId};
 use crate::cluster::hosts::sim::world::World;
 use crate::protocol::ids::PartitionId;
-use crate::sorted::LargeMap;
+use std::collections::BTreeMap;
 
 const RULE: &str = "NoCommittedRecordLost";
 
 /// How many acknowledgements of each client were checked.
 #[derive(Debug, Clone, Default)]
 pub struct NoCommittedRecordLost {
-    checked: LargeMap<SimClientId, usize>,
+    checked: BTreeMap<SimClientId, usize>,
 }
 
 impl NoCommittedRecordLost {

@@ -6,7 +6,7 @@ use crate::cluster::hosts::sim::world::{PowerState, StepOutcome, World};
 use crate::engine::observe::{EventKind, QuorumRole};
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// How long pre-votes can still arrive after links were cut, in milliseconds: longer than an election timeout and the
 /// slowest message.
@@ -15,7 +15,7 @@ const GRACE_MS: u64 = 1_500;
 /// Since when each voter reaches no majority.
 #[derive(Debug, Clone, Default)]
 pub struct NoDisruptiveCandidate {
-    isolated_since: SortedMap<BrokerId, Instant>,
+    isolated_since: BTreeMap<BrokerId, Instant>,
     /// The directions that were cut at the last look.
     cuts: Vec<(BrokerId, BrokerId)>,
 }

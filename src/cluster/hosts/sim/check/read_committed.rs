@@ -11,7 +11,7 @@ use crate::cluster::hosts::sim::world::World;
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::{PartitionId, TopicId};
 use crate::protocol::records;
-use crate::sorted::{LargeMap, SortedMap};
+use std::collections::BTreeMap;
 
 const RULE: &str = "ReadCommitted";
 const SUM_RULE: &str = "TransfersBalance";
@@ -22,23 +22,23 @@ struct PartitionTransactions {
     /// How many batches were checked.
     checked_batches: usize,
     /// The batches of each open transaction.
-    open: LargeMap<i64, Vec<(i64, i64)>>,
+    open: BTreeMap<i64, Vec<(i64, i64)>>,
     /// First and last offset of each visible batch.
-    visible: LargeMap<i64, i64>,
+    visible: BTreeMap<i64, i64>,
 }
 
 /// How far a reader was checked.
 #[derive(Debug, Clone, Default)]
 struct ReaderProgress {
     records: usize,
-    next: SortedMap<i32, i64>,
+    next: BTreeMap<i32, i64>,
 }
 
 /// Checks that a `read_committed` consumer gets exactly the records of committed transactions.
 #[derive(Debug, Clone, Default)]
 pub struct ReadCommitted {
-    partitions: LargeMap<PartitionId, PartitionTransactions>,
-    readers: LargeMap<SimClientId, ReaderProgress>,
+    partitions: BTreeMap<PartitionId, PartitionTransactions>,
+    readers: BTreeMap<SimClientId, ReaderProgress>,
 }
 
 impl ReadCommitted {
@@ -97,7 +97,7 @@ impl PartitionTransactions {
     }
 
     fn visible_between(&self, from: i64, to: i64) -> impl Iterator<Item = i64> {
-        self.visible.range(from..to).flat_map(|(first, last)| *first..=*last)
+        self.visible.range(from..to.max(from)).flat_map(|(first, last)| *first..=*last)
     }
 }
 
@@ -125,7 +125,7 @@ pub(super) fn check_final(world: &World) -> Result<(), Violation> {
 }
 
 fn check_transfers(world: &World, reading: &SimConsumer) -> Result<(), Violation> {
-    let mut read: LargeMap<(SimClientId, usize), Vec<i64>> = LargeMap::new();
+    let mut read: BTreeMap<(SimClientId, usize), Vec<i64>> = BTreeMap::new();
     for (_, _, piece) in &reading.checked_records {
         let CheckedRecord::Transfer(leg) = piece else { continue };
         read.entry((leg.client, leg.number)).or_default().push(leg.amount);

@@ -14,7 +14,7 @@ use crate::cluster::hosts::sim::clients::{SimClient, SimClientId, SimShareMember
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
 use crate::engine::observe::{ReplicaRole, SnapshotScope};
 use crate::protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
-use crate::sorted::{LargeMap, LargeSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// One record, one member.
 const ONE_MEMBER: &str = "OneMemberPerRecord";
@@ -38,22 +38,22 @@ struct AcceptedRecords {
     /// initializes the partition again, begins at the log's end, as Kafka's do with `share.auto.offset.reset=latest`.
     first: Option<i64>,
     /// When each acceptance became known, in milliseconds.
-    accepted: LargeMap<i64, u64>,
+    accepted: BTreeMap<i64, u64>,
     /// Those that may be accepted.
-    unknown: LargeSet<i64>,
+    unknown: BTreeSet<i64>,
 }
 
 /// Checks that a record of a share group is held by one member at a time and accepted once.
 #[derive(Debug, Clone, Default)]
 pub struct ShareGroupChecker {
     /// How many deliveries and acknowledgements were checked.
-    checked: LargeMap<SimClientId, (usize, usize)>,
-    partitions: LargeMap<(String, TopicPartition), AcceptedRecords>,
-    terms: LargeMap<(BrokerId, PartitionId), LeaderTerm>,
+    checked: BTreeMap<SimClientId, (usize, usize)>,
+    partitions: BTreeMap<(String, TopicPartition), AcceptedRecords>,
+    terms: BTreeMap<(BrokerId, PartitionId), LeaderTerm>,
     /// The highest epoch that a leader has had. When the brokers that know of it are down, the newest metadata lacks it.
-    epochs: LargeMap<PartitionId, i32>,
+    epochs: BTreeMap<PartitionId, i32>,
     /// The connection that each session of a member is on.
-    connections: LargeMap<(SimClientId, BrokerId, u64), ConnectionId>,
+    connections: BTreeMap<(SimClientId, BrokerId, u64), ConnectionId>,
 }
 
 fn partition_id(delivery: &AcquiredRange) -> PartitionId {
@@ -64,7 +64,7 @@ impl ShareGroupChecker {
     /// Notes the leaders of the partitions that share groups read.
     pub(super) fn track_leaders(&mut self, world: &World, outcome: &StepOutcome) {
         let Some(id) = outcome.stepped.filter(|_| !self.terms.is_empty()) else { return };
-        let partition_ids: LargeSet<PartitionId> = self.terms.keys().map(|(_, partition)| *partition).collect();
+        let partition_ids: BTreeSet<PartitionId> = self.terms.keys().map(|(_, partition)| *partition).collect();
         for partition in partition_ids {
             self.record_term(world, id, partition);
         }
@@ -198,7 +198,7 @@ impl ShareGroupChecker {
     pub(super) fn check_final(&self, history: &CommitHistory) -> Result<(), Violation> {
         for ((group, partition), records) in &self.partitions {
             let Some(first) = records.first else { continue };
-            let topics: LargeSet<TopicId> = history.topics_named(&partition.topic).collect();
+            let topics: BTreeSet<TopicId> = history.topics_named(&partition.topic).collect();
             let is_it = |id: &PartitionId| topics.contains(&id.topic) && id.partition == partition.partition;
             for (_, batches) in history.partitions().filter(|(id, _)| is_it(id)) {
                 let offsets = batches.iter().flat_map(|batch| batch.header.base_offset..batch.header.next_offset());

@@ -8,14 +8,14 @@ use crate::cluster::hosts::sim::check::{CommitHistory, Violation};
 use crate::cluster::hosts::sim::world::{StepOutcome, World};
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{LargeMap, SortedMap};
+use std::collections::BTreeMap;
 
 /// How many power losses a broker had before it joined each ISR.
 #[derive(Debug, Clone, Default)]
 pub struct StrongIsr {
-    joined_after: LargeMap<(PartitionId, BrokerId), u32>,
+    joined_after: BTreeMap<(PartitionId, BrokerId), u32>,
     /// And before it registered.
-    registered_after: SortedMap<BrokerId, u32>,
+    registered_after: BTreeMap<BrokerId, u32>,
 }
 
 impl StrongIsr {

@@ -9,13 +9,13 @@ use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::record::PartitionState;
 use crate::engine::observe::EventKind;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use uuid::Uuid;
 
 /// Brokers after an unclean stop.
 #[derive(Debug, Clone, Default)]
 pub struct ValidIsrAndElr {
-    unclean: SortedMap<BrokerId, Uuid>,
+    unclean: BTreeMap<BrokerId, Uuid>,
 }
 
 impl ValidIsrAndElr {

@@ -12,8 +12,7 @@ use crate::engine::time::Instant;
 use crate::protocol::api::ApiKey;
 use crate::protocol::codec::Response;
 use crate::protocol::ids::{BrokerId, ConnectionId};
-use crate::sorted::{LargeMap, SortedSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The call id of ApiVersions: machines count their calls from 1.
 pub const API_VERSIONS_CALL_ID: u64 = 0;
@@ -44,7 +43,7 @@ pub struct SimConnection {
     /// The broker's start that it belongs to: a restarted broker does not know it.
     pub incarnation: u32,
     /// The broker's API versions, once it has responded.
-    versions: Option<LargeMap<i16, (i16, i16)>>,
+    versions: Option<BTreeMap<i16, (i16, i16)>>,
     /// Calls that wait for the versions.
     queued: Vec<OutgoingRequest>,
     /// Calls in the order they were sent, with responses that arrived before their turn.
@@ -83,16 +82,16 @@ impl SimConnection {
 #[derive(Debug, Clone)]
 pub struct ConnectionPool {
     bootstrap: Vec<BrokerId>,
-    addresses: SortedSet<BrokerId>,
-    connections: LargeMap<ConnectionKey, SimConnection>,
-    deadlines: LargeMap<u64, (Instant, ConnectionKey)>,
+    addresses: BTreeSet<BrokerId>,
+    connections: BTreeMap<ConnectionKey, SimConnection>,
+    deadlines: BTreeMap<u64, (Instant, ConnectionKey)>,
     rotation: AddressRotation,
 }
 
 impl ConnectionPool {
     /// A client that knows these brokers' addresses.
     pub fn new(bootstrap: Vec<BrokerId>) -> ConnectionPool {
-        let (addresses, connections, deadlines) = (SortedSet::new(), LargeMap::new(), LargeMap::new());
+        let (addresses, connections, deadlines) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
         ConnectionPool { bootstrap, addresses, connections, deadlines, rotation: AddressRotation::default() }
     }
 

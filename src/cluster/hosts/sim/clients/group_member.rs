@@ -17,7 +17,7 @@ use crate::client::metadata::TopicPartition;
 use crate::client::transaction::TransactionOptions;
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
-use crate::sorted::{LargeMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The longest wait of a fetch, in milliseconds.
@@ -99,7 +99,7 @@ pub struct OwnedPartitions<'a> {
     pub generation: i32,
     /// Whether the group's generations can restart.
     pub is_mixed: bool,
-    pub owned: &'a SortedSet<TopicPartition>,
+    pub owned: &'a BTreeSet<TopicPartition>,
 }
 
 #[derive(Debug, Clone)]
@@ -131,7 +131,7 @@ pub struct SimGroupMember {
     pub(super) violation: Option<String>,
     /// The committed offsets that it got, in order.
     pub known_offsets: Vec<KnownOffset>,
-    known: LargeMap<TopicPartition, i64>,
+    known: BTreeMap<TopicPartition, i64>,
     /// How many records it has taken.
     pub records: u64,
 }
@@ -154,7 +154,7 @@ impl SimGroupMember {
             quiet_since: None,
             violation: None,
             known_offsets: Vec::new(),
-            known: LargeMap::new(),
+            known: BTreeMap::new(),
             records: 0,
         }
     }

@@ -16,8 +16,7 @@ use crate::common::language::{
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{LargeMap, SortedSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// How long it tries a command, in milliseconds.
 const COMMAND_TIMEOUT_MS: u64 = 5_000;
@@ -69,9 +68,9 @@ pub struct SimOperator {
     next_at: Instant,
     last_call: u64,
     /// Each partition's last known log start offset, and the largest that it requested.
-    starts: LargeMap<PartitionArg, (i64, i64)>,
+    starts: BTreeMap<PartitionArg, (i64, i64)>,
     /// Partitions that it has begun to move.
-    moving: SortedSet<PartitionArg>,
+    moving: BTreeSet<PartitionArg>,
     /// Its last duties, once its time is over: each is tried until it is done.
     final_commands: Option<VecDeque<Command>>,
 }
@@ -85,8 +84,8 @@ impl SimOperator {
             rng,
             admin: None,
             last_call: 0,
-            starts: LargeMap::new(),
-            moving: SortedSet::new(),
+            starts: BTreeMap::new(),
+            moving: BTreeSet::new(),
             final_commands: None,
         }
     }

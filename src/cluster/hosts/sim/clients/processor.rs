@@ -15,8 +15,8 @@ use crate::client::transaction::{
 };
 use crate::client::{Client, Output, RequestResult};
 use crate::engine::time::WallTime;
-use crate::sorted::SortedMap;
 use bytes::Bytes;
+use std::collections::BTreeMap;
 
 /// The most records that one transaction processes.
 const RECORDS_MAX: usize = 40;
@@ -51,11 +51,11 @@ pub(super) struct TransactionalProcessor {
     /// Records taken and not committed yet.
     batch: Vec<ConsumerRecord>,
     /// The generation and the offsets of the transaction that is under way.
-    attempt: Option<(i32, SortedMap<TopicPartition, OffsetAndEpoch>)>,
+    attempt: Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)>,
     /// Partitions of it were given up since it began.
     has_lost_partitions: bool,
     /// The same of the transaction just committed.
-    committed: Option<(i32, SortedMap<TopicPartition, OffsetAndEpoch>)>,
+    committed: Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)>,
     /// Events of the membership that were not returned yet.
     events: Vec<MemberEvent>,
     must_restart: bool,
@@ -84,7 +84,7 @@ impl TransactionalProcessor {
     }
 
     /// What has just been committed: the generation, and the next offset of each partition.
-    pub(super) fn take_committed(&mut self) -> Option<(i32, SortedMap<TopicPartition, OffsetAndEpoch>)> {
+    pub(super) fn take_committed(&mut self) -> Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)> {
         self.committed.take()
     }
 
@@ -146,7 +146,7 @@ impl TransactionalProcessor {
         else {
             return;
         };
-        let mut positions: SortedMap<TopicPartition, OffsetAndEpoch> = SortedMap::new();
+        let mut positions: BTreeMap<TopicPartition, OffsetAndEpoch> = BTreeMap::new();
         let mut records = Vec::new();
         for read in &self.batch {
             let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };

@@ -8,8 +8,8 @@ use crate::common::picture::ledger::{Ledger, LoadId, RecordTag, TAG_HEADER};
 use crate::engine::prng::Prng;
 use crate::engine::time::{Instant, WallTime};
 use crate::protocol::error::ErrorCode;
-use crate::sorted::LargeMap;
 use bytes::Bytes;
+use std::collections::BTreeMap;
 
 /// A client repeats an unanswered request after this time, in milliseconds.
 const REQUEST_TIMEOUT_MS: u64 = 1_500;
@@ -89,7 +89,7 @@ pub struct SimProducer {
     renews_at: Option<Instant>,
     number: u64,
     /// Our record number for each of the machine's.
-    in_flight: LargeMap<u64, u64>,
+    in_flight: BTreeMap<u64, u64>,
     /// All batches acknowledged with `acks=all`.
     pub acked: Vec<AckedBatch>,
     pub(super) violation: Option<String>,
@@ -106,7 +106,7 @@ impl SimProducer {
             next_at: load.from,
             renews_at: None,
             number: 0,
-            in_flight: LargeMap::new(),
+            in_flight: BTreeMap::new(),
             acked: Vec::new(),
             violation: None,
             load,

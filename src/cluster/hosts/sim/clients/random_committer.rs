@@ -11,11 +11,11 @@ use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::codec::{Request, Response};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use kafka_protocol::messages::{FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetDeleteRequest};
 use kafka_protocol::protocol::StrBytes;
+use std::collections::BTreeMap;
 
 /// A client repeats an unanswered request after this time, in milliseconds.
 const REQUEST_TIMEOUT_MS: u64 = 1_500;
@@ -155,7 +155,7 @@ impl RandomCommitter {
                 member: String::new(),
                 instance: None,
                 generation: -1,
-                positions: SortedMap::from([(TopicPartition::new(&self.topic, partition), position)]),
+                positions: BTreeMap::from([(TopicPartition::new(&self.topic, partition), position)]),
             };
             let commits = self.rng.chance(2, 3);
             self.producer.begin(Transaction { records: Vec::new(), offsets: Some(offsets), commits });

@@ -176,7 +176,7 @@ mod tests {
     fn seeds_with_damaged_disks_keep_every_rule() {
         let seed_count =
             std::env::var("DAMAGED_SEEDS").ok().map_or(2, |count| count.parse().expect("a number of seeds"));
-        let mut counts = crate::sorted::LargeMap::new();
+        let mut counts = std::collections::BTreeMap::new();
         for seed in (1..).filter(|seed| has_damage(*seed)).take(seed_count) {
             let report = run::run(SimOptions::for_seed(seed));
             assert!(report.failure.is_none(), "seed {seed}: {}", report.failure.expect("one"));

@@ -11,7 +11,7 @@ use crate::cluster::hosts::sim::world::World;
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::LargeSet;
+use std::collections::BTreeSet;
 
 /// Time between two shapes, in milliseconds.
 const INTERVAL_MS_MIN: u64 = 500;
@@ -77,7 +77,7 @@ pub(in crate::cluster::hosts::sim) fn topology_label(world: &World) -> Option<&'
     if ids.iter().all(|id| neighbours(*id).count() == ids.len() - 1) {
         return None;
     }
-    let mut side = LargeSet::from([ids[0]]);
+    let mut side = BTreeSet::from([ids[0]]);
     let mut next = vec![ids[0]];
     while let Some(id) = next.pop() {
         next.extend(neighbours(id).filter(|other| side.insert(*other)).collect::<Vec<_>>());
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn each_shape_is_drawn_and_known_by_its_cuts() {
-        let mut seen = LargeSet::new();
+        let mut seen = BTreeSet::new();
         for seed in 0..200 {
             let mut rng = Prng::new(seed);
             let mut world = World::new(seed, 3 + i32::try_from(seed % 3).expect("small"), Timing::Lab);

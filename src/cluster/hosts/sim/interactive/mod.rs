@@ -30,7 +30,7 @@ use crate::common::picture::view::{
     SimulationInfo, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest, WireMessage, WireRequest,
 };
 use crate::engine::time::Instant;
-use crate::sorted::{LargeMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -65,11 +65,11 @@ pub struct InteractiveSim {
     replies: Vec<CommandReply>,
     background_reply: Option<(String, Reply)>,
     has_reported_end: bool,
-    tails: LargeMap<TailId, SimTail>,
+    tails: BTreeMap<TailId, SimTail>,
     /// The last forecast of messages, with its key.
     prediction: Option<(PredictionKey, Vec<WireMessage>)>,
     /// APIs at whose messages time is paused.
-    breakpoints: SortedSet<&'static str>,
+    breakpoints: BTreeSet<&'static str>,
     /// The lesson of this cluster.
     lesson: Option<Box<dyn SimLessonDriver>>,
     /// The address of the HTTP API.
@@ -78,14 +78,14 @@ pub struct InteractiveSim {
 
 /// Finds messages at which time is paused.
 struct BreakpointWatcher {
-    breakpoints: SortedSet<&'static str>,
+    breakpoints: BTreeSet<&'static str>,
     next: u64,
     /// The message's API, sender and receiver.
     hit: Option<(&'static str, String)>,
 }
 
 impl BreakpointWatcher {
-    fn new(breaks: &SortedSet<&'static str>, world: &World) -> BreakpointWatcher {
+    fn new(breaks: &BTreeSet<&'static str>, world: &World) -> BreakpointWatcher {
         BreakpointWatcher {
             breakpoints: breaks.clone(),
             next: world.wire.as_ref().map_or(0, MessageRing::next_id),
@@ -121,9 +121,9 @@ impl InteractiveSim {
             replies: Vec::new(),
             background_reply: None,
             has_reported_end: false,
-            tails: LargeMap::new(),
+            tails: BTreeMap::new(),
             prediction: None,
-            breakpoints: SortedSet::new(),
+            breakpoints: BTreeSet::new(),
             lesson: None,
             http: None,
         }

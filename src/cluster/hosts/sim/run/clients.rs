@@ -16,7 +16,7 @@ use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::engine::txn::TRANSACTIONS_TOPIC;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::LargeSet;
+use std::collections::BTreeSet;
 
 /// How many partitions each of a seed's topics has, and how many replicas each of them.
 const PARTITIONS: i32 = 2;
@@ -287,7 +287,7 @@ pub(in crate::cluster::hosts::sim) fn add_operator(world: &mut World, mut rng: P
         return;
     }
     let written = world.clients.values().filter_map(|client| Some(client.as_producer()?.load()));
-    let written: LargeSet<(String, i32)> = written.map(|load| (load.topic.clone(), load.partitions)).collect();
+    let written: BTreeSet<(String, i32)> = written.map(|load| (load.topic.clone(), load.partitions)).collect();
     let coordinators = [(OFFSETS_TOPIC, GROUP_PARTITIONS), (TRANSACTIONS_TOPIC, TRANSACTION_PARTITIONS)];
     let coordinators = coordinators.map(|(name, partitions)| (name.to_owned(), partitions));
     let moved = if rng.chance(3, 4) { written.into_iter().chain(coordinators).collect() } else { Vec::new() };

@@ -30,8 +30,8 @@ use crate::engine::mutant::Mutant;
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -134,7 +134,7 @@ pub struct RunReport {
     /// How many batches were acknowledged.
     pub acked: usize,
     /// How often each event and fault occurred.
-    pub counts: SortedMap<&'static str, u64>,
+    pub counts: BTreeMap<&'static str, u64>,
     /// What became of the clients' records; `None` if no client wrote any.
     pub ledger: Option<ledger::LedgerReport>,
     /// All faults, with those of the nemesis: this plan repeats the run exactly.

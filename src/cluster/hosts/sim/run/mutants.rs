@@ -6,7 +6,7 @@
 
 use crate::cluster::hosts::sim::run::{self, SimOptions};
 use crate::engine::mutant::{MUTANTS, Mutant};
-use crate::sorted::{LargeMap, SortedMap};
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 /// How many seeds a mutant may take at most.
@@ -25,7 +25,7 @@ pub struct MutantSearch {
     /// How many seeds were run.
     pub seeds: u64,
     /// How often other rules broke; an assertion of the engine counts under its own name.
-    pub others: SortedMap<&'static str, u64>,
+    pub others: BTreeMap<&'static str, u64>,
 }
 
 /// Runs seeds with the options `template` until their planted mutant is found.
@@ -34,7 +34,7 @@ pub struct MutantSearch {
 /// If none is planted.
 pub fn search(template: SimOptions, seeds: impl IntoIterator<Item = u64>) -> MutantSearch {
     let mutant = template.mutant.expect("a mutant is planted");
-    let mut result = MutantSearch { mutant, found: None, seeds: 0, others: SortedMap::new() };
+    let mut result = MutantSearch { mutant, found: None, seeds: 0, others: BTreeMap::new() };
     for seed in seeds {
         result.seeds += 1;
         match run::run(SimOptions { seed, ..template }).failure.map(|failure| failure.violation.rule) {
@@ -83,8 +83,8 @@ pub struct MutantEntry {
 }
 
 /// What a table records, by mutant.
-pub fn parse_table(table: &str) -> LargeMap<Mutant, MutantEntry> {
-    let mut found = LargeMap::new();
+pub fn parse_table(table: &str) -> BTreeMap<Mutant, MutantEntry> {
+    let mut found = BTreeMap::new();
     for line in table.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
         let name = cells.get(1).map(|name| name.trim_matches('`')).and_then(Mutant::by_name);
@@ -108,12 +108,12 @@ mod tests {
                 mutant: found,
                 found: Some((17, "NoCommittedRecordLost")),
                 seeds: 17,
-                others: SortedMap::new(),
+                others: BTreeMap::new(),
             },
-            MutantSearch { mutant: missed, found: None, seeds: 2_000, others: SortedMap::new() },
+            MutantSearch { mutant: missed, found: None, seeds: 2_000, others: BTreeMap::new() },
         ];
         let expected =
             [(found, MutantEntry { seed: Some(17), seeds: 17 }), (missed, MutantEntry { seed: None, seeds: 2_000 })];
-        assert_eq!(parse_table(&render_table(&results)), LargeMap::from(expected));
+        assert_eq!(parse_table(&render_table(&results)), BTreeMap::from(expected));
     }
 }

@@ -18,7 +18,7 @@ use crate::engine::replica::moves::current_logs;
 use crate::engine::time::{Instant, format_duration};
 use crate::protocol::ids::BrokerId;
 use crate::protocol::peer::EventId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// How often the brokers report their state, in virtual milliseconds.
 const SNAPSHOT_INTERVAL_MS: u64 = 100;
@@ -45,8 +45,8 @@ struct ActiveFault {
 pub struct SimObserver {
     /// The resulting view.
     pub observer: Observer,
-    processes: SortedMap<BrokerId, ObservedProcess>,
-    active_faults: SortedMap<String, ActiveFault>,
+    processes: BTreeMap<BrokerId, ObservedProcess>,
+    active_faults: BTreeMap<String, ActiveFault>,
     next_snapshot: Instant,
 }
 
@@ -76,8 +76,8 @@ impl SimObserver {
         };
         let mut watch = SimObserver {
             observer: Observer::new(setup),
-            processes: SortedMap::new(),
-            active_faults: SortedMap::new(),
+            processes: BTreeMap::new(),
+            active_faults: BTreeMap::new(),
             next_snapshot: Instant::ZERO,
         };
         watch.update(world);
@@ -214,7 +214,7 @@ impl SimObserver {
         self.observer.set_client_traffic(world.flows());
         let faults = self.update_faults(world);
         self.observer.set_faults(faults);
-        self.observer.set_links(active_faults::link_reports(&world.links, &SortedMap::new()));
+        self.observer.set_links(active_faults::link_reports(&world.links, &BTreeMap::new()));
         self.observer.set_ledger(world.ledger_report());
         self.observer.take_deleted_topics();
     }

@@ -11,7 +11,6 @@
 //!
 //! Not here: the speed. The caller decides how much virtual time passes.
 
-use crate::caught::caught;
 use crate::cluster::hosts::sim::check::Violation;
 use crate::cluster::hosts::sim::run::execute;
 use crate::cluster::hosts::sim::run::observer_feed::SimObserver;
@@ -23,6 +22,7 @@ use crate::common::picture::command_history::{CommandHistory, HistoryEntry};
 use crate::common::picture::messages::MessageRing;
 use crate::common::picture::observation::Observer;
 use crate::common::picture::view::{BrokerState, ClockMode, ViewRequest, WireMessage, WireRequest};
+use crate::engine::panics::caught;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 use std::any::Any;

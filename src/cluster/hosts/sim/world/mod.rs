@@ -34,9 +34,9 @@ use crate::engine::time::{Instant, WallTime};
 use crate::protocol::codec::{RequestHeader, Response};
 use crate::protocol::ids::{BrokerId, ConnectionId, DirectoryId};
 use crate::protocol::peer::{EventId, PeerMessage};
-use crate::sorted::{LargeMap, SortedMap, SortedSet};
 use names::{event_name, message_name};
 use node::broker_config;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -131,20 +131,20 @@ pub struct World {
     /// The virtual time.
     pub now: Instant,
     /// The brokers.
-    pub nodes: SortedMap<BrokerId, SimNode>,
+    pub nodes: BTreeMap<BrokerId, SimNode>,
     /// The links between them.
     pub network: SimNetwork,
     /// Faults of links, as on a live host.
     pub links: Links,
     /// The brokers whose certificate has expired. `None`: clients connect without TLS.
-    pub expired_certs: Option<SortedSet<BrokerId>>,
+    pub expired_certs: Option<BTreeSet<BrokerId>>,
     /// Whether every client's message also goes through the codec: it changes nothing unless the codec is wrong.
     pub has_codec: bool,
     /// One in so many EndTxn requests is late by seconds, and its connection with it; 0 for none.
     pub late_ends_one_in: u64,
-    pub clients: LargeMap<SimClientId, SimClient>,
+    pub clients: BTreeMap<SimClientId, SimClient>,
     /// Events for paused clients.
-    deferred: LargeMap<SimClientId, Vec<SimEvent>>,
+    deferred: BTreeMap<SimClientId, Vec<SimEvent>>,
     /// Acknowledged records, and what the clients read.
     pub ledger: Ledger,
     /// The same for clients that commands started: commands can make them lose records, so no rule checks them.
@@ -153,7 +153,7 @@ pub struct World {
     pub may_lose_records: bool,
     /// One line per event.
     pub trace: SimTrace,
-    queue: LargeMap<(Instant, u64), SimEvent>,
+    queue: BTreeMap<(Instant, u64), SimEvent>,
     last_event_number: u64,
     /// Faults come before other events at the same time, so it does not matter when they were planned.
     last_fault_number: u64,
@@ -164,11 +164,11 @@ pub struct World {
     written_at: Instant,
     /// How many connections clients have opened.
     connections: u64,
-    pending_requests: LargeMap<RequestToken, PendingRequest>,
+    pending_requests: BTreeMap<RequestToken, PendingRequest>,
     /// What waits until a link between a broker and its clients is no longer stopped.
     stalled_messages: Vec<(Link, SimEvent)>,
     /// Responses to [`World::ask`].
-    admin_responses: LargeMap<u64, Option<Response>>,
+    admin_responses: BTreeMap<u64, Option<Response>>,
     /// Messages between brokers that are being overtaken.
     overtaken: Vec<reordering::ReorderedMessage>,
     /// The clients that have failed just now, and when.
@@ -185,7 +185,7 @@ pub struct World {
     /// Connections whose clients have used up a quota.
     muted: quotas::QuotaState,
     /// Events counted by name, to prove that rare ones occur.
-    pub counts: SortedMap<&'static str, u64>,
+    pub counts: BTreeMap<&'static str, u64>,
 }
 
 impl World {
@@ -202,15 +202,15 @@ impl World {
         let mut rng = Prng::new(seed);
         let count = usize::try_from(brokers).expect("a few brokers");
         let mut ids = rng.fork("ids");
-        let directories: SortedMap<BrokerId, DirectoryId> =
+        let directories: BTreeMap<BrokerId, DirectoryId> =
             (1..=brokers).map(|id| (BrokerId(id), DirectoryId(ids.uuid()))).collect();
-        let voters: SortedMap<BrokerId, DirectoryId> = directories
+        let voters: BTreeMap<BrokerId, DirectoryId> = directories
             .iter()
             .take(if brokers == 1 { 1 } else { 3 })
             .map(|(id, directory)| (*id, *directory))
             .collect();
         let cluster = ClusterConfig::preset(timing, "simulated", count);
-        let mut nodes = SortedMap::new();
+        let mut nodes = BTreeMap::new();
         for (broker, directory) in directories {
             let config = broker_config(broker, directory, ids.uuid(), voters.clone(), cluster.clone());
             let node = SimNode::new(config, rng.fork("broker"));
@@ -225,13 +225,13 @@ impl World {
             expired_certs: None,
             has_codec: false,
             late_ends_one_in: 0,
-            clients: LargeMap::new(),
-            deferred: LargeMap::new(),
+            clients: BTreeMap::new(),
+            deferred: BTreeMap::new(),
             ledger: Ledger::default(),
             commanded_ledger: Ledger::default(),
             may_lose_records: false,
             trace: SimTrace::default(),
-            queue: LargeMap::new(),
+            queue: BTreeMap::new(),
             last_event_number: FIRST_EVENT_NUMBER,
             last_fault_number: 0,
             steps_at_once: 0,
@@ -239,9 +239,9 @@ impl World {
             tokens: 0,
             written_at: Instant::ZERO,
             connections: 0,
-            pending_requests: LargeMap::new(),
+            pending_requests: BTreeMap::new(),
             stalled_messages: Vec::new(),
-            admin_responses: LargeMap::new(),
+            admin_responses: BTreeMap::new(),
             overtaken: Vec::new(),
             recent_failures: Vec::new(),
             storm_at: None,
@@ -250,7 +250,7 @@ impl World {
             wire: None,
             traffic: traffic::TrafficCounter::default(),
             muted: quotas::QuotaState::default(),
-            counts: SortedMap::new(),
+            counts: BTreeMap::new(),
         }
     }
 

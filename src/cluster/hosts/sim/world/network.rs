@@ -4,7 +4,7 @@
 use crate::engine::prng::Prng;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// One direction between two brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +30,7 @@ impl Default for NetworkLink {
 /// All links. Unused ones have the default values.
 #[derive(Debug, Clone, Default)]
 pub struct SimNetwork {
-    links: SortedMap<(BrokerId, BrokerId), NetworkLink>,
+    links: BTreeMap<(BrokerId, BrokerId), NetworkLink>,
 }
 
 impl SimNetwork {

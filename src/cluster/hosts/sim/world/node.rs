@@ -13,7 +13,7 @@ use crate::engine::prng::Prng;
 use crate::engine::time::{Instant, WallTime};
 use crate::protocol::codec::{Request, RequestHeader, Response};
 use crate::protocol::ids::{BrokerId, ConnectionId, DirectoryId};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -71,7 +71,7 @@ pub(super) fn broker_config(
     broker: BrokerId,
     directory: DirectoryId,
     incarnation: uuid::Uuid,
-    initial_voters: SortedMap<BrokerId, DirectoryId>,
+    initial_voters: BTreeMap<BrokerId, DirectoryId>,
     cluster: ClusterConfig,
 ) -> BrokerConfig {
     let port = 9091 + u16::try_from(broker.0).expect("a few brokers");

@@ -10,15 +10,15 @@ use crate::engine::quota::SIMULATED_NS;
 use crate::engine::quota::connections::ConnectionQuotas;
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, ConnectionId};
-use crate::sorted::{LargeMap, SortedMap};
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 /// The muted connections of a simulated cluster, and the connection rates of its brokers.
 #[derive(Debug, Clone, Default)]
 pub(super) struct QuotaState {
-    until: LargeMap<ConnectionId, Instant>,
+    until: BTreeMap<ConnectionId, Instant>,
     /// All clients have the same address.
-    opened: SortedMap<BrokerId, ConnectionQuotas>,
+    opened: BTreeMap<BrokerId, ConnectionQuotas>,
 }
 
 impl World {

@@ -6,8 +6,8 @@ use super::super::Observer;
 use crate::common::picture::view::{DiskLoss, EventKind, Explanation, ExplanationStep};
 use crate::engine::observe::EventId;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::SortedMap;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// How long a permanent loss is shown, in milliseconds.
 const SHOWN_FOR_MS: u64 = 120_000;
@@ -25,7 +25,7 @@ struct DiskLossEntry {
 
 /// The losses by broker and partition.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in super::super) struct DiskLosses(SortedMap<(BrokerId, PartitionId), DiskLossEntry>);
+pub(in super::super) struct DiskLosses(BTreeMap<(BrokerId, PartitionId), DiskLossEntry>);
 
 impl Observer {
     /// A broker's disk has lost records, permanently if no other replica has them.

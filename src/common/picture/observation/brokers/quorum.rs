@@ -16,8 +16,8 @@ use crate::common::picture::view::{
 use crate::engine::observe::{BrokerSnapshot, EventId, QuorumRole, QuorumSnapshot};
 use crate::engine::quorum::{PendingQuorumRequest, RecentRecord, VoteDecision, VoteRejection};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{LargeMap, Sorting};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::super::explain::group_digits;
@@ -43,7 +43,7 @@ struct MetadataEntry {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in super::super) struct QuorumHistory {
     #[serde(with = "super::super::once")]
-    records: Arc<LargeMap<i64, MetadataEntry>>,
+    records: Arc<BTreeMap<i64, MetadataEntry>>,
     #[serde(with = "super::super::once")]
     terms: Arc<Vec<LeaderTerm>>,
     /// The event of the last election.
@@ -199,7 +199,7 @@ fn divergence_offset(log: &QuorumReplica, leader: &QuorumReplica) -> Option<i64>
     let until = log.log_end.min(leader.log_end);
     let firsts = log.epochs.iter().chain(&leader.epochs).map(|(_, first)| *first);
     let mut bounds: Vec<i64> = firsts.chain([from]).filter(|at| (from..until).contains(at)).collect();
-    bounds.order();
+    bounds.sort();
     let differs = |at: &i64| match (log.epoch_at(*at), leader.epoch_at(*at)) {
         (Some(ours), Some(theirs)) => ours != theirs,
         // Older than the reported epochs of either log.
@@ -283,7 +283,7 @@ impl Observer {
         let voters = self.voters();
         let mut replicas: Vec<QuorumReplica> =
             self.brokers.values().map(|broker| self.quorum_replica(broker, &voters)).collect();
-        replicas.order_by_key(|replica| (!replica.is_voter, replica.broker));
+        replicas.sort_by_key(|replica| (!replica.is_voter, replica.broker));
         if let Some(leader) = replicas.iter().find(|replica| Some(replica.broker) == self.controller).cloned() {
             for replica in replicas.iter_mut().filter(|replica| replica.state != QuorumState::Unknown) {
                 replica.cut_at = divergence_offset(replica, &leader).filter(|_| replica.broker != leader.broker);
@@ -336,7 +336,7 @@ impl Observer {
             .filter(|(_, known)| matches!(known.role, QuorumRole::Candidate | QuorumRole::Prospective))
             .collect();
         candidates
-            .order_by_key(|(broker, known)| std::cmp::Reverse((known.epoch, known.votes_granted.len(), broker.id)));
+            .sort_by_key(|(broker, known)| std::cmp::Reverse((known.epoch, known.votes_granted.len(), broker.id)));
         candidates
     }
 
@@ -407,7 +407,7 @@ impl Observer {
 
     /// The votes of an epoch, most first.
     fn count_votes(&self, voters: &[BrokerId], epoch: i32) -> Vec<(BrokerId, usize)> {
-        let mut votes: LargeMap<BrokerId, usize> = LargeMap::new();
+        let mut votes: BTreeMap<BrokerId, usize> = BTreeMap::new();
         for known in voters.iter().filter_map(|voter| self.quorum_snapshot(*voter)).filter(|known| known.epoch == epoch)
         {
             if let Some(candidate) = known.voted_for {
@@ -415,7 +415,7 @@ impl Observer {
             }
         }
         let mut votes: Vec<_> = votes.into_iter().collect();
-        votes.order_by_key(|(candidate, votes)| (std::cmp::Reverse(*votes), *candidate));
+        votes.sort_by_key(|(candidate, votes)| (std::cmp::Reverse(*votes), *candidate));
         votes
     }
 
@@ -446,7 +446,7 @@ impl Observer {
         let mut notes: Vec<VoteRecord> = known
             .flat_map(|(voter, known)| known.vote_decisions.iter().map(move |response| to_view(voter, response)))
             .collect();
-        notes.order_by_key(|note| (std::cmp::Reverse(note.at_ms), note.voter));
+        notes.sort_by_key(|note| (std::cmp::Reverse(note.at_ms), note.voter));
         notes.truncate(VOTES_MAX);
         notes
     }
@@ -471,7 +471,7 @@ impl Observer {
                 messages.push((request, QuorumMessage { from: broker.id, to: *to, name, detail, lost }));
             }
         }
-        messages.order_by_key(|(request, message)| (**request, message.from, message.to));
+        messages.sort_by_key(|(request, message)| (**request, message.from, message.to));
         let mut messages: Vec<QuorumMessage> = messages.into_iter().map(|(_, message)| message).collect();
         // A request can be sent again before the first one has timed out.
         messages.dedup();

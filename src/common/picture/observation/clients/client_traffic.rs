@@ -11,8 +11,8 @@ use super::super::meter::{RateMeter, SampleRing};
 use crate::common::picture::client_counters::{ClientIdentity, ConnectionReport, TrafficDirection, TransferCounts};
 use crate::protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use crate::protocol::telemetry::ClientMetrics;
-use crate::sorted::{SortedMap, SortedSet};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// How long a client is kept after its last report, in milliseconds.
@@ -50,11 +50,11 @@ pub struct ObservedClient {
     /// Its software, if it reports it.
     pub software: Arc<str>,
     /// Groups that it is a member of, or commits offsets for.
-    pub groups: SortedSet<Arc<str>>,
+    pub groups: BTreeSet<Arc<str>>,
     /// The time of its last report.
     pub seen_ms: u64,
     /// The topics that it writes and reads.
-    pub streams: SortedMap<(TopicId, TrafficDirection), TopicTraffic>,
+    pub streams: BTreeMap<(TopicId, TrafficDirection), TopicTraffic>,
     /// The time of the longest pause between a response with records and the next fetch, and its length.
     pause: Option<(u64, u64)>,
     /// The time of the longest throttling because of a quota, and its length.
@@ -65,7 +65,7 @@ pub struct ObservedClient {
     measured: Option<ClientMetrics>,
     /// The partitions that it reads from a follower, each with the epoch of the leader that chose the follower.
     #[serde(default)]
-    followers: SortedMap<PartitionId, (i32, BrokerId)>,
+    followers: BTreeMap<PartitionId, (i32, BrokerId)>,
 }
 
 /// The traffic between a client and a topic.
@@ -205,7 +205,7 @@ fn keep_longest(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct ClientTraffic {
     #[serde(with = "super::super::once::values")]
-    clients: SortedMap<ClientKey, Arc<ObservedClient>>,
+    clients: BTreeMap<ClientKey, Arc<ObservedClient>>,
     /// Since when clients are counted without a gap, and until when.
     counted: Option<(u64, u64)>,
 }

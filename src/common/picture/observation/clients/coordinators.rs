@@ -11,8 +11,8 @@ use crate::common::picture::view::{GroupsRequest, GroupsView, OpenTransaction, T
 use crate::engine::observe::BrokerSnapshot;
 use crate::engine::share::snapshot::SharePartitionSnapshot;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::{SortedMap, Sorting};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A transaction that is open for this long moves to the top, in milliseconds.
@@ -23,7 +23,7 @@ pub(in super::super) struct CoordinatedGroup {
     pub(in super::super) name: Arc<str>,
     pub(in super::super) members: usize,
     /// How many partitions it has committed offsets for, by topic.
-    pub(in super::super) committed: SortedMap<String, usize>,
+    pub(in super::super) committed: BTreeMap<String, usize>,
 }
 
 /// A transactional id.
@@ -58,12 +58,12 @@ impl CoordinatedTransaction {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in super::super) struct CoordinatorSnapshots {
     #[serde(with = "super::super::once::values")]
-    groups: SortedMap<BrokerId, Arc<Vec<CoordinatedGroup>>>,
+    groups: BTreeMap<BrokerId, Arc<Vec<CoordinatedGroup>>>,
     #[serde(with = "super::super::once::values")]
-    transactions: SortedMap<BrokerId, Arc<Vec<CoordinatedTransaction>>>,
+    transactions: BTreeMap<BrokerId, Arc<Vec<CoordinatedTransaction>>>,
     /// The records of share groups, by the leader of their partitions.
     #[serde(default, with = "super::super::once::values")]
-    pub(super) shares: SortedMap<BrokerId, Arc<Vec<SharePartitionSnapshot>>>,
+    pub(super) shares: BTreeMap<BrokerId, Arc<Vec<SharePartitionSnapshot>>>,
 }
 
 impl CoordinatorSnapshots {
@@ -159,7 +159,7 @@ impl CoordinatorSnapshots {
     ) -> Vec<CompletionValue> {
         let mut found: Vec<&CoordinatedTransaction> =
             self.transactions(liveness).filter(|known| known.id.starts_with(start)).collect();
-        found.order_by(|a, b| a.id.cmp(&b.id));
+        found.sort_by(|a, b| a.id.cmp(&b.id));
         let value = |known: &CoordinatedTransaction| {
             let note = if known.is_open { "open" } else { "no open transaction" };
             CompletionValue { text: known.id.to_string(), note: note.to_owned(), is_rejected: false }
@@ -217,11 +217,11 @@ fn sort_and_truncate(all: &mut Vec<(BrokerId, &CoordinatedTransaction)>, count: 
         all.select_nth_unstable_by(count, order);
         all.truncate(count);
     }
-    all.order_by(order);
+    all.sort_by(order);
 }
 
 /// Keeps the old list if it has not changed, because copies share it.
-fn replace_if_changed<T: PartialEq>(known: &mut SortedMap<BrokerId, Arc<Vec<T>>>, broker: BrokerId, reported: Vec<T>) {
+fn replace_if_changed<T: PartialEq>(known: &mut BTreeMap<BrokerId, Arc<Vec<T>>>, broker: BrokerId, reported: Vec<T>) {
     if known.get(&broker).is_none_or(|before| **before != reported) {
         known.insert(broker, Arc::new(reported));
     }

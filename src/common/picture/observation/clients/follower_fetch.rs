@@ -9,7 +9,7 @@ use super::super::partition::ObservedPartition;
 use super::client_traffic::ObservedClient;
 use crate::common::picture::view::{EventKind, ExplanationStep, FollowerReader, GroupDetail, GroupMember};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// The follower that a client reads a partition from, if it is one.
 fn follower_of(client: &ObservedClient, partition: &ObservedPartition) -> Option<BrokerId> {
@@ -42,7 +42,7 @@ impl Observer {
 
     /// The same as sentences, one for each follower.
     pub(in super::super) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<ExplanationStep> {
-        let mut by_broker: SortedMap<BrokerId, (Vec<String>, Option<String>)> = SortedMap::new();
+        let mut by_broker: BTreeMap<BrokerId, (Vec<String>, Option<String>)> = BTreeMap::new();
         for reader in self.follower_readers(partition) {
             let (names, rack) = by_broker.entry(reader.broker).or_default();
             names.push(reader.client.to_string());

@@ -8,7 +8,6 @@ use super::coordinators::CoordinatorSnapshots;
 use crate::common::language::predicate::ShareGroupStats;
 use crate::common::picture::view::{GroupPartition, GroupsView, PartitionName, SharePartitionView};
 use crate::engine::share::snapshot::{SharePartitionSnapshot, ShareRecordRange, ShareRecordState};
-use crate::sorted::Sorting;
 
 impl Observer {
     /// Adds the records of share groups to the groups in view.
@@ -24,7 +23,7 @@ impl Observer {
                 detail.partitions.push(empty_partition(one.name.clone()));
             }
         }
-        detail.partitions.order_by(|left, right| left.name.cmp(&right.name));
+        detail.partitions.sort_by(|left, right| left.name.cmp(&right.name));
     }
 
     /// The facts about a share group for predicates; `None` if no leader reports it.
@@ -43,7 +42,7 @@ fn share_partitions(
     let reports = leader_reports(coordinated, partitions, liveness, group);
     let mut all: Vec<_> =
         reports.map(|(one, of)| to_share_partition(one, of.name.clone(), of.high_watermark)).collect();
-    all.order_by(|left, right| left.name.cmp(&right.name));
+    all.sort_by(|left, right| left.name.cmp(&right.name));
     all
 }
 

@@ -9,7 +9,6 @@ use super::event_ring::NewClusterEvent;
 use crate::common::picture::view::{EventKind as Shown, PartitionName, wall_at};
 use crate::engine::observe::{EventKind, GroupEvent};
 use crate::protocol::ids::BrokerId;
-use crate::sorted::Sorting;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
 
@@ -70,7 +69,7 @@ impl Observer {
         let now = (self.moment.at_ms, self.moment.wall_ms);
         let mut entries: Vec<&EventLogEntry> = self.events.log.0.iter().collect();
         // Events of the host arrive at once, and those of brokers a little later.
-        entries.order_by_key(|entry| entry.at_ms);
+        entries.sort_by_key(|entry| entry.at_ms);
         let row = |entry: &&EventLogEntry| {
             let of_partition = entry.partition.as_ref().map(|name| &*name.topic);
             json!({

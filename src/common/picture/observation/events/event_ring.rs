@@ -11,9 +11,8 @@ use super::event_log::EventLog;
 use crate::common::picture::view::{EventKind, PartitionName, Timeline, TimelineEvent};
 use crate::engine::observe::EventId;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{LargeMap, SortedSet, Sorting};
 use serde::{Deserialize, Serialize};
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
 /// The maximum number of facts that are kept.
@@ -140,9 +139,9 @@ pub(in super::super) struct EventRing {
     /// The lasting facts, by kind and partition.
     #[serde(with = "super::super::once")]
     #[serde(rename = "open")]
-    ongoing_for: Arc<LargeMap<(EventKind, PartitionId), u64>>,
+    ongoing_for: Arc<BTreeMap<(EventKind, PartitionId), u64>>,
     #[serde(with = "super::super::once")]
-    ongoing: Arc<SortedSet<u64>>,
+    ongoing: Arc<BTreeSet<u64>>,
     last_host_event: u64,
     /// Events that are taken in now happened after this time; `None`: at their own time.
     pub(in super::super) since_ms: Option<u64>,
@@ -325,7 +324,7 @@ impl EventRing {
     /// The facts that follow from an event, directly or not, up to a time, oldest first.
     pub(in super::super) fn consequences_of(&self, from: EventId, until_ms: u64) -> Vec<&ClusterEvent> {
         let Ok(Some(first)) = self.resolve(from) else { return Vec::new() };
-        let (mut known, mut found) = (SortedSet::from([first.id]), Vec::new());
+        let (mut known, mut found) = (BTreeSet::from([first.id]), Vec::new());
         let later = self.index_of(first.id).map_or(self.ring.len(), |index| index + 1);
         for entry in self.ring.range(later..).filter(|entry| entry.at_ms <= until_ms) {
             let cause = entry.cause.and_then(|cause| self.resolve(cause).ok().flatten());
@@ -425,7 +424,7 @@ impl EventRing {
         let dropped = shown.len().saturating_sub(TIMELINE_MAX);
         let mut events: Vec<TimelineEvent> =
             shown[dropped..].iter().map(|entry| entry.to_timeline_event(now_ms)).collect();
-        events.order_by_key(|event| event.at_ms);
+        events.sort_by_key(|event| event.at_ms);
         Timeline {
             end_ms: now_ms,
             window_ms,

@@ -22,7 +22,6 @@ use crate::common::picture::view::{
 use crate::engine::observe::EventId;
 use crate::engine::time::format_duration;
 use crate::protocol::ids::BrokerId;
-use crate::sorted::Sorting;
 
 /// How long a loss that is over is still explained while there is no other problem, in milliseconds.
 const RECENT_MS: u64 = 120_000;
@@ -355,7 +354,7 @@ impl Observer {
             }
         }
         // At the same time, new leaders come before smaller ISRs.
-        explanation.steps.order_by_key(|step| (step.at_ms, step.kind == IsrShrunk));
+        explanation.steps.sort_by_key(|step| (step.at_ms, step.kind == IsrShrunk));
     }
 
     /// Adds the cause of a broker's silence as the first step: the leader that shrinks the ISR does not know it.

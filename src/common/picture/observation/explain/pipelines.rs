@@ -9,7 +9,7 @@ use crate::common::picture::view::{
     Application, Bottleneck, EventKind, Explanation, ExplanationStep, FaultKind, GroupState, PipelineEdge,
 };
 use crate::protocol::ids::BrokerId;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 
 /// A consumer that takes longer between two polls is busy with its records, in milliseconds.
 pub(super) const PAUSE_MS: u64 = 1_000;
@@ -106,7 +106,7 @@ impl Observer {
     }
 
     /// Brokers with a slow disk that replicate what it writes: `acks=all` waits for them.
-    fn slow_disks_behind(&self, one: &Application) -> SortedSet<BrokerId> {
+    fn slow_disks_behind(&self, one: &Application) -> BTreeSet<BrokerId> {
         let is_slow = |broker: &BrokerId| {
             let disks = self
                 .faults

@@ -17,8 +17,8 @@ use crate::engine::io::{LogInfo, LogRead};
 use crate::engine::observe::{BatchSummary, BrokerSnapshot, LogDetail, LogRange, ReplicaRole};
 use crate::engine::replica::moves::current_logs;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::{SortedMap, Sorting};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -57,11 +57,11 @@ pub(in super::super) struct PartitionDetailState {
     #[serde(rename = "looked_into")]
     selected: Option<PartitionId>,
     #[serde(rename = "told", with = "super::super::once::values")]
-    reports: SortedMap<BrokerId, Arc<LogDetailReport>>,
+    reports: BTreeMap<BrokerId, Arc<LogDetailReport>>,
     /// The ranges that were last read from the stores of brokers that do not answer.
-    read: SortedMap<BrokerId, LogRange>,
+    read: BTreeMap<BrokerId, LogRange>,
     #[serde(rename = "cuts")]
-    truncations: SortedMap<PartitionId, PastTruncation>,
+    truncations: BTreeMap<PartitionId, PastTruncation>,
 }
 
 impl PartitionDetailState {
@@ -139,7 +139,7 @@ fn common_prefix_end(own: &[(i32, i64)], own_end: i64, leader: &[(i32, i64)], le
     let end = own_end.min(leader_end);
     let mut borders: Vec<i64> =
         own.iter().chain(leader).map(|(_, start)| *start).filter(|start| *start < end).collect();
-    borders.order();
+    borders.sort();
     let differ = |offset: &i64| match (epoch_at(own, *offset), epoch_at(leader, *offset)) {
         (Some(own), Some(leader)) => own != leader,
         // Older than the kept epochs of either log.

@@ -18,11 +18,11 @@ use crate::common::picture::view::{
 };
 use crate::engine::observe::ReplicaSnapshot;
 use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
-use crate::sorted::{LargeMap, LargeSet, SortedMap, SortedSet};
 use partition::{BrokerLiveness, ObservedPartition, PartitionRates, ReplicaUpdate};
 use ranked_set::RankedSet;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use topics::ObservedTopics;
 
@@ -55,9 +55,9 @@ struct Listing {
     sort: RowSort,
     filter: String,
     /// Internal topics whose partitions have a row each; `None`: all.
-    opened: Option<SortedSet<Arc<str>>>,
+    opened: Option<BTreeSet<Arc<str>>>,
     /// The counts in the shared row of each of the others.
-    folded: SortedMap<Arc<str>, FoldedPartitions>,
+    folded: BTreeMap<Arc<str>, FoldedPartitions>,
     rows: RankedSet<RowKey>,
     /// It comes from a file, which has no rows.
     is_unsorted: bool,
@@ -181,12 +181,12 @@ impl Listing {
 /// All counts and rankings.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct PartitionCounters {
-    shares: SortedMap<BrokerId, BrokerLoad>,
+    shares: BTreeMap<BrokerId, BrokerLoad>,
     totals: PartitionTotals,
     under_replicated: u32,
     /// All partitions that are not healthy, worst first.
     #[serde(with = "super::once")]
-    attention: Arc<LargeSet<(PartitionSeverity, bool, PartitionName)>>,
+    attention: Arc<BTreeSet<(PartitionSeverity, bool, PartitionName)>>,
     #[serde(skip, default = "Listing::unsorted")]
     listing: Listing,
     topics: ObservedTopics,
@@ -249,11 +249,11 @@ pub(super) struct ObservedPartitions {
     map: SharedMap<PartitionId, ObservedPartition>,
     /// Only changes with the topics, so copies share it.
     #[serde(with = "super::once")]
-    names: Arc<LargeMap<PartitionName, PartitionId>>,
+    names: Arc<BTreeMap<PartitionName, PartitionId>>,
     tally: PartitionCounters,
     /// The measurements behind the rates.
     #[serde(skip)]
-    rates: LargeMap<PartitionId, PartitionRates>,
+    rates: BTreeMap<PartitionId, PartitionRates>,
     /// How many rows were built or compared for views. A test compares it with the size of the window.
     #[serde(skip)]
     pub(super) rows_touched: usize,
@@ -372,7 +372,7 @@ impl ObservedPartitions {
     /// A copy without the measurements.
     pub(super) fn clone_for_recording(&self) -> ObservedPartitions {
         let (map, names, tally) = (self.map.clone(), Arc::clone(&self.names), self.tally.clone());
-        ObservedPartitions { map, names, tally, rates: LargeMap::new(), rows_touched: 0 }
+        ObservedPartitions { map, names, tally, rates: BTreeMap::new(), rows_touched: 0 }
     }
 
     /// Changes a partition, and updates all counts and orders. `None`: there is no such partition, or nothing changes.

@@ -14,8 +14,8 @@ use crate::common::picture::view::{
 use crate::engine::controller::record::PartitionState;
 use crate::engine::observe::{self, ElectionReason, EventId, ReplicaSnapshot};
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::SortedMap;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A high watermark that does not move for less than this, in milliseconds, only waits for the next fetch.
@@ -36,7 +36,7 @@ pub(in super::super) enum Liveness {
 }
 
 /// The states of all brokers.
-pub(in super::super) type BrokerLiveness = SortedMap<BrokerId, Liveness>;
+pub(in super::super) type BrokerLiveness = BTreeMap<BrokerId, Liveness>;
 
 pub(in super::super) fn liveness_of(liveness: &BrokerLiveness, broker: BrokerId) -> Liveness {
     liveness.get(&broker).copied().unwrap_or(Liveness::Dead)

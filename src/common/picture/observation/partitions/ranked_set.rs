@@ -9,8 +9,6 @@
 
 use std::sync::Arc;
 
-use crate::sorted::Sorting;
-
 /// The maximum number of members of a chunk; a longer one is halved.
 const CHUNK_MAX: usize = 512;
 
@@ -32,7 +30,7 @@ impl<K: Ord> FromIterator<K> for RankedSet<K> {
     /// Creates a ranking of many members.
     fn from_iter<I: IntoIterator<Item = K>>(members: I) -> RankedSet<K> {
         let mut members: Vec<K> = members.into_iter().collect();
-        members.order();
+        members.sort();
         members.dedup();
         let len = members.len();
         let mut chunks = Vec::with_capacity(len / (CHUNK_MAX / 2) + 1);
@@ -91,7 +89,7 @@ impl<K: Ord + Clone> RankedSet<K> {
     /// Its size in memory, without what it shares with another and what its members point to.
     pub(in super::super) fn unshared_bytes(&self, other: &RankedSet<K>) -> usize {
         let mut theirs: Vec<*const Vec<K>> = other.chunks.iter().map(Arc::as_ptr).collect();
-        theirs.order();
+        theirs.sort();
         let own = self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
         self.chunks.capacity() * size_of::<usize>() + own.map(|chunk| chunk.capacity() * size_of::<K>()).sum::<usize>()
     }
@@ -125,12 +123,12 @@ impl<K: Ord + Clone> RankedSet<K> {
 mod tests {
     use super::*;
     use crate::engine::prng::Prng;
-    use crate::sorted::LargeSet;
+    use std::collections::BTreeSet;
 
     #[test]
     fn it_agrees_with_a_sorted_set_whatever_comes_and_goes() {
         let mut rng = Prng::new(7);
-        let (mut ranking, mut model) = (RankedSet::default(), LargeSet::new());
+        let (mut ranking, mut model) = (RankedSet::default(), BTreeSet::new());
         for step in 0..20_000 {
             let key = rng.below(3_000);
             if rng.chance(3, 5) {

@@ -20,8 +20,8 @@ use crate::engine::controller::image::MetadataImage;
 use crate::engine::controller::placement::ReplicaPlacer;
 use crate::engine::controller::record::ConfigResource;
 use crate::engine::prng::Prng;
-use crate::sorted::{SortedMap, Sorting};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The interval between samples of a rate, in milliseconds.
@@ -292,7 +292,7 @@ impl ObservedTopics {
 }
 
 fn settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<TopicSetting> {
-    let none = SortedMap::new();
+    let none = BTreeMap::new();
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned())).unwrap_or(&none);
     let entries = config_entries::topic_entries(image, cluster, None, own);
     let setting = |entry: config_entries::ConfigEntry| {
@@ -306,7 +306,7 @@ fn settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<
         Some(TopicSetting { name: def.name, value: entry.value, set_by, default: def.default, doc: def.doc })
     };
     let mut settings: Vec<TopicSetting> = entries.into_iter().filter_map(setting).collect();
-    settings.order_by_key(|setting| (setting.set_by, setting.name));
+    settings.sort_by_key(|setting| (setting.set_by, setting.name));
     settings
 }
 

@@ -322,7 +322,7 @@ pub(in super::super) fn packed<T: Serialize>(value: &T) -> Result<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sorted::SortedMap;
+    use std::collections::BTreeMap;
 
     #[derive(serde::Serialize)]
     enum Shape {
@@ -372,7 +372,7 @@ mod tests {
         for (length, head) in [(15, &[0x9f][..]), (16, &[0xdc, 0, 16]), (65_536, &[0xdd, 0, 1, 0, 0])] {
             check(packed(&vec![1_u8; length]), head, head.len() + length);
         }
-        check(packed(&SortedMap::from([(1_u8, 2_u8), (3, 4)])), &[0x82, 1, 2, 3, 4], 5);
+        check(packed(&BTreeMap::from([(1_u8, 2_u8), (3, 4)])), &[0x82, 1, 2, 3, 4], 5);
         check(packed(&Unknown(5)), &[0x93, 0, 2, 4], 4);
         check(packed(&uuid::Uuid::nil()), &[0xc4, 16, 0], 18);
         let shapes = (Shape::Dot, Shape::Circle(1), Shape::Line(2, -1), Shape::Box { width: 7 });

@@ -12,7 +12,7 @@ use crate::common::picture::view::{
     AttachedStatus, Capabilities, ClockMode, ClusterView, HostInfo, Timeline, ViewRequest,
 };
 use crate::engine::controller::image::{MetadataImage, TopicImage};
-use crate::sorted::{LargeMap, SortedMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The approximate sizes of an entry in a map of the metadata, and of a partition in a topic.
@@ -50,7 +50,7 @@ impl Observer {
             controller: self.controller,
             no_controller_since_ms: self.no_controller_since_ms,
             controller_lost: self.controller_lost,
-            ahead: LargeMap::new(),
+            ahead: BTreeMap::new(),
             deleted_topics: Vec::new(),
             groups: self.groups.clone_for_recording(),
             flows: self.flows.clone(),
@@ -62,8 +62,8 @@ impl Observer {
             shown: self.shown,
             last_request: ViewRequest::default(),
             offsets_reported_at: None,
-            partition_cursors: SortedMap::new(),
-            rounds: SortedMap::new(),
+            partition_cursors: BTreeMap::new(),
+            rounds: BTreeMap::new(),
         }
     }
 

@@ -357,8 +357,8 @@ impl<'de> VariantAccess<'de> for Variant<'_, '_> {
 mod tests {
     use super::super::pack::packed;
     use super::*;
-    use crate::sorted::LargeMap;
     use serde::{Deserialize, Serialize};
+    use std::collections::BTreeMap;
     use uuid::Uuid;
 
     #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -382,7 +382,7 @@ mod tests {
         id: Uuid,
         wrapped: Wrapped,
         nothing: (),
-        words: LargeMap<(u8, i32), Option<String>>,
+        words: BTreeMap<(u8, i32), Option<String>>,
         kinds: Vec<Variants>,
     }
 

@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::common::picture::view::FoldedPartitions;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 
 fn names(world: &mut FakeHost, opened: &[&str], filter: &str) -> Vec<String> {
-    let opened: SortedSet<Arc<str>> = opened.iter().map(|name| Arc::from(*name)).collect();
+    let opened: BTreeSet<Arc<str>> = opened.iter().map(|name| Arc::from(*name)).collect();
     let request = ViewRequest { opened: Some(opened), filter: filter.to_owned(), ..ViewRequest::default() };
     let rows = world.observer.view(&request).rows;
     assert_eq!(rows.total, rows.rows.len());
@@ -33,7 +33,7 @@ fn an_internal_topic_is_one_row_that_can_be_opened_selected_and_searched() {
     assert_eq!(names(&mut world, &[], "!__"), ["orders-0", "orders-1"]);
     assert_eq!(world.view().rows.total, 5, "without a word on it every partition has a row");
     let selected = Some(PartitionName::all_of_topic(&Arc::from("__consumer_offsets")));
-    let request = ViewRequest { opened: Some(SortedSet::new()), selected, ..ViewRequest::default() };
+    let request = ViewRequest { opened: Some(BTreeSet::new()), selected, ..ViewRequest::default() };
     assert_eq!(world.observer.view(&request).rows.selected_index, Some(2));
 }
 

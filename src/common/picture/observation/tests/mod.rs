@@ -22,7 +22,7 @@ use crate::engine::observe::{
 };
 use crate::engine::time::Instant;
 use crate::protocol::ids::{DirectoryId, LogId, TopicId};
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 use uuid::Uuid;
 
 mod causes;
@@ -38,8 +38,8 @@ struct FakeHost {
     image: MetadataImage,
     seqs: u64,
     /// Log end offsets by broker and partition. A leader's high watermark is the lowest of its ISR.
-    ends: SortedMap<(BrokerId, PartitionId), i64>,
-    stalled: SortedMap<PartitionId, u64>,
+    ends: BTreeMap<(BrokerId, PartitionId), i64>,
+    stalled: BTreeMap<PartitionId, u64>,
     controller: BrokerId,
     down: Vec<BrokerId>,
 }
@@ -80,8 +80,8 @@ impl FakeHost {
             now_ms: 1_000,
             image,
             seqs: 0,
-            ends: SortedMap::new(),
-            stalled: SortedMap::new(),
+            ends: BTreeMap::new(),
+            stalled: BTreeMap::new(),
             controller: b(1),
             down: Vec::new(),
         };
@@ -597,7 +597,7 @@ fn groups_are_completed_and_their_commands_predicted() {
             generation: 1,
             leader: None,
             members: (0..members).map(member).collect(),
-            offsets: SortedMap::from([("orders".into(), (0..committed).map(offset).collect())]),
+            offsets: BTreeMap::from([("orders".into(), (0..committed).map(offset).collect())]),
             rebalances: Vec::new(),
         }
     };

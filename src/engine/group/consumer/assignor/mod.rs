@@ -8,8 +8,8 @@
 
 use crate::engine::group::consumer::record::Partitions;
 use crate::protocol::ids::TopicId;
-use crate::sorted::{LargeMap, LargeSet, SortedMap, SortedSet};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -33,7 +33,7 @@ impl Assignor {
     }
 
     /// Computes each member's target. `counts` has the number of partitions of every subscribed topic.
-    pub fn assign(self, members: &[MemberSpec], counts: &SortedMap<TopicId, i32>) -> SortedMap<Arc<str>, Partitions> {
+    pub fn assign(self, members: &[MemberSpec], counts: &BTreeMap<TopicId, i32>) -> BTreeMap<Arc<str>, Partitions> {
         match self {
             Assignor::Range => assign_range(members, counts),
             Assignor::Uniform if members.windows(2).all(|pair| pair[0].topics == pair[1].topics) => {
@@ -51,7 +51,7 @@ pub struct MemberSpec {
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<Arc<str>>,
     /// The existing topics that it subscribes to.
-    pub topics: SortedSet<TopicId>,
+    pub topics: BTreeSet<TopicId>,
     /// Its previous target.
     pub target: Partitions,
 }
@@ -59,15 +59,15 @@ pub struct MemberSpec {
 type TopicIdPartition = (TopicId, i32);
 
 /// All partitions, in order.
-fn all_partitions(counts: &SortedMap<TopicId, i32>) -> impl Iterator<Item = TopicIdPartition> {
+fn all_partitions(counts: &BTreeMap<TopicId, i32>) -> impl Iterator<Item = TopicIdPartition> {
     counts.iter().flat_map(|(topic, count)| (0..*count).map(|number| (*topic, number)))
 }
 
 /// The partitions of a member's previous target that it can keep, in order, without those that other members keep.
 fn retained_partitions(
     candidate: &MemberSpec,
-    counts: &SortedMap<TopicId, i32>,
-    free: &LargeSet<TopicIdPartition>,
+    counts: &BTreeMap<TopicId, i32>,
+    free: &BTreeSet<TopicIdPartition>,
 ) -> Vec<TopicIdPartition> {
     let is_valid = |(topic, number): &TopicIdPartition| {
         candidate.topics.contains(topic) && counts.get(topic).is_some_and(|count| number < count)
@@ -76,8 +76,8 @@ fn retained_partitions(
     had.filter(|partition| is_valid(partition) && free.contains(partition)).collect()
 }
 
-fn group_by_topic(assigned: SortedMap<Arc<str>, LargeSet<TopicIdPartition>>) -> SortedMap<Arc<str>, Partitions> {
-    let gather = |ids: LargeSet<TopicIdPartition>| {
+fn group_by_topic(assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>) -> BTreeMap<Arc<str>, Partitions> {
+    let gather = |ids: BTreeSet<TopicIdPartition>| {
         let mut partitions = Partitions::new();
         for (topic, number) in ids {
             partitions.entry(topic).or_default().insert(number);
@@ -90,10 +90,10 @@ fn group_by_topic(assigned: SortedMap<Arc<str>, LargeSet<TopicIdPartition>>) -> 
 /// For equal subscriptions: members get equally many partitions, or one more if they had most before.
 fn assign_uniform_homogeneous(
     members: &[MemberSpec],
-    counts: &SortedMap<TopicId, i32>,
-) -> SortedMap<Arc<str>, Partitions> {
-    let Some(first) = members.first() else { return SortedMap::new() };
-    let mut free: LargeSet<TopicIdPartition> =
+    counts: &BTreeMap<TopicId, i32>,
+) -> BTreeMap<Arc<str>, Partitions> {
+    let Some(first) = members.first() else { return BTreeMap::new() };
+    let mut free: BTreeSet<TopicIdPartition> =
         all_partitions(counts).filter(|(topic, _)| first.topics.contains(topic)).collect();
     let (least, odd) = (free.len() / members.len(), free.len() % members.len());
     let mut holdings: Vec<(&MemberSpec, Vec<TopicIdPartition>)> = Vec::new();
@@ -105,7 +105,7 @@ fn assign_uniform_homogeneous(
         holdings.push((candidate, has));
     }
     holdings.sort_by(|(a, has_a), (b, has_b)| has_b.len().cmp(&has_a.len()).then_with(|| a.member.cmp(&b.member)));
-    let mut assigned: SortedMap<Arc<str>, LargeSet<TopicIdPartition>> = SortedMap::new();
+    let mut assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>> = BTreeMap::new();
     for (rank, (candidate, has)) in holdings.iter_mut().enumerate() {
         let quota = least + usize::from(rank < odd);
         free.extend(has.split_off(quota.min(has.len())));
@@ -123,18 +123,18 @@ fn assign_uniform_homogeneous(
 /// the balance.
 fn assign_uniform_heterogeneous(
     members: &[MemberSpec],
-    counts: &SortedMap<TopicId, i32>,
-) -> SortedMap<Arc<str>, Partitions> {
-    let mut subscribers: LargeMap<TopicId, Vec<&Arc<str>>> = LargeMap::new();
+    counts: &BTreeMap<TopicId, i32>,
+) -> BTreeMap<Arc<str>, Partitions> {
+    let mut subscribers: BTreeMap<TopicId, Vec<&Arc<str>>> = BTreeMap::new();
     for candidate in members {
         for topic in &candidate.topics {
             subscribers.entry(*topic).or_default().push(&candidate.member);
         }
     }
-    let mut free: LargeSet<TopicIdPartition> =
+    let mut free: BTreeSet<TopicIdPartition> =
         all_partitions(counts).filter(|(topic, _)| subscribers.contains_key(topic)).collect();
-    let mut assigned: SortedMap<Arc<str>, LargeSet<TopicIdPartition>> = SortedMap::new();
-    let mut owners: LargeMap<TopicIdPartition, Arc<str>> = LargeMap::new();
+    let mut assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>> = BTreeMap::new();
+    let mut owners: BTreeMap<TopicIdPartition, Arc<str>> = BTreeMap::new();
     for candidate in members {
         let has = retained_partitions(candidate, counts, &free);
         for partition in &has {
@@ -143,7 +143,7 @@ fn assign_uniform_heterogeneous(
         }
         assigned.insert(Arc::clone(&candidate.member), has.into_iter().collect());
     }
-    let least = |assigned: &SortedMap<Arc<str>, LargeSet<TopicIdPartition>>, topic: &TopicId| {
+    let least = |assigned: &BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>, topic: &TopicId| {
         let load = |member: &&&Arc<str>| (assigned[&***member].len(), Arc::clone(member));
         subscribers[topic].iter().min_by_key(load).map(|member| Arc::clone(member)).expect("somebody subscribes")
     };
@@ -174,12 +174,12 @@ fn assign_uniform_heterogeneous(
 
 /// Gives each subscriber of a topic a range of adjacent partitions, in the order of instance or member ids. The first
 /// ones get one more. So subscribers of the same topics get the same partition numbers in each.
-fn assign_range(members: &[MemberSpec], counts: &SortedMap<TopicId, i32>) -> SortedMap<Arc<str>, Partitions> {
+fn assign_range(members: &[MemberSpec], counts: &BTreeMap<TopicId, i32>) -> BTreeMap<Arc<str>, Partitions> {
     let mut sorted: Vec<&MemberSpec> = members.iter().collect();
     // Static members come first, so that a new member id does not move partitions.
     sorted.sort_by_key(|candidate| (candidate.instance.is_none(), &candidate.instance, &candidate.member));
-    let mut assigned: SortedMap<Arc<str>, LargeSet<TopicIdPartition>> =
-        members.iter().map(|candidate| (Arc::clone(&candidate.member), LargeSet::new())).collect();
+    let mut assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>> =
+        members.iter().map(|candidate| (Arc::clone(&candidate.member), BTreeSet::new())).collect();
     for (topic, count) in counts {
         let subscribers: Vec<&&MemberSpec> =
             sorted.iter().filter(|candidate| candidate.topics.contains(topic)).collect();

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::engine::prng::Prng;
-use crate::sorted::{LargeMap, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 fn topic(number: u8) -> TopicId {
@@ -18,11 +18,11 @@ fn candidate(member: &str, topics: &[u8], target: &[(u8, &[i32])]) -> MemberSpec
     }
 }
 
-fn counts(all: &[(u8, i32)]) -> SortedMap<TopicId, i32> {
+fn counts(all: &[(u8, i32)]) -> BTreeMap<TopicId, i32> {
     all.iter().map(|(number, count)| (topic(*number), *count)).collect()
 }
 
-fn assigned_numbers(assignment: &SortedMap<Arc<str>, Partitions>, member: &str, of: u8) -> Vec<i32> {
+fn assigned_numbers(assignment: &BTreeMap<Arc<str>, Partitions>, member: &str, of: u8) -> Vec<i32> {
     assignment[member].get(&topic(of)).into_iter().flatten().copied().collect()
 }
 
@@ -76,11 +76,11 @@ fn no_members_or_no_topics_give_an_empty_assignment() {
 /// Each partition has one owner, which subscribes to it; with `even`, members differ by one at most.
 fn assert_valid(
     members: &[MemberSpec],
-    counts: &SortedMap<TopicId, i32>,
-    found: &SortedMap<Arc<str>, Partitions>,
+    counts: &BTreeMap<TopicId, i32>,
+    found: &BTreeMap<Arc<str>, Partitions>,
     even: bool,
 ) {
-    let mut owners: LargeMap<TopicIdPartition, &str> = LargeMap::new();
+    let mut owners: BTreeMap<TopicIdPartition, &str> = BTreeMap::new();
     for candidate in members {
         for (topic, numbers) in &found[&candidate.member] {
             assert!(candidate.topics.contains(topic) && !numbers.is_empty());
@@ -93,7 +93,7 @@ fn assert_valid(
     let is_subscribed = |topic: &TopicId| members.iter().any(|candidate| candidate.topics.contains(topic));
     let expected = all_partitions(counts).filter(|(topic, _)| is_subscribed(topic)).count();
     assert_eq!(owners.len(), expected, "all of them");
-    let load = |candidate: &MemberSpec| found[&candidate.member].values().map(SortedSet::len).sum::<usize>();
+    let load = |candidate: &MemberSpec| found[&candidate.member].values().map(BTreeSet::len).sum::<usize>();
     for a in members.iter().filter(|_| even) {
         for b in members.iter().filter(|b| b.topics == a.topics) {
             assert!(load(a) <= load(b) + 1);
@@ -105,7 +105,7 @@ fn assert_valid(
 fn random_groups_get_complete_balanced_and_stable_assignments() {
     let mut rng = Prng::new(848);
     for _ in 0..300 {
-        let counts: SortedMap<TopicId, i32> =
+        let counts: BTreeMap<TopicId, i32> =
             (1..=3).map(|number| (topic(number), i32::try_from(rng.below(9)).expect("small"))).collect();
         let is_mixed = rng.below(2) == 0;
         let mut members: Vec<MemberSpec> = (0..=rng.below(6))

@@ -24,7 +24,7 @@ use crate::engine::io::LogRead;
 use crate::engine::time::Instant;
 use crate::protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use crate::protocol::peer::PeerMessage;
-use crate::sorted::SortedSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -257,7 +257,7 @@ impl Host for Timeline {
 
     fn heal(&mut self) {
         let world = &mut self.run_mut().world;
-        world.expired_certs.iter_mut().for_each(SortedSet::clear);
+        world.expired_certs.iter_mut().for_each(BTreeSet::clear);
         world.network.heal();
         world.links.clear_drops();
         let faulty: Vec<_> = world.links.faulty().map(|(link, _)| link).collect();

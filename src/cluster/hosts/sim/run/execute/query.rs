@@ -21,7 +21,6 @@ use crate::engine::group;
 use crate::engine::observe::SnapshotScope;
 use crate::engine::share::snapshot::SharePartitionSnapshot;
 use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::sorted::Sorting;
 use std::sync::Arc;
 
 /// The metadata of the broker that has applied most of it; while none runs, what was known before.
@@ -87,7 +86,7 @@ pub(super) fn pipelines(world: &World) -> Pipelines {
             })
         }));
     }
-    groups.order_by(|one, other| one.name.cmp(&other.name));
+    groups.sort_by(|one, other| one.name.cmp(&other.name));
     let moment =
         ClockReading { at_ms: world.now.as_millis(), wall_ms: wall_time(world.now).0, clock: ClockMode::default() };
     build_pipelines(&GraphInput { moment, flows: &world.flows(), image, groups: &groups, topic: &|_| None, samples: 0 })

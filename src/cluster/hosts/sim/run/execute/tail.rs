@@ -13,7 +13,7 @@ use crate::common::language::predicate::{ClusterQuery, PartitionMetric};
 use crate::common::picture::view::{ReadRequest, TailBatch, TailStart};
 use crate::protocol::ids::PartitionId;
 use crate::protocol::records;
-use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// The most records that a poll reads, so that the console does not wait.
 const SCANNED_MAX: u64 = 5_000;
@@ -23,13 +23,13 @@ const SCANNED_MAX: u64 = 5_000;
 pub struct SimTail {
     request: ReadRequest,
     /// The next offset of each partition that was read.
-    next: SortedMap<i32, i64>,
+    next: BTreeMap<i32, i64>,
 }
 
 impl SimTail {
     /// A tail that has read nothing. The first poll determines where it starts.
     pub fn new(request: &ReadRequest) -> SimTail {
-        SimTail { request: request.clone(), next: SortedMap::new() }
+        SimTail { request: request.clone(), next: BTreeMap::new() }
     }
 
     /// Returns records that were not read yet, at most `limit`.

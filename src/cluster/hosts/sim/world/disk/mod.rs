@@ -16,9 +16,8 @@ use crate::engine::prng::Prng;
 use crate::engine::replica::moves::{current_logs, future_marker_key, parse_future_marker};
 use crate::protocol::batch::{Batch, BatchHeader};
 use crate::protocol::ids::{LogDir, LogId, PartitionId};
-use crate::sorted::{LargeMap, LargeSet, SortedMap};
 use bytes::Bytes;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -54,10 +53,10 @@ impl DiskLog {
 /// Logs and named values at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DiskImage {
-    logs: LargeMap<LogId, Arc<DiskLog>>,
+    logs: BTreeMap<LogId, Arc<DiskLog>>,
     /// The log of each partition.
-    partitions: LargeMap<PartitionId, LogId>,
-    meta: SortedMap<String, Bytes>,
+    partitions: BTreeMap<PartitionId, LogId>,
+    meta: BTreeMap<String, Bytes>,
 }
 
 impl DiskImage {
@@ -203,7 +202,7 @@ pub struct SimDisk {
     dirs: u8,
     fault: Option<DiskFailure>,
     /// Damaged batches, by log and first offset.
-    corrupt: LargeSet<(LogId, i64)>,
+    corrupt: BTreeSet<(LogId, i64)>,
     live: DiskImage,
     synced: DiskImage,
     /// Writes that are not synced yet, each with its step.
@@ -214,7 +213,7 @@ pub struct SimDisk {
     current: u64,
     was_clean: bool,
     /// Partitions that were compacted.
-    rewritten: LargeSet<PartitionId>,
+    rewritten: BTreeSet<PartitionId>,
     /// The incomplete write that a crash left.
     torn: Option<StorageOp>,
     /// The last write that was synced, if it was a batch of data.
@@ -265,7 +264,7 @@ impl SimDisk {
     /// Syncs the log directories that a step wrote to.
     fn sync_written(&mut self, seq: u64) {
         let of_step = self.unsynced.iter().filter(|(step, _)| *step == seq);
-        let written: LargeSet<Option<LogDir>> = of_step.map(|(_, op)| op.dir()).collect();
+        let written: BTreeSet<Option<LogDir>> = of_step.map(|(_, op)| op.dir()).collect();
         // Notes about losses are in every directory.
         if self.dirs == 1 || self.unsynced.iter().any(|(_, op)| op.dir().is_none()) {
             return self.sync(seq);
@@ -346,7 +345,7 @@ impl SimDisk {
             _ => self.split_by_dir(surviving_min, extra, rng),
         };
         let lost = before - self.unsynced.len();
-        let mut changed: LargeSet<LogId> = removed.iter().filter_map(|(_, op)| op.log()).collect();
+        let mut changed: BTreeSet<LogId> = removed.iter().filter_map(|(_, op)| op.log()).collect();
         self.torn = removed.pop_front().map(|(_, op)| op).filter(|_| self.has_torn_writes);
         if self.has_mutant(Mutant::ReplayPastTornRecord) {
             self.skip_torn(surviving_min);
@@ -388,7 +387,7 @@ impl SimDisk {
 
     /// Rebuilds the live image: the named values, and the logs that have lost writes. The other logs stay, so that long
     /// ones are not copied.
-    fn rebuild(&mut self, changed: &LargeSet<LogId>) {
+    fn rebuild(&mut self, changed: &BTreeSet<LogId>) {
         self.live.meta.clone_from(&self.synced.meta);
         for log in changed {
             self.live.copy_log_from(*log, &self.synced);
@@ -668,7 +667,7 @@ mod tests {
 
     #[test]
     fn after_a_crash_the_image_is_the_synced_one_plus_the_surviving_writes() {
-        let mut outcomes = LargeSet::new();
+        let mut outcomes = BTreeSet::new();
         for seed in 0..200 {
             let mut rng = Prng::new(seed);
             let mut disk = with_batches(0);

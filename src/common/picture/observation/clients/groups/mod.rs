@@ -22,8 +22,8 @@ use crate::engine::observe::EventId;
 use crate::engine::time::Instant;
 use crate::protocol::ids::BrokerId;
 use crate::protocol::telemetry::ClientMetrics;
-use crate::sorted::{SortedMap, SortedSet, Sorting};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The interval between lag samples, and their number: a minute in total.
@@ -69,9 +69,9 @@ struct ObservedGroup {
     rebalances: Arc<Vec<GroupRebalance>>,
     /// The assignment when the group was last stable or empty.
     #[serde(with = "super::super::once")]
-    owners: Arc<SortedMap<NamedPartition, Arc<str>>>,
+    owners: Arc<BTreeMap<NamedPartition, Arc<str>>>,
     /// Lag and high watermark of each partition with a committed offset.
-    histories: SortedMap<NamedPartition, SampleRing<(u64, i64)>>,
+    histories: BTreeMap<NamedPartition, SampleRing<(u64, i64)>>,
     /// Whether a member made no progress, at the last check.
     is_stuck: bool,
     /// The time of that check, in samples of its partitions.
@@ -111,12 +111,12 @@ pub(in super::super) trait GroupContext {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in super::super) struct ObservedGroups {
     #[serde(with = "super::super::once::values")]
-    known: SortedMap<Arc<str>, Arc<ObservedGroup>>,
+    known: BTreeMap<Arc<str>, Arc<ObservedGroup>>,
     /// When their coordinators last reported them.
     #[serde(skip)]
-    reported_at: SortedMap<Arc<str>, u64>,
+    reported_at: BTreeMap<Arc<str>, u64>,
     /// The events of their last rebalances. An event can arrive before the group is known.
-    rebalancing: SortedMap<Arc<str>, EventId>,
+    rebalancing: BTreeMap<Arc<str>, EventId>,
 }
 
 /// The state of a group, as its coordinator reports it.
@@ -171,7 +171,7 @@ impl ObservedGroups {
     /// A copy without the data that only the next report needs.
     pub(in super::super) fn clone_for_recording(&self) -> ObservedGroups {
         let (known, rebalancing) = (self.known.clone(), self.rebalancing.clone());
-        ObservedGroups { known, rebalancing, reported_at: SortedMap::new() }
+        ObservedGroups { known, rebalancing, reported_at: BTreeMap::new() }
     }
 
     /// Their size in memory, without the data that they share with others.
@@ -192,7 +192,7 @@ impl ObservedGroups {
         requested: Option<&[Arc<str>]>,
         context: &dyn GroupContext,
     ) {
-        let names: SortedSet<&str> = snapshot.iter().map(|group| &*group.group).collect();
+        let names: BTreeSet<&str> = snapshot.iter().map(|group| &*group.group).collect();
         // The broker is still the coordinator and does not report the group: it was deleted, or never persisted.
         let is_deleted = |name: &str, known: &ObservedGroup| {
             known.coordinator == broker
@@ -239,7 +239,7 @@ impl ObservedGroups {
         let mut shown: Vec<(&Arc<str>, &Arc<ObservedGroup>)> =
             self.known.iter().filter(|(name, _)| passes(name)).collect();
         if request.by_lag {
-            shown.order_by_key(|(_, known)| std::cmp::Reverse(known.lag));
+            shown.sort_by_key(|(_, known)| std::cmp::Reverse(known.lag));
         }
         let is_selected = |(name, _): &(&Arc<str>, &Arc<ObservedGroup>)| request.selected.as_ref() == Some(*name);
         let selected_index = shown.iter().position(is_selected).unwrap_or(0);
@@ -295,7 +295,7 @@ impl ObservedGroups {
             Some((Arc::clone(name), known.snapshot.members.len(), behind.sum()))
         };
         let mut users: Vec<_> = self.known.iter().filter_map(user).collect();
-        users.order_by_key(|(_, members, _)| *members == 0);
+        users.sort_by_key(|(_, members, _)| *members == 0);
         users
     }
 
@@ -303,7 +303,7 @@ impl ObservedGroups {
     pub(in super::super) fn committed_offsets(
         &self,
         name: &str,
-    ) -> Option<&SortedMap<Arc<str>, SortedMap<i32, CommittedOffset>>> {
+    ) -> Option<&BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>> {
         Some(&self.known.get(name)?.snapshot.offsets)
     }
 
@@ -382,7 +382,7 @@ impl ObservedGroup {
             lag_history: SampleRing::new(SAMPLE_MS, SAMPLES),
             rebalances: Arc::default(),
             owners: Arc::new(owners_of(snapshot)),
-            histories: SortedMap::new(),
+            histories: BTreeMap::new(),
             is_stuck: false,
             checked_at: 0,
             measured_ms: None,
@@ -410,7 +410,7 @@ impl ObservedGroup {
         let entries = self.histories.len().next_multiple_of(11) * size_of::<(NamedPartition, SampleRing<(u64, i64)>)>();
         let histories = entries + self.histories.values().map(SampleRing::memory_bytes).sum::<usize>();
         let (members, offsets) =
-            (self.snapshot.members.len(), self.snapshot.offsets.values().map(SortedMap::len).sum::<usize>());
+            (self.snapshot.members.len(), self.snapshot.offsets.values().map(BTreeMap::len).sum::<usize>());
         let rebalances = self.rebalances.capacity() * size_of::<GroupRebalance>();
         size_of::<ObservedGroup>()
             + histories
@@ -585,7 +585,7 @@ impl ObservedGroup {
         if !self.rebalances.iter().any(is_same) {
             let rebalances = Arc::make_mut(&mut self.rebalances);
             rebalances.push(rebalance);
-            rebalances.order_by_key(|rebalance| rebalance.at_ms);
+            rebalances.sort_by_key(|rebalance| rebalance.at_ms);
             let beyond = rebalances.len().saturating_sub(REBALANCES_MAX);
             rebalances.drain(..beyond);
         }
@@ -611,12 +611,12 @@ impl ObservedGroup {
 
     fn detail(&self, samples: usize, context: &dyn GroupContext) -> GroupDetail {
         let mut members: Vec<GroupMember> = self.snapshot.members.iter().map(to_group_member).collect();
-        members.order_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
+        members.sort_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
         let committed = self.snapshot.offsets.iter().flat_map(|(topic, partitions)| {
             partitions.keys().map(|partition| PartitionName { topic: Arc::clone(topic), partition: *partition })
         });
         let read = members.iter().flat_map(|member| member.owns.iter().chain(&member.pending_assignment).cloned());
-        let names: SortedSet<PartitionName> = committed.chain(read).collect();
+        let names: BTreeSet<PartitionName> = committed.chain(read).collect();
         let partition = |name: PartitionName| {
             let offsets = self.snapshot.offsets.get(&name.topic);
             let committed = offsets.and_then(|offsets| offsets.get(&name.partition)).map(|committed| committed.offset);
@@ -664,7 +664,7 @@ impl ObservedGroup {
 }
 
 /// The member that reads each partition.
-fn owners_of(snapshot: &GroupSnapshot) -> SortedMap<NamedPartition, Arc<str>> {
+fn owners_of(snapshot: &GroupSnapshot) -> BTreeMap<NamedPartition, Arc<str>> {
     let owned = snapshot.members.iter().flat_map(|member| member.owns.iter().map(move |name| (name, &member.member)));
     owned.map(|((topic, number), member)| ((Arc::from(topic.as_str()), *number), Arc::clone(member))).collect()
 }
@@ -672,7 +672,7 @@ fn owners_of(snapshot: &GroupSnapshot) -> SortedMap<NamedPartition, Arc<str>> {
 fn to_group_member(snapshot: &MemberSnapshot) -> GroupMember {
     let names = |partitions: &[(String, i32)]| -> Vec<PartitionName> {
         let mut names: Vec<_> = partitions.iter().map(|(topic, number)| PartitionName::new(topic, *number)).collect();
-        names.order();
+        names.sort();
         names
     };
     let owns = names(&snapshot.owns);

@@ -62,7 +62,7 @@ fn group(name: &str, state: Classic, members: &[(&str, i32)]) -> GroupSnapshot {
         generation: 3,
         leader: None,
         members: members.iter().map(member).collect(),
-        offsets: SortedMap::from([(Arc::from("orders"), SortedMap::from([(0, committed(90)), (1, committed(40))]))]),
+        offsets: BTreeMap::from([(Arc::from("orders"), BTreeMap::from([(0, committed(90)), (1, committed(40))]))]),
         rebalances: Vec::new(),
     }
 }
