@@ -133,13 +133,8 @@ pub(super) mod values {
 
 #[cfg(test)]
 mod tests {
-    use super::super::recording::pack::packed;
-    use super::super::recording::unpack::{MsgpackDeserializer, MsgpackError};
     use super::*;
-
-    fn unpacked<T: for<'de> Deserialize<'de>>(mut bytes: &[u8]) -> Result<T, MsgpackError> {
-        T::deserialize(&mut MsgpackDeserializer::new(&mut bytes))
-    }
+    use rmp_serde::{from_slice, to_vec_named};
 
     #[derive(Serialize, Deserialize)]
     struct State {
@@ -159,13 +154,13 @@ mod tests {
             other: Some(Arc::clone(&name)),
             numbered: BTreeMap::from([(1, Arc::new("another".to_owned())), (2, name)]),
         };
-        let bytes = with_write_table(|| packed(&state)).expect("written");
+        let bytes = with_write_table(|| to_vec_named(&state)).expect("written");
         assert_eq!(bytes.windows(6).filter(|part| part == b"a long").count(), 1);
-        let read: State = with_read_table(|| unpacked(&bytes)).expect("read");
+        let read: State = with_read_table(|| from_slice(&bytes)).expect("read");
         assert!(read.other.is_some_and(|other| Arc::ptr_eq(&other, &read.name)));
         assert!(Arc::ptr_eq(&read.numbered[&2], &read.name) && *read.numbered[&1] == "another");
-        assert!(packed(&state).is_err(), "nothing is being written");
-        let dangling = packed(&(7_u32, None::<String>)).expect("written");
-        assert!(with_read_table(|| unpacked::<Deduplicated<Arc<String>>>(&dangling).is_err()));
+        assert!(to_vec_named(&state).is_err(), "nothing is being written");
+        let dangling = to_vec_named(&(7_u32, None::<String>)).expect("written");
+        assert!(with_read_table(|| from_slice::<Deduplicated<Arc<String>>>(&dangling).is_err()));
     }
 }

@@ -18,8 +18,7 @@
 
 use super::super::once::{with_read_table, with_write_table};
 use super::super::{Observer, recorder::Recorder};
-use super::pack::MsgpackSerializer;
-use super::unpack::{MsgpackDeserializer, MsgpackError};
+use rmp_serde::decode::{self, ReadReader};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Write};
@@ -36,6 +35,8 @@ pub const VERSION: u8 = 1;
 pub const SIZE_MAX: usize = 64 << 20;
 /// The maximum size of the decompressed content, in bytes.
 pub const CONTENT_MAX: u64 = 512 << 20;
+/// The maximum depth of nested lists and maps.
+const DEPTH_MAX: usize = 100;
 /// zstd's default. Recorded states are similar, so a higher level gains little.
 const LEVEL: i32 = 3;
 
@@ -102,13 +103,13 @@ impl Recording {
         packer.include_checksum(true)?;
         let mut content = BufWriter::new(LimitedWriter { to: packer, left: CONTENT_MAX });
         let head = FileHeader { program: env!("CARGO_PKG_VERSION").to_owned(), frames: frames.len() };
-        let mut to = MsgpackSerializer::new(&mut content);
+        let mut to = rmp_serde::Serializer::new(&mut content).with_struct_map();
         let written = with_write_table(|| {
             head.serialize(&mut to)?;
             frames.iter().try_for_each(|frame| frame.serialize(&mut to))?;
             self.present.serialize(&mut to)
         });
-        written.map_err(|cause: MsgpackError| io::Error::other(cause))?;
+        written.map_err(io::Error::other)?;
         content.into_inner().map_err(io::IntoInnerError::into_error)?.to.finish()
     }
 
@@ -142,19 +143,26 @@ impl Recording {
     }
 }
 
+/// Reads MessagePack. Its memory grows with the input, whatever lengths a damaged file claims.
+fn deserializer<R: Read>(content: R) -> rmp_serde::Deserializer<ReadReader<R>> {
+    let mut deserializer = rmp_serde::Deserializer::new(content);
+    deserializer.set_max_depth(DEPTH_MAX);
+    deserializer
+}
+
 fn unpack(packed: &[u8]) -> Result<Recording, RecordingError> {
     let unpacker = zstd::Decoder::with_buffer(packed)?.single_frame();
     let mut content = BufReader::new(unpacker.take(CONTENT_MAX));
-    let mut from = MsgpackDeserializer::new(&mut content);
+    let mut from = deserializer(&mut content);
     let read = with_read_table(|| {
         let head = FileHeader::deserialize(&mut from)?;
         let frames = (0..head.frames).map(|_| Observer::deserialize(&mut from).map(Arc::new));
         let frames = frames.collect::<Result<Vec<_>, _>>()?;
         Ok(Recording { frames, present: Observer::deserialize(&mut from)? })
     });
-    let recording = read.map_err(|cause: MsgpackError| match cause {
-        MsgpackError::Io(error) => to_recording_error(&error),
-        MsgpackError::Content(why) => RecordingError::Damaged(why),
+    let recording = read.map_err(|cause| match cause {
+        decode::Error::InvalidMarkerRead(error) | decode::Error::InvalidDataRead(error) => to_recording_error(&error),
+        other => RecordingError::Damaged(other.to_string()),
     })?;
     // The checksum comes at the end.
     let more = io::copy(&mut content, &mut io::sink()).map_err(|error| to_recording_error(&error))?;
@@ -204,5 +212,38 @@ impl<W: Write> Write for LimitedWriter<W> {
 
     fn flush(&mut self) -> io::Result<()> {
         self.to.flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde::de::IgnoredAny;
+
+    #[test]
+    fn false_lengths_and_deep_nesting_are_rejected() {
+        let nested = |depth| [vec![0x91; depth], vec![0]].concat();
+        assert!(IgnoredAny::deserialize(&mut deserializer(&nested(DEPTH_MAX - 1)[..])).is_ok());
+        for (bytes, what) in [
+            (vec![0xDB, 0xFF, 0xFF, 0xFF, 0xFF, b'a'], "a text of 4 GiB"),
+            (vec![0xDD, 0xFF, 0xFF, 0xFF, 0xFF, 1], "a list of 4 G numbers"),
+            (nested(DEPTH_MAX + 1), "lists in lists"),
+            (vec![0xC1], "a marker that is never used"),
+        ] {
+            assert!(IgnoredAny::deserialize(&mut deserializer(&bytes[..])).is_err(), "{what}");
+        }
+    }
+
+    #[test]
+    fn a_file_that_ends_early_or_has_other_content_is_rejected() {
+        let header = rmp_serde::to_vec_named(&FileHeader { program: "0".to_owned(), frames: 1 }).expect("written");
+        let read = |content: &[u8]| {
+            let file = [&MAGIC[..], &[VERSION], &zstd::encode_all(content, LEVEL).expect("compressed")].concat();
+            Recording::read(&file[..]).expect_err("no recording").to_string()
+        };
+        for end in 0..=header.len() {
+            assert_eq!(read(&header[..end]), "it was cut short: its end is missing", "at {end}");
+        }
+        assert!(read(&[&header[..], &[0xC3]].concat()).starts_with("it is damaged"));
     }
 }

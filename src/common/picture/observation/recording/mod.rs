@@ -1,7 +1,5 @@
 //! The recording of a cluster: the recorded states, the views of them, and the file.
 
 pub mod file;
-pub(super) mod pack;
 pub(super) mod past;
 pub mod recorder;
-pub(super) mod unpack;
