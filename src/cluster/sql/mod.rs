@@ -16,6 +16,7 @@ pub mod follow;
 mod functions;
 mod joins;
 mod json_each;
+mod math;
 mod monitor;
 mod range;
 pub mod repeating_query;
@@ -39,6 +40,7 @@ use catalogue::{Catalogue, error_message};
 use decoding::Decoder;
 use joins::MaterializedTopics;
 use range::ScanRange;
+use rusqlite::config::DbConfig;
 use rusqlite::fallible_iterator::FallibleIterator;
 use rusqlite::vtab::Module;
 use rusqlite::{Batch, Connection, Statement};
@@ -292,6 +294,10 @@ impl SqlSession {
         });
         let open = || {
             let db = Connection::open(file.unwrap_or(Path::new("")))?;
+            // Otherwise a misspelt "column" becomes text.
+            db.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, false)?;
+            db.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DDL, false)?;
+            math::register(&db)?;
             db.create_module(c"topic", &TOPIC_MODULE, Some(AssertUnwindSafe(Arc::clone(&shared))))?;
             functions::register(&db, &shared)?;
             json_each::register(&db)?;
