@@ -1,6 +1,6 @@
 //! `kafkarium attach`: the console on an existing cluster.
 //!
-//! Not here: the requests to the cluster (`hosts::attached`) and the connection (`remote`).
+//! Not here: the requests to the cluster (`hosts::attached`) and the connection (`connection`).
 
 use super::buffered_output::BufferedOutput;
 use super::choose;

@@ -4,7 +4,7 @@
 //! unchanged in text, and as hexadecimal in JSON (`value_hex`). A value, key or header that is JSON keeps its numbers,
 //! order and white space. A line of JSON that is not a record is an error.
 //!
-//! Not here: tables (`table`), encodings (`input`), sending and fetching.
+//! Not here: tables (`csv_input`), encodings (`input`), sending and fetching.
 
 use super::input;
 use crate::client::consumer::ConsumerRecord;

@@ -4,7 +4,7 @@
 //! Invariants: a path is divided before its parts are decoded, so the name of a subject can contain a slash. The body of
 //! a request has a largest size and a time limit. `HEAD` is answered like `GET`; `hyper` leaves out the body.
 //!
-//! Not here: connections (`server`), and what the endpoints respond (`routes`, `schemas`).
+//! Not here: connections (`server`), and what the endpoints respond (`routes`, `schema_registry`).
 
 use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
 use hyper::{HeaderMap, Method, StatusCode, header};

@@ -4,7 +4,7 @@
 //! most one frame is kept in memory, and nothing without a recording. The markers are commands and the scenes of a
 //! lesson.
 //!
-//! Not here: the file format (`cast`), and when a frame is drawn (`run`).
+//! Not here: the file format (`asciicast`), and when a frame is drawn (`run`).
 
 use super::asciicast::{self, CastRecorder};
 use crate::common::picture::view::ClusterView;

@@ -1,4 +1,4 @@
-//! A consumer with assigned partitions: finds the start offsets, fetches from the leaders or from replicas nearby (`nearest`), and follows them when
+//! A consumer with assigned partitions: finds the start offsets, fetches from the leaders or from replicas nearby (`preferred_replica`), and follows them when
 //! they change.
 //!
 //! It reads either all partitions of some topics, or those that [`Consumer::assign`] and [`Consumer::revoke`] set.

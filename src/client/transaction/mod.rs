@@ -5,7 +5,7 @@
 //! committed. Each batch is the first of its producer epoch in its partition, because every end of a transaction raises the epoch. Offsets are sent
 //! last; if the group has removed the member meanwhile, the transaction is aborted.
 //!
-//! Brokers before Kafka 4 need the partitions of a transaction in advance: [`TransactionalProducer::with_transactions_v1`] sends them (`naming`).
+//! Brokers before Kafka 4 need the partitions of a transaction in advance: [`TransactionalProducer::with_transactions_v1`] sends them (`add_to_txn`).
 //! Existing batches are written without re-encoding (`batches`).
 
 mod add_to_txn;

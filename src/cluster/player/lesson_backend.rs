@@ -2,7 +2,7 @@
 //!
 //! Invariants: the user's cluster continues during a lesson, and is not affected by it.
 //!
-//! Not here: the text of a lesson (`lesson`), and the display.
+//! Not here: the text of a lesson (`sim_lesson`), and the display.
 
 use crate::cluster::hosts::sim::backend::SimBackend;
 use crate::cluster::player::interactive_sim;

@@ -2,7 +2,7 @@
 //!
 //! Invariants: one thread plays it, a step at a time. No view waits for a broker.
 //!
-//! Not here: going back, which is impossible with real sockets, and simulated clusters (`lesson`).
+//! Not here: going back, which is impossible with real sockets, and simulated clusters (`sim_lesson`).
 
 use super::host::LiveHost;
 use super::progress::LessonProgress;

@@ -3,7 +3,7 @@
 //! Invariants: the text appears up to the next pause: before a command, at a question, and before a new scene. A
 //! question counts once for the score, when its answer is shown.
 //!
-//! Not here: how time passes during a command (`lesson`, `live_lesson`).
+//! Not here: how time passes during a command (`sim_lesson`, `live_lesson`).
 
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer, NextStep};

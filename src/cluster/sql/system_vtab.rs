@@ -1,4 +1,4 @@
-//! The tables about the cluster (`own`) as virtual tables, which send their requests once, when a statement reads
+//! The tables about the cluster (`system_tables`) as virtual tables, which send their requests once, when a statement reads
 //! them.
 //!
 //! Invariant: a statement about one group or topic requests only that one; a statement about many requests all at once.

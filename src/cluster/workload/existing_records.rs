@@ -3,7 +3,7 @@
 //! Invariants: only records of committed transactions are returned. A partition without a leader is skipped after
 //! [`IDLE_TIMEOUT`].
 //!
-//! Not here: following a topic (`tail`), and the command `consume` (`once`).
+//! Not here: following a topic (`tail`), and the command `consume` (`one_shot`).
 
 use super::one_shot::decode_records;
 use super::tail::tail_start;

@@ -3,7 +3,7 @@
 //! Invariants: it requests more records only after it has processed those that it has, as Kafka's consumer does. A new kind of acknowledgement applies to the
 //! records that follow.
 //!
-//! Deliberately not here: the protocol (`client/share`), and how fast it processes (`readers`).
+//! Deliberately not here: the protocol (`client/share`), and how fast it processes (`consumers`).
 
 use crate::client::consumer::ConsumerRecord;
 use crate::client::share::{AckOutcome, AcknowledgeType, AcquiredRange, ShareConsumer, ShareConsumerOptions};

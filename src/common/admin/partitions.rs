@@ -2,7 +2,7 @@
 //!
 //! Invariant: the first error is returned with the name of its partition. Completed changes of other partitions stay.
 //!
-//! Not here: the placement of replicas and its output (`moves`).
+//! Not here: the placement of replicas and its output (`reassignment`).
 
 use super::{AdminError, TIMEOUT_MS, Transport, check_error, pluralize, send_request, wire_broker_id};
 use crate::client::RequestTarget;

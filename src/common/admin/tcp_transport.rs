@@ -3,7 +3,7 @@
 //! Invariants: a request that changes something is sent once. A request that only reads is repeated until a broker
 //! answers or the timeout has passed. A broker is addressed by its id only if its address is known.
 //!
-//! Not here: connections (`dial`).
+//! Not here: connections (`net`).
 
 use super::{Transport, rights};
 use crate::client::metadata::MetadataCache;

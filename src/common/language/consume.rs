@@ -3,7 +3,7 @@
 //!
 //! Invariant: each background member has a unique name for these commands.
 //!
-//! Not here: the arguments that `kafkarium consume` has too (`verbs`).
+//! Not here: the arguments that `kafkarium consume` has too (`subcommands`).
 
 use super::display::LineBuilder;
 use super::reply::Reply;

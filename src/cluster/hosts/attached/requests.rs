@@ -1,6 +1,6 @@
 //! The requests for a view. All of them only read, and none needs more than `Describe`.
 //!
-//! Not here: when they are sent (`survey`), and their responses (`seen`).
+//! Not here: when they are sent (`poller`), and their responses (`remote_state`).
 
 use crate::client::metadata::topic_name;
 use crate::protocol::codec::Request;

@@ -3,7 +3,7 @@
 //! Invariants: one thread advances time and executes commands, in their order. A view waits for one of its rounds at
 //! most. A run that panics stops, and [`SimBackend::panic_watch`] returns the reason.
 //!
-//! Not here: how much virtual time passes, and the view (`stage`).
+//! Not here: how much virtual time passes, and the view (`interactive`).
 
 use crate::cluster::hosts::sim::interactive::InteractiveSim;
 use crate::common::language::{Command, CommandDoc, CommandExecutor, Completion, ProduceDraft, Reply, command_docs};

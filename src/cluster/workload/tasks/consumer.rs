@@ -3,7 +3,7 @@
 //! Invariants: a paused member does nothing, like a suspended process. A member that is stopped leaves its group, also
 //! when its handle is dropped.
 //!
-//! Not here: the processing of records (`readers`), and the consumers for the ledger (`follower`).
+//! Not here: the processing of records (`consumers`), and the consumers for the ledger (`ledger_consumer`).
 
 use crate::cluster::workload::consumers::PacedConsumer;
 use crate::common::admin::net::ClientDriver;

@@ -5,7 +5,7 @@
 //! Invariants: a change keeps everything else in the file, comments included. Other users cannot read a file that is
 //! created here.
 //!
-//! Not here: the meaning of client settings (`settings`).
+//! Not here: the meaning of client settings (`client_config`).
 
 use super::{ClientProperties, keys};
 use etcetera::BaseStrategy;

@@ -3,7 +3,7 @@
 //! Invariants: an unknown setting about security is an error, because the connection could be less secure without it. Any other unknown setting is a
 //! warning with its line. Error messages never contain a value that may be secret.
 //!
-//! Not here: connections (`dial`).
+//! Not here: connections (`net`).
 
 pub mod clusters;
 mod encryption;

@@ -5,7 +5,7 @@
 //! one. The lists of the topics are set first and removed last, so one request finds every throttle that an interrupted
 //! move has left.
 //!
-//! Not here: when all moves have ended (`mover`).
+//! Not here: when all moves have ended (`reassigner`).
 
 use super::super::{AdminError, Transport, configs, metadata, partitions, send_request};
 use crate::client::RequestTarget;

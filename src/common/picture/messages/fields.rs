@@ -3,7 +3,7 @@
 //! Invariants: the number of fields is at most [`DETAIL_FIELDS`]. Messages between brokers are never encoded, and are
 //! shown by their type.
 //!
-//! Not here: the columns of the list (`words`).
+//! Not here: the columns of the list (`summary`).
 
 use super::{MessageBody, summary};
 use crate::common::picture::view::{WireDetail, WireField};

@@ -4,7 +4,7 @@
 //! otherwise displace within a second. Recording does not inspect a message, so it costs a few hundred nanoseconds. Size, description and errors are
 //! computed when a message is shown, once. Recording never changes the behaviour of the cluster.
 //!
-//! Not here: when a host records (`sim/world/wire_capture.rs`, `live/wire_capture.rs`), and the descriptions of messages (`words`).
+//! Not here: when a host records (`sim/world/wire_capture.rs`, `live/wire_capture.rs`), and the descriptions of messages (`summary`).
 
 mod fields;
 mod summary;

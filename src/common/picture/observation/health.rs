@@ -1,7 +1,7 @@
 //! The data for the headline: the most important active fault, replicas that catch up, the worst partitions, lost
 //! records and broken rules.
 //!
-//! Not here: the sentence (`tui`), and its explanation (`why`).
+//! Not here: the sentence (`tui`), and its explanation (`explain`).
 
 use super::Observer;
 use crate::common::language::Acks;

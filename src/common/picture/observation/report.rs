@@ -1,6 +1,6 @@
 //! The state of the whole cluster for programs: fills the census, and requests what it needs from the brokers.
 //!
-//! Not here: the meaning of the fields (`census`).
+//! Not here: the meaning of the fields (`cluster_api`).
 
 use super::Observer;
 use super::attached::GroupLag;

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a pure function: the same facts give the same graph, in the same order.
 //!
-//! Not here: counting (`tally`), and drawing.
+//! Not here: counting (`client_counters`), and drawing.
 
 mod graph;
 mod names;

@@ -10,7 +10,7 @@ use crate::common::link_faults::LinkFaults;
 /// The link and the forecast that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FaultsRequest {
-    /// The link to show: sender and receiver; [`CLIENTS`](crate::common::link::CLIENTS) means the clients.
+    /// The link to show: sender and receiver; [`CLIENTS`](crate::common::link_faults::CLIENTS) means the clients.
     pub link: Option<(BrokerId, BrokerId)>,
     /// The line of the command language whose effects to predict.
     pub line: Option<String>,

@@ -308,7 +308,7 @@ pub struct ActiveFault {
     pub since_ms: u64,
     /// The command line that ends it: `start 2`, `link heal 1 3`.
     pub undo: String,
-    /// The links it acts on, sender and receiver; [`CLIENTS`](crate::common::link::CLIENTS) means the clients.
+    /// The links it acts on, sender and receiver; [`CLIENTS`](crate::common::link_faults::CLIENTS) means the clients.
     pub links: Vec<(BrokerId, BrokerId)>,
 }
 

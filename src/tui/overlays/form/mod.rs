@@ -10,7 +10,7 @@
 //! ╰────────────────────────────────────────────────────╯
 //! ```
 //! Invariants: a form with an invalid field is not sent, and the button names the field. The validation is pure
-//! (`verdict`). A form that alters a topic sends only the changes.
+//! (`validation`). A form that alters a topic sends only the changes.
 
 mod validation;
 mod view;

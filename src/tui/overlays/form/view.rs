@@ -2,7 +2,7 @@
 //!
 //! Invariants: lines that do not fit are left out from the end. The keys are always visible.
 //!
-//! Not here: the validation (`verdict`), and the placement, which the cluster plans.
+//! Not here: the validation (`validation`), and the placement, which the cluster plans.
 
 use super::{FormKind, TopicForm};
 use crate::common::picture::view::{ClusterView, PlacementView};

@@ -11,7 +11,7 @@
 //! line, or names what is missing, and never adds anything that the user has not typed or selected. Names and effects
 //! come from the cluster. Secrets are hidden while the user types.
 //!
-//! Not here: the matches for a text (`found`), and words for things with another name (`words`).
+//! Not here: the matches for a text (`matching`), and words for things with another name (`synonyms`).
 
 mod matching;
 mod synonyms;

@@ -1,4 +1,4 @@
-//! The state of the Faults screen. [`CLIENTS`](crate::common::link::CLIENTS) stands for the clients.
+//! The state of the Faults screen. [`CLIENTS`](crate::common::link_faults::CLIENTS) stands for the clients.
 
 use crate::common::picture::view::BrokerId;
 use crate::tui::list::ListState;

@@ -6,7 +6,7 @@
 //! │ shop.py        │─────►┃ ● 6 parts      ┃─────►│ 2 members      │
 //! ╰────────────────╯      ╰────────────────╯      ╰────────────────╯
 //! ```
-//! Not here: the positions of boxes (`plan`) and the lines (`canvas`).
+//! Not here: the positions of boxes (`layout`) and the lines (`canvas`).
 
 use super::canvas::{self, BoxGrid};
 use super::layout::GraphLayout;

@@ -9,7 +9,7 @@
 //!   Berlin        34
 //! ```
 //!
-//! Not here: suggestions (`words`) and keys (`update`).
+//! Not here: suggestions (`completion`) and keys (`update`).
 
 use super::keys;
 use super::state::QueryScreen;

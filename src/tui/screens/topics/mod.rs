@@ -1,4 +1,4 @@
-//! The Topics screen: all topics, those with problems first, and the settings of one. Its records have their own screen (`messages`).
+//! The Topics screen: all topics, those with problems first, and the settings of one. Its records have their own screen (`records`).
 
 mod help;
 mod keys;

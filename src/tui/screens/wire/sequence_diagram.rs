@@ -4,7 +4,7 @@
 //! Invariants: an arrow starts at the time of sending. A message in flight is a symbol at its present position. Gaps
 //! and hidden messages are one line. The newest message is visible unless another one is selected.
 //!
-//! Not here: the list of messages (the host), and the details of one (`decode`).
+//! Not here: the list of messages (the host), and the details of one (`detail`).
 
 use super::view::selected_message;
 use crate::common::picture::messages::CAPACITY;

@@ -9,7 +9,7 @@
 //! Invariants: drawing and clicks use the same layout. Without a selection the host chooses the message (the next to
 //! arrive while time is paused, else the newest).
 //!
-//! Not here: the ladder (`ladder`), the details (`decode`), and the list of messages (the host).
+//! Not here: the ladder (`sequence_diagram`), the details (`detail`), and the list of messages (the host).
 
 use super::{detail, keys, sequence_diagram};
 use crate::common::picture::view::{ClockMode, ClusterView, WireMessage, WireState, WireView};

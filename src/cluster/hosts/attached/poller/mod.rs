@@ -3,7 +3,7 @@
 //! Invariants: only data in view is requested, expensive data rarely, and no request is repeated before its response. The budget always holds. A
 //! broker that does not answer gets one small request from time to time, until it answers.
 //!
-//! Not here: connections and API versions (`admin::net`), and the meaning of responses (`seen`, `feed`).
+//! Not here: connections and API versions (`admin::net`), and the meaning of responses (`remote_state`, `feed`).
 
 mod poll_kind;
 

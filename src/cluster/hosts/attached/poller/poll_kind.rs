@@ -1,6 +1,6 @@
 //! The kinds of requests: the name, the part of the view, and the conditions that depend on the response.
 //!
-//! Not here: when and to which broker they are sent (`survey`).
+//! Not here: when and to which broker they are sent (`poller`).
 
 use crate::common::language::Predicate;
 use crate::common::language::predicate::{ClusterMetric, GroupMetric, PartitionMetric};

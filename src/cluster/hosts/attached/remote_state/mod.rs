@@ -3,7 +3,7 @@
 //! Invariants: no value is invented. Data that no broker has returned is left out, with the reason in [`RemoteState::unavailable`]. A late response never returns
 //! a partition to an earlier leader epoch (KIP-320).
 //!
-//! Not here: requests (`survey`), and the events that follow from differences (`feed`).
+//! Not here: requests (`poller`), and the events that follow from differences (`feed`).
 
 mod configs;
 mod groups;

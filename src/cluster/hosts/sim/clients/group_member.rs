@@ -1,5 +1,5 @@
 //! A group member that joins, leaves, crashes, restarts, stops for longer than its session timeout, and processes
-//! slowly. Some members only read and commit; others write results and offsets in one transaction (`processing`).
+//! slowly. Some members only read and commit; others write results and offsets in one transaction (`processor`).
 //!
 //! Invariants: a member commits only processed records. After a certain time it stays in the group, so that the group
 //! becomes stable.

@@ -8,7 +8,7 @@
 //! the sender has repeated it on a new connection.
 //!
 //! Not here: the effect on a message (`common/link_faults.rs`), cuts and constant delays (`faults`), and links that reorder
-//! (`relapses`).
+//! (`repeated`).
 
 use crate::cluster::hosts::sim::faults::{FaultPlan, SimFault, has_complete_replica_without};
 use crate::cluster::hosts::sim::world::World;

@@ -4,7 +4,7 @@
 //! view is of one moment. A command takes the virtual time that it needs at once; then the cluster pauses until real time has caught up, for at most
 //! two seconds. The same calls return the same views.
 //!
-//! Not here: threads and real clocks (`port`), and the effects of commands (`execute`).
+//! Not here: threads and real clocks (`backend`), and the effects of commands (`execute`).
 
 mod lesson;
 

@@ -4,7 +4,7 @@
 //! views. A clone is the view at a checkpoint. The observer gets each event once, and a report of all brokers each
 //! [`SNAPSHOT_INTERVAL_MS`] of virtual time.
 //!
-//! Not here: advancing time (`stage`), and the resulting view (`observation`).
+//! Not here: advancing time (`interactive`), and the resulting view (`observation`).
 
 use crate::cluster::hosts::sim::check::Violation;
 use crate::cluster::hosts::sim::world::disk::DiskFailure;

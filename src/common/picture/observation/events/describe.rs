@@ -3,7 +3,7 @@
 //! Invariants: every event is linked to its cause, also if it has no line. The last event of a partition is also stored
 //! with the partition, so its reason outlives the ring buffer.
 //!
-//! Not here: the ring buffer (`facts`).
+//! Not here: the ring buffer (`event_ring`).
 
 use super::super::explain::group_digits;
 use super::super::partition::{EventRef, Liveness, liveness_of};

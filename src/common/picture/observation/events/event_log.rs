@@ -2,7 +2,7 @@
 //!
 //! Invariant: at most [`CAPACITY`] are kept; the oldest are dropped first.
 //!
-//! Not here: causes and durations (`facts`).
+//! Not here: causes and durations (`event_ring`).
 
 use super::super::Observer;
 use super::event_ring::NewClusterEvent;

@@ -5,7 +5,7 @@
 //! partitions is a handful of events. All decisions of one step of the controller have one cause, in any order. The id
 //! of an event does not change.
 //!
-//! Not here: the meaning of the engine's events (`narrate`), and explanations (`why`).
+//! Not here: the meaning of the engine's events (`describe`), and explanations (`explain`).
 
 use super::event_log::EventLog;
 use crate::common::picture::view::{EventKind, PartitionName, Timeline, TimelineEvent};

@@ -1,6 +1,6 @@
 //! Events with their causes, as text.
 //!
-//! Not here: their effects on partitions and brokers, and chains of causes (`why`).
+//! Not here: their effects on partitions and brokers, and chains of causes (`explain`).
 
 pub(super) mod describe;
 pub(super) mod event_log;
